@@ -26,6 +26,7 @@ from ...client.errors import PermissionDenied, Unauthenticated
 from ..answers import answering
 from ..fields import Fields, body_of
 from ..notes import Notes
+from ..noting import Noting
 from ..visitor import Unknown, Visitor
 
 MOST_SESSIONS: Final = 100
@@ -37,6 +38,7 @@ IDLE_SECONDS: Final = 12 * 3600.0
 ENTERED: Final = """<!doctype html>
 <meta charset="utf-8">
 <meta http-equiv="refresh" content="0; url=./">
+<link rel="icon" href="pinwheel.svg">
 <title>pinwheel console</title>
 """
 """A redirect would not do: browsers send a strict cookie only with what their own pages ask for."""
@@ -66,6 +68,7 @@ class Sessions:
         """By the cookie of their browser."""
         self.own = self._visitor(config)
         """The one who has started the console. Nobody else gets their client."""
+        self.noting = Noting()
 
     def routes(self) -> list[BaseRoute]:
         return [
@@ -81,6 +84,7 @@ class Sessions:
             name = ""
         if not name:
             raise Unknown("login" if self._is_shared else "enter")
+        self.noting.offer(self._visitors[name].sources)  # the console's own may have no user
         return self._visitors[name]
 
     def author(self, request: Request, visitor: Visitor) -> str | None:
@@ -88,6 +92,7 @@ class Sessions:
 
     async def close(self) -> None:
         """End all sessions, and their clients."""
+        self.noting.stop()
         for name in list(self._visitors):
             await self._end(name)
         await self.own.close()
