@@ -73,9 +73,9 @@ class Look:
     @property
     def stale_since(self) -> float | None:
         """When etcd has answered last, if it does not any more: what is shown is of that time."""
-        notes = self.notes.shown()
+        latest = self.notes.latest
         is_stale = self.moment.is_now and any(source.trouble for source in self._used)
-        return notes[-1].seconds if notes and is_stale else None
+        return latest.seconds if latest and is_stale else None
 
     async def use(
         self,

@@ -18,14 +18,14 @@ PAUSE_SECONDS: Final = 0.25
 LONGEST_SECONDS: Final = 5.0
 """After so long there is a message in any case: so the page knows that it is current."""
 NOTES_SECONDS: Final = 30.0
-"""How often the notes are sent; between them the page has the latest revision."""
-
-
+"""How often the notes are sent; between them the page makes its own."""
 KEPT: Final = frozenset({"view", "clock"})
 """What the page keeps until it gets another one."""
 
 
-async def message(look: Look, screen: Screen, thing: str) -> dict[str, Any]:
+async def message(
+    look: Look, screen: Screen, thing: str, *, with_notes: bool = True
+) -> dict[str, Any]:
     """Return a message: a view, or why there is none or only an old one."""
     told: dict[str, Any] = {"now": round(time.time() * 1000)}
     trouble: Exception | None = None
@@ -37,9 +37,13 @@ async def message(look: Look, screen: Screen, thing: str) -> dict[str, Any]:
     if trouble is not None:
         told["trouble"] = trouble_of(trouble)
     present = await look.present_if_known()
-    if present is not None:
-        told["clock"] = {"first": present.first_revision, "revision": present.revision}
-        told["notes"] = [[each.revision, round(each.seconds * 1000)] for each in look.notes.shown()]
+    if present is not None and (latest := look.notes.latest):
+        told["clock"] = {"first": present.first_revision, "revision": latest.revision}
+        if with_notes:
+            told["notes"] = [
+                (each.revision, round(each.seconds * 1000), int(each.is_after_gap))
+                for each in look.notes.shown()
+            ]
     return told
 
 
@@ -51,10 +55,9 @@ async def messages(
     notes_told = float("-inf")
     while True:
         look = visitor.look(Moment(), options)
-        told = await message(look, screen, thing)
-        if "notes" in told and time.monotonic() - notes_told < NOTES_SECONDS:
-            del told["notes"]  # the page has the latest revision
-        elif "notes" in told:
+        is_due = time.monotonic() - notes_told >= NOTES_SECONDS
+        told = await message(look, screen, thing, with_notes=is_due)
+        if "notes" in told:
             notes_told = time.monotonic()
         parts = {name: as_json(part) for name, part in told.items()}
         new = {name: part for name, part in parts.items() if kept.get(name) != part}

@@ -128,8 +128,8 @@ def _noted(notes: Notes, seconds: float) -> Iterator[Standing]:
         role = notes.role_at(name, seconds)
         if role is None or role == "removed":
             continue
-        before = [each.role for each in changes if each.seconds <= seconds and each.role != "down"]
-        is_learner = before[-1:] == ["learns"]
+        before = [each.role for each in changes if each.seconds <= seconds]
+        is_learner = [each for each in before if each not in ("down", "unseen")][-1:] == ["learns"]
         yield Standing(name, role, is_learner, LAG_ENTRIES + 1 if role == "behind" else 0)
 
 

@@ -26,6 +26,8 @@ MOST_STEADY: Final = 8
 MOST_LANES: Final = 5
 """The line of time has room for so many names."""
 HOUR_SECONDS: Final = 3600.0
+FIRST_CHANGE: Final = 2
+"""Revision 1 is the empty store."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,9 +143,9 @@ def known_span(notes: Notes, since: int, seconds: float | None) -> float | None:
     """
     if seconds is None:
         return None
-    begin = notes.time_of(since)
-    if begin is None:
-        return HOUR_SECONDS if notes.revision_at(seconds - HOUR_SECONDS) is not None else None
+    begin = notes.earliest_time_of(max(since, FIRST_CHANGE))
+    if notes.looked_since(seconds) > max(begin, seconds - HOUR_SECONDS):
+        return None
     return min(max(seconds - begin, 0.0), HOUR_SECONDS)
 
 

@@ -78,17 +78,14 @@ class Members(Source):
         self.answers[url] = answer
 
     def _note(self) -> None:
-        """Note the latest revision, and what each member does."""
+        """Note what each member does."""
         told = [each.status.header for each in self.answers.values() if each.status]
         if not told or not self.members:
             return
         self.notes.open(told[0].cluster_id)
         present = {each.name: each.role for each in self.standings}
         roles = {name: present.get(name, "removed") for name in [*self.notes.roles, *present]}
-        self.notes.note(
-            max(header.revision for header in told),
-            {name: role for name, role in roles.items() if role is not None},
-        )
+        self.notes.note_roles({name: role for name, role in roles.items() if role is not None})
 
 
 def _is_still_up(before: Answer, error: EtcdError) -> bool:

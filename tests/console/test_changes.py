@@ -66,10 +66,21 @@ def test_how_long_the_changes_are_known(noted_seconds, since, span):
     clock = Clock()
     notes = Notes(clock=clock)
     notes.note(20)
-    clock.now += noted_seconds
-    notes.note(100)
-    assert known_span(notes, since, clock.now) == (span and pytest.approx(span))
+    for step in range(1, 161):
+        clock.now += noted_seconds / 160
+        notes.note(20 + step // 2)
+    assert known_span(notes, since, clock.now) == (span and pytest.approx(span, abs=0.01))
 
 
 def test_without_a_time_nobody_knows_what_was_lately():
     assert known_span(Notes(), 1, None) is None
+
+
+def test_after_a_time_without_a_console_nobody_knows_what_was_lately():
+    clock = Clock()
+    notes = Notes(clock=clock)
+    for seconds, revision in ((0, 1), (10, 5), (2 * HOUR, 50), (10, 60)):
+        clock.now += seconds
+        notes.note(revision)
+    assert known_span(notes, 1, clock.now) is None
+    assert known_span(notes, 1, clock.now - 2 * HOUR - 10) == pytest.approx(8, abs=1)

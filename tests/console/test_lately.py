@@ -112,8 +112,10 @@ def test_the_latest_three_until_a_moment():
     now = [1000.0]
     notes = Notes(clock=lambda: now[0])
     for leader, other in (("alder", "birch"), ("birch", "alder"), ("alder", "birch")):
-        notes.note(int(now[0]), {leader: "leads", other: "follows"})
-        now[0] += 100
+        for _ in range(10):
+            notes.note(int(now[0]))
+            notes.note_roles({leader: "leads", other: "follows"})
+            now[0] += 10
     gone = {f"{at}/{n}".encode(): [(1, b"x"), (at, None)] for at in (1050, 1150) for n in (1, 2)}
     events = [*new_leaders(notes), *deleted_folders(versions(gone), notes)]
     assert [each.text for each in latest(events, 0, None)] == [

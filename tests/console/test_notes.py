@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 
-from etcd_pinwheel.console.notes import MOST_NOTES, SHOWN, Notes
+from etcd_pinwheel.console.notes import MOST_NOTES, Notes
+from etcd_pinwheel.console.thinning import ERROR_SECONDS, ERROR_SHARE
 
 CLUSTER = 0xC1
+DAY = 86400
 
 
 class Clock:
@@ -51,9 +55,29 @@ def test_a_revision_that_stays_was_made_when_it_was_first_seen(clock):
 
 def test_a_release_tells_when_it_was_made(clock):
     notes = noted(clock, (0, 100), (10, 200))
-    notes.learn(40, clock.now - 86400)
-    notes.learn(20, clock.now - 2 * 86400)
-    assert notes.time_of(40) == pytest.approx(clock.now - 86400)
+    notes.learn(40, clock.now - DAY)
+    notes.learn(20, clock.now - 2 * DAY)
+    assert [notes.time_of(each) for each in (20, 40)] == [clock.now - 2 * DAY, clock.now - DAY]
+    assert [notes.time_of(each) for each in (19, 21, 39, 41)] == [None] * 4
+
+
+def test_nobody_knows_what_was_while_no_console_ran(clock, tmp_path):
+    noted(clock, (0, 100), (10, 200), folder=tmp_path).note_roles({"alder": "leads"})
+    ended = clock.now
+    noted(clock, (DAY, 900), (10, 1000), folder=tmp_path).note_roles({"alder": "leads"})
+    notes = noted(clock, (10, 1100), folder=tmp_path)
+    assert [notes.time_of(each) for each in (200, 201, 900)] == [ended, None, None]
+    assert notes.earliest_time_of(500) == ended
+    assert notes.revision_at(ended + 100) is None
+    assert notes.looked_since(clock.now) == ended + DAY
+    assert [notes.role_at("alder", each) for each in (ended + 100, clock.now)] == [None, "leads"]
+    notes.learn(500, ended + 100)
+    assert [notes.time_of(each) for each in (499, 500, 501)] == [None, ended + 100, None]
+
+
+def test_if_nothing_has_changed_meanwhile_nothing_was_missed(clock):
+    notes = noted(clock, (0, 100), (10, 200), (DAY, 200))
+    assert notes.revision_at(clock.now - 100) == 200
 
 
 @pytest.mark.parametrize("seconds", [-5, 60])
@@ -61,7 +85,8 @@ def test_a_time_that_does_not_fit_is_left_out(clock, seconds):
     """Publishers have clocks of their own."""
     notes = noted(clock, (0, 100), (10, 200), (10, 300))
     notes.learn(150, clock.now + seconds)
-    assert notes.time_of(150) == pytest.approx(clock.now - 15)
+    notes.learn(50, clock.now + seconds)
+    assert (notes.time_of(50), notes.time_of(150)) == (None, pytest.approx(clock.now - 15))
 
 
 def test_a_slower_answer_changes_nothing(clock):
@@ -72,9 +97,9 @@ def test_a_slower_answer_changes_nothing(clock):
 def test_notes_outlive_the_console(clock, tmp_path):
     notes = noted(clock, (0, 100), (10, 200), folder=tmp_path)
     clock.now += 10
-    notes.note(300, {"alder": "leads", "birch": "follows"})
+    notes.note_roles({"alder": "leads", "birch": "follows"})
     clock.now += 1
-    notes.note(301, {"alder": "down", "birch": "leads"})
+    notes.note_roles({"alder": "down", "birch": "leads"})
     clock.now += 100
     later = noted(clock, (0, 900), folder=tmp_path)
     assert later.time_of(200) == notes.time_of(200)
@@ -99,7 +124,7 @@ def test_a_cluster_that_was_restored_begins_anew(clock, tmp_path):
 def test_a_line_that_a_crash_has_cut_off_is_left_out(clock, tmp_path):
     noted(clock, (0, 100), (10, 200), folder=tmp_path)
     (file,) = tmp_path.iterdir()
-    file.write_text(file.read_text() + '{"revision": 3')
+    file.write_bytes(file.read_bytes() + b'\xff\0\n[]\n{"time": 1, "roles": 2}\n{"revision": 3')
     assert noted(clock, (10, 300), folder=tmp_path).time_of(250) == pytest.approx(clock.now - 5)
 
 
@@ -111,11 +136,32 @@ def test_without_a_place_to_write_the_console_goes_on(clock, tmp_path, caplog):
     assert [record.levelname for record in caplog.records] == ["WARNING"]
 
 
-def test_years_take_little_memory_and_little_of_the_page(clock):
-    notes = noted(clock, *[(60, n) for n in range(MOST_NOTES + 100)])
-    assert notes.time_of(MOST_NOTES // 4 + 1) is not None
-    shown = notes.shown()
-    assert len(shown) <= SHOWN + 2
-    ages = [clock.now - note.seconds for note in shown]
-    assert ages == sorted(ages, reverse=True)
-    assert ages[-2] <= 120, "the latest ones are exact"
+@pytest.mark.parametrize("busy_share", [0.001, 0.1, 1])
+def test_the_page_gets_few_notes_that_tell_the_same_times(clock, busy_share):
+    """``busy_share``: of the ten seconds between two notes, in how many something is written."""
+    random, revision, steps = Random(busy_share), 1, []
+    for n in range(MOST_NOTES // 2):
+        revision += random.randrange(1, 1000) if random.random() < busy_share else 0
+        steps.append((3600 if n == 5000 else 10, revision := revision + (n == 5000)))
+    notes = noted(clock, *steps)
+    page = Notes(clock=clock)
+    page._notes = list(notes.shown())
+    assert len(page._notes) < len(steps) / 5
+    for each in range(2, revision, max(1, revision // 2000)):
+        if (exact := notes.time_of(each)) is None:
+            assert page.time_of(each) is None
+        else:
+            error = max(ERROR_SECONDS, ERROR_SHARE * (clock.now - exact + 10))
+            assert page.time_of(each) == pytest.approx(exact, abs=error, rel=0)
+
+
+def test_the_file_stays_small_while_the_console_runs(clock, tmp_path, monkeypatch):
+    monkeypatch.setattr("etcd_pinwheel.console.notes.MOST_NOTES", 500)
+    noted(clock, folder=tmp_path).note_roles({"alder": "leads"})
+    began = clock.now
+    noted(clock, *[(10, 7 * n) for n in range(1, 2001)], folder=tmp_path)
+    (file,) = tmp_path.iterdir()
+    assert len(file.read_text().splitlines()) <= 500
+    later = noted(clock, folder=tmp_path)
+    assert later.time_of(7 * 100) == pytest.approx(began + 1000, abs=1, rel=0)
+    assert later.role_at("alder", began) == "leads"

@@ -93,7 +93,7 @@ def test_the_past_is_what_was_noted():
         {"alder": "behind", "dogwood": "down"},
         {"alder": "leads", "dogwood": "removed"},
     ):
-        notes.note(1, step)
+        notes.note_roles(step)
         now[0] += 10
     assert standings_at(notes, 999) == []
     alder, dogwood = standings_at(notes, 1015)

@@ -2,7 +2,7 @@
 // A text may be a function of the values, where a language needs to build a sentence.
 import en from './en.js';
 import zh from './zh.js';
-import { now, timeOf } from '../time/clock.js';
+import { gapOf, now, timeOf } from '../time/clock.js';
 
 const all = { en, zh };
 const preferred = () => (navigator.language.startsWith('zh') ? 'zh' : 'en');
@@ -28,8 +28,7 @@ export const tell = (sentence) => (sentence?.length ? t(sentence[0], ...sentence
 function inWords(value) {
   const isTime = typeof value === 'object' && value !== null && ('revision' in value || 'time' in value);
   if (!isTime) return value;
-  const isKnown = value.exactly && timeOf(value) !== null;
-  return isKnown ? `${ago(value)}, ${t('revision')} ${number(value.revision)}` : ago(value);
+  return value.exactly && isTimed(value) ? t('with-revision', ago(value), number(value.revision)) : ago(value);
 }
 const locale = () => (language === 'zh' ? 'zh-CN' : 'en-GB');
 
@@ -73,8 +72,13 @@ const UNITS = [
   ['day', 86400, Infinity],
 ];
 
-/** Return how long ago something was: "4 minutes ago"; of a revision without a time its number. */
+/** Whether `ago` says something about the time of a moment. */
+export const isTimed = (moment) => timeOf(moment) !== null || gapOf(moment) !== null;
+
+/** Return how long ago something was: "4 minutes ago", or between which times; else its revision. */
 export function ago(moment) {
+  const gap = gapOf(moment);
+  if (gap) return t('between', ...gap.map((time) => clock({ time })));
   const time = timeOf(moment);
   if (time === null) return t('at-revision', number(moment.revision ?? moment));
   const seconds = Math.max(0, (now() - time) / 1000);

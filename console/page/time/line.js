@@ -1,6 +1,6 @@
 // The line of time. It is the same one on every screen: the right end is now, the left end the first revision left.
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../ui.js';
-import { ago, clock, number, span, t, tell } from '../text/text.js';
+import { ago, clock, isTimed, number, span, t, tell } from '../text/text.js';
 import { firstRevision, latestRevision, now, revisionAt, timeOf } from './clock.js';
 import { draw, readColours } from './draw.js';
 import { makeScale } from './scale.js';
@@ -105,7 +105,7 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
 
   const left = scale.place(at);
   const tip = hover && (hover.mark || !isDragging.current) ? hover : null;
-  const revision = at === null ? latestRevision() : at.revision;
+  const revision = at === null ? latestRevision() : timeOf(at) === null ? null : at.revision; // else it stands above
   const isPast = at !== null;
   const ticks = TICKS.filter(([, , ms]) => ms < scale.span * 0.8).map(([n, unit, ms]) => ({
     text: span(n, unit),
@@ -127,7 +127,7 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
             lost && !isPast
               ? html`<strong class="is-warn">${t('lost')}</strong><small>${t('lost.since', clock({ time: lost }, true))}</small>`
               : html`<strong>${isPast ? clock(at) : html`<i class="pulse"></i>${t('now')}`}</strong>
-              <small>${isPast ? (timeOf(at) === null ? t('no-time') : ago(at)) : clock(null, true)}${revision !== null && html` · ${t('revision')} <span class="num">${number(revision)}</span>`}</small>`
+              <small>${isPast ? (isTimed(at) ? ago(at) : t('no-time')) : clock(null, true)}${revision !== null && html` · ${t('revision')} <span class="num">${number(revision)}</span>`}</small>`
           }
         </div>
         <div class="steps">

@@ -2,7 +2,7 @@
 //
 // As far as times are known, the scale is logarithmic in time: one line holds the last seconds and the whole week,
 // without a zoom. What was before that is placed by revision, on the left.
-import { firstRevision, knownSince, latestRevision, now, revisionAt, timeOf } from './clock.js';
+import { firstRevision, guessTime, isInGap, knownSince, now, progressAt, revisionAt } from './clock.js';
 
 const SOFT = 20000; // about here the scale turns from even to logarithmic
 const SHORTEST = 60000;
@@ -23,6 +23,7 @@ export function makeScale() {
   const ofTime = (time) => left + (1 - left) * (1 - Math.log(1 + Math.max(0, present - time) / SOFT) / full);
   const ofRevision = (revision) =>
     left * (1 - Math.log(1 + Math.max(0, known.revision - revision) / soft) / fullBefore);
+  const timeAt = (x) => present - Math.min(span, SOFT * (Math.exp((1 - (x - left) / (1 - left)) * full) - 1));
 
   return {
     left,
@@ -30,7 +31,7 @@ export function makeScale() {
     /** Return the position of a moment; null is now. */
     place(moment) {
       if (moment === null || moment === undefined) return 1;
-      const time = timeOf(moment);
+      const time = guessTime(moment);
       const position = time === null ? ofRevision(moment.revision ?? moment) : ofTime(time);
       return Math.min(1, Math.max(0, position));
     },
@@ -41,16 +42,16 @@ export function makeScale() {
         const behind = soft * (Math.exp((1 - x / left) * fullBefore) - 1);
         return { revision: Math.max(first, Math.round(known.revision - behind)) };
       }
-      const age = SOFT * (Math.exp((1 - (x - left) / (1 - left)) * full) - 1);
-      const time = present - Math.min(age, span);
-      return { revision: revisionAt(time) ?? known.revision, time: Math.round(time) };
+      const time = timeAt(x);
+      const revision = Math.max(first, revisionAt(time) ?? known.revision);
+      return isInGap(time) ? { revision } : { revision, time: Math.round(time) };
     },
     /** Return how many revisions a second were made between two positions; null: nobody knows. */
     rate(from, to) {
-      if (from < left) return null;
-      const [a, b] = [this.momentAt(from), this.momentAt(to)];
-      return b.time > a.time ? ((b.revision - a.revision) * 1000) / (b.time - a.time) : 0;
+      const [begin, end] = [timeAt(from), timeAt(to)];
+      if (from < left || isInGap(begin) || isInGap(end)) return null;
+      const made = (progressAt(end) ?? known.revision) - (progressAt(begin) ?? known.revision);
+      return end > begin ? (made * 1000) / (end - begin) : 0;
     },
-    latest: latestRevision(),
   };
 }

@@ -31,7 +31,7 @@ def timeline(notes: Notes, present: Collection[str]) -> Timeline:
 def _segments(changes: Sequence[RoleChange]) -> Iterator[Segment]:
     ends = [*(when(each.seconds) for each in changes[1:]), None]
     for change, end in zip(changes, ends, strict=True):
-        if change.role != "removed":
+        if change.role not in ("removed", "unseen"):
             text = "" if change.role == "follows" else say(f"overview.role-{change.role}")
             look = LOOKS.get(change.role, "quiet")
             yield Segment(when(change.seconds), end, text, look)
@@ -40,6 +40,8 @@ def _segments(changes: Sequence[RoleChange]) -> Iterator[Segment]:
 def _marks(name: str, changes: Sequence[RoleChange]) -> Iterator[Mark]:
     """Yield what people may want to go to; that a former leader follows is said by the new one."""
     for before, after in pairwise(changes):
+        if "unseen" in (before.role, after.role):
+            continue
         if after.role != "follows":
             yield Mark(when(after.seconds), say(f"overview.did-{after.role}", name))
         elif before.role != "leads":

@@ -38,7 +38,7 @@ class Event:
     """Something that has happened, and where one sees more of it."""
 
     seconds: float
-    """When; 0: nobody knows."""
+    """When, or at the earliest: it puts events in order."""
     revision: int
     position: Position
     text: Sentence
@@ -173,8 +173,7 @@ def _event(
     revision: int, notes: Notes, text: Sentence, screen: str, thing: str, shown: int = 0
 ) -> Event:
     """``shown``: the revision to look at; 0: that of the event."""
-    seconds = notes.time_of(revision) or 0.0
-    return Event(seconds, revision, shown or revision, text, screen, thing)
+    return Event(notes.earliest_time_of(revision), revision, shown or revision, text, screen, thing)
 
 
 def _deletions(gone: Versions) -> Iterator[tuple[int, bytes]]:
@@ -185,14 +184,14 @@ def _deletions(gone: Versions) -> Iterator[tuple[int, bytes]]:
 
 
 def new_leaders(notes: Notes) -> Iterator[Event]:
-    """Yield each time that another member began to lead."""
+    """Yield each time that another member began to lead while the console looked."""
     began = sorted(
-        (change.seconds, name)
+        (change.seconds, name if change.role == "leads" else "")
         for name, changes in notes.roles.items()
         for change in changes
-        if change.role == "leads"
+        if change.role in ("leads", "unseen")
     )
     for (_, before), (seconds, name) in pairwise(began):
-        if name != before:
+        if name and before and name != before:
             text = say("overview.took-over", name)
             yield Event(seconds, 0, when(seconds), text, "overview")

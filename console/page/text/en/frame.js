@@ -5,6 +5,8 @@ export default {
   time: 'Time',
   revision: 'revision',
   'at-revision': (r) => `at revision ${r}`,
+  'with-revision': (when, r) => `${when}, revision ${r}`,
+  between: (begin, end) => `between ${begin} and ${end}`,
   'no-time': 'time unknown',
   earlier: 'Change before',
   later: 'Change after',

@@ -5,6 +5,8 @@ export default {
   time: '时间',
   revision: '版本',
   'at-revision': (r) => `版本 ${r} 时`,
+  'with-revision': (when, r) => `${when}（版本 ${r}）`,
+  between: (begin, end) => `${begin} 至 ${end} 之间`,
   'no-time': '时间未知',
   earlier: '上一次变更',
   later: '下一次变更',
