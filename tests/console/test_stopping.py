@@ -64,3 +64,9 @@ def test_in_the_picture_what_is_left_waits_without_a_quorum():
         ["overview.waits"],
         ["overview.is-down"],
     ]
+
+
+@pytest.mark.parametrize("stopped", [[], ["birch"]])
+def test_the_real_leader_is_drawn_first(stopped):
+    drawn = picture(cluster("fLf"), stopped)
+    assert [each.name for each in drawn.members] == ["birch", "alder", "cedar"]

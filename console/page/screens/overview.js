@@ -22,7 +22,7 @@ export function Screen({ view, isPast, canWrite, go }) {
   return html`<div class="cluster">
     <${Title} title=${view.title} />
     <div class="cluster-body">
-      <${Findings} findings=${view.findings} checked=${view.checked} />
+      <${Findings} findings=${view.findings} checked=${view.checked} isOpen=${view.is_open} />
       <${Lately} events=${view.lately} />
       <${Picture} picture=${picture} rate=${rate} isPast=${isPast} toggle=${toggle}>
         ${
@@ -52,7 +52,7 @@ const Roles = ({ may }) => html`<p class="quiet roles">${t('overview.roles')}</p
   <div class="bar left wrap">${may.map(([action, member]) => html`<button key=${member} onClick=${() => perform('overview', action, { member })}>${t(`overview.do-${action}`, member)}</button>`)}</div>`;
 
 /** What the doctor has found; of the past nobody knows it. */
-function Findings({ findings, checked }) {
+function Findings({ findings, checked, isOpen }) {
   if (!findings) return html`<section class="findings"><p class="quiet">${t('overview.as-then')}</p></section>`;
   return html`<section class="findings">
     <h2>${t(findings.length ? 'overview.worth' : 'overview.nothing')}</h2>
@@ -69,6 +69,7 @@ function Findings({ findings, checked }) {
       ${advice.text && html`<p class="do"><${Plain} text=${translated(advice)} /></p>`}</article>`,
     )}
     <p class="quiet">${checked ? t(findings.length ? 'overview.checked-others' : 'overview.checked', ago(checked)) : t('overview.checking')}</p>
+    ${isOpen && html`<p class="quiet"><a href=${href('users')}>${t('overview.open')}</a></p>`}
   </section>`;
 }
 

@@ -64,6 +64,7 @@ def _worth_a_look(source: Members, examination: Examination | None) -> dict[str,
         "title": headline(members, store, Counter(each.severity for each in findings)),
         "findings": list(for_page(findings, source.members)),
         "checked": when(examination.seconds) if examination else None,
+        "is_open": seen.authenticates is False,
         "space": [store.bytes, store.quota_bytes],
         "may": list(actions.possible(members)),
     }

@@ -34,7 +34,10 @@ class Picture:
 
 
 def picture(members: Sequence[Standing], stopped: Collection[str]) -> Picture:
-    """Return the members as they are, or would be if some had stopped."""
+    """Return the members as they are, or would be if some had stopped.
+
+    The one that really leads comes first, next to the programs.
+    """
     cluster = without(members, stopped)
     leader = cluster.leaders[0] if cluster.leaders else ""
     here = {each.name for each in cluster.running}
@@ -47,7 +50,7 @@ def picture(members: Sequence[Standing], stopped: Collection[str]) -> Picture:
                 each.name == leader,
                 each.behind if each.is_late and each.name in here else 0,
             )
-            for each in members
+            for each in sorted(members, key=lambda each: each.role != "leads")
         ],
         cluster.has_quorum,
         leader,

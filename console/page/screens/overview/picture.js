@@ -1,5 +1,5 @@
 // The picture of the members: changes go from the programs to the one that leads, and from there to the others.
-import { html, useEffect, useRef, useState } from '../../ui.js';
+import { html, useEffect, useLayoutEffect, useRef, useState } from '../../ui.js';
 import { t, tell } from '../../text/text.js';
 import { places } from './places.js';
 
@@ -78,7 +78,8 @@ export function Picture({ picture, rate, isPast, toggle, children }) {
     small.addEventListener('change', resize);
     return () => small.removeEventListener('change', resize);
   }, []);
-  useEffect(() => {
+  // Other effects end only after the next frame, in which the circles are gone already
+  useLayoutEffect(() => {
     let frame;
     const draw = (milliseconds) => {
       frame = requestAnimationFrame(draw);

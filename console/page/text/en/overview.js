@@ -26,6 +26,7 @@ export default {
   'overview.checking': 'Looking more closely…',
   'overview.checked': (when) => `Checked ${when}.`,
   'overview.checked-others': (when) => `Everything else is fine, checked ${when}.`,
+  'overview.open': 'Authentication is off: everybody who reaches etcd may change everything.',
   'overview.as-then': 'As it was then.',
   'overview.lately': 'Lately',
   'overview.nothing-lately': 'Nothing of note.',

@@ -24,6 +24,7 @@ export default {
   'overview.checking': '正在仔细检查…',
   'overview.checked': (when) => `${when}检查过。`,
   'overview.checked-others': (when) => `其他项目均正常，${when}检查过。`,
+  'overview.open': '未启用身份验证：任何能连接 etcd 的人都可以修改所有数据。',
   'overview.as-then': '当时的状态。',
   'overview.lately': '最近',
   'overview.nothing-lately': '没有值得一提的事。',
