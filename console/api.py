@@ -48,6 +48,10 @@ class Door(Protocol):
         """Return the name that the history of settings gets; None: this process's user."""
         ...
 
+    def has_logged_in(self, visitor: Visitor) -> bool:
+        """Return whether somebody has logged in here, and so can log out."""
+        ...
+
 
 @dataclass(frozen=True, slots=True)
 class Place:
@@ -93,7 +97,7 @@ class Api:
             "production": self._place.is_production,
             "write": self._place.may_write,
             "user": visitor.etcd.config.username or "",
-            "screens": list(SCREENS),
+            "logged_in": self._door.has_logged_in(visitor),
         }
 
     @answering

@@ -53,3 +53,6 @@ class GivenClients:
 
     def author(self, request: Request, visitor: Visitor) -> str | None:
         return self._author(request) if self._author else visitor.etcd.config.username
+
+    def has_logged_in(self, visitor: Visitor) -> bool:
+        return False

@@ -90,6 +90,9 @@ class Sessions:
     def author(self, request: Request, visitor: Visitor) -> str | None:
         return visitor.etcd.config.username
 
+    def has_logged_in(self, visitor: Visitor) -> bool:
+        return visitor is not self.own
+
     async def close(self) -> None:
         """End all sessions, and their clients."""
         self.noting.stop()

@@ -2,10 +2,11 @@
 import { html, render, useEffect, useRef, useState } from './ui.js';
 import { Refused, read, useView } from './connection.js';
 import { Finder } from './finder.js';
+import { Header } from './header.js';
 import { LogIn } from './login.js';
 import { Notice, Wheel } from './parts.js';
 import { href, readRoute } from './route.js';
-import { language, speak, t } from './text/text.js';
+import { t } from './text/text.js';
 import { TimeLine, step } from './time/line.js';
 import * as changes from './screens/changes.js';
 import * as client from './screens/client.js';
@@ -19,19 +20,11 @@ import * as users from './screens/users.js';
 const SCREENS = { overview, settings, keys, services, changes, locks, client, users };
 const NOTHING = {};
 
-const system = matchMedia('(prefers-color-scheme: dark)');
-const theme = () => localStorage.getItem('theme') || (system.matches ? 'dark' : 'light');
-const paint = () => {
-  document.documentElement.dataset.theme = theme();
-};
-paint();
-system.addEventListener('change', paint);
-
 function App({ place, enter }) {
   const [route, setRoute] = useState(readRoute);
   const [isFinding, setFinding] = useState(false);
   const [, again] = useState(0);
-  const name = SCREENS[route.screen] ? route.screen : 'overview';
+  const name = Object.hasOwn(SCREENS, route.screen) ? route.screen : 'overview';
   const screen = SCREENS[name];
   const { at, thing, options } = route;
   const { view, trouble, lost } = useView(name, thing, at, options);
@@ -89,10 +82,10 @@ function App({ place, enter }) {
   document.documentElement.dataset.when = isPast ? 'past' : 'now';
   document.title = `${t(name)}${thing ? ` · ${thing}` : ''} · ${place.name}`;
 
-  if (trouble?.kind === 'login') return html`<${LogIn} place=${place} done=${enter} />`;
+  if (trouble?.kind === 'login') return html`<${LogIn} done=${enter} />`;
   const tools = { place, thing, at, isPast, options, go, setAt, setOptions, canWrite: place.write && !isPast && !lost };
   return html`
-    <${Header} place=${place} name=${name} at=${at} setAt=${setAt} find=${() => setFinding(true)} redraw=${() => again((n) => n + 1)} turning=${!isPast && !lost} />
+    <${Header} place=${place} screens=${Object.keys(SCREENS)} name=${name} at=${at} setAt=${setAt} find=${() => setFinding(true)} redraw=${() => again((n) => n + 1)} turning=${!isPast && !lost} />
     <main class="screen-${name} ${thing ? 'has-thing' : ''}">
       ${trouble && html`<p class="trouble" role="status">${t(`trouble.${trouble.kind}`, trouble.text)}</p>`}
       ${view ? html`<${screen.Screen} key=${name} view=${view} ...${tools} />` : !trouble && html`<p class="waiting">${t('waiting')}</p>`}
@@ -102,36 +95,12 @@ function App({ place, enter }) {
     ${isFinding && html`<${Finder} close=${() => setFinding(false)} go=${go} at=${at} />`}`;
 }
 
-function Header({ place, name, at, setAt, find, redraw, turning }) {
-  const other = language === 'zh' ? 'en' : 'zh';
-  const next = theme() === 'dark' ? 'light' : 'dark';
-  const change = (action) => () => {
-    action();
-    redraw();
-  };
-  return html`<header>
-    <a class="brand" href=${href('overview')}><${Wheel} size=${22} turning=${turning} /><b>${place.name}</b>${place.production && html`<span>${t('production')}</span>`}</a>
-    <nav aria-label=${t('screens')}>${Object.keys(SCREENS).map(
-      (each) => html`<a href=${href(each, '', at)} aria-current=${each === name ? 'page' : undefined}>${t(each)}</a>`,
-    )}</nav>
-    <div class="tools">
-      ${at !== null && html`<button class="to-now" onClick=${() => setAt(null)}>${t('back')}</button>`}
-      <button class="find" onClick=${find}>${t('find')}<kbd>/</kbd></button>
-      <button lang=${other === 'zh' ? 'zh-Hans' : 'en'} onClick=${change(() => speak(other))}>${other === 'zh' ? '中文' : 'English'}</button>
-      <button onClick=${change(() => {
-        localStorage.setItem('theme', next);
-        paint();
-      })}>${t(next)}</button>
-    </div>
-  </header>`;
-}
-
 /** Ask what this console is, and whether it knows this browser; then show it. */
 function Start() {
   const [found, setFound] = useState(null);
   const enter = async () => {
     try {
-      setFound({ place: await read('api/console') });
+      setFound({ place: await read('api/console'), since: Date.now() });
     } catch (error) {
       setFound({ trouble: error instanceof Refused ? error.trouble : { kind: 'away', text: '' } });
     }
@@ -140,7 +109,7 @@ function Start() {
     enter();
   }, []);
   if (!found) return null;
-  if (found.place) return html`<${App} place=${found.place} enter=${enter} />`;
+  if (found.place) return html`<${App} key=${found.since} place=${found.place} enter=${enter} />`;
   if (found.trouble.kind === 'login') return html`<${LogIn} done=${enter} />`;
   return html`<main class="outside"><${Wheel} size=${40} /><h1>${t(`trouble.${found.trouble.kind}`, found.trouble.text)}</h1>
     <p><button onClick=${enter}>${t('again')}</button></p></main>`;

@@ -42,6 +42,15 @@ export const Lines = ({ lines, label }) =>
       html`<span class="line ${{ '+': 'new', '-': 'old' }[sign] ?? ''}"><i>${{ '+': '+', '-': '−' }[sign] ?? ''}</i><span><${Plain} text=${line || ' '} /></span></span>`,
   )}</pre>`;
 
+/** Return a reference for a list that scrolls, and keep its current entry in view. */
+export function useCurrentInView(current) {
+  const list = useRef();
+  useEffect(() => {
+    list.current?.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  }, [current]);
+  return list;
+}
+
 let lists = 0;
 
 /** A list of which only the rows in view exist in the page, so that 100,000 cost as much as 50. */

@@ -3,12 +3,22 @@
 /** Return the parts of the page's address. */
 export function readRoute() {
   const [path, query] = location.hash.slice(2).split('?');
-  const [screen, ...rest] = path.split('/').map(decodeURIComponent);
+  const [screen, ...rest] = path.split('/').map(decoded);
   const { at, time, ...options } = Object.fromEntries(new URLSearchParams(query));
-  return { screen, thing: rest.join('/'), at: at || time ? momentOf(at, time) : null, options };
+  return { screen, thing: rest.join('/'), at: momentOf(whole(at), whole(time)), options };
 }
 
-const momentOf = (at, time) => ({ ...(at && { revision: Number(at) }), ...(time && { time: Number(time) }) });
+/** People type addresses, too, and their % stands for itself. */
+function decoded(part) {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+
+const whole = (text) => (/^\d{1,15}$/.test(text) ? Number(text) : 0);
+const momentOf = (revision, time) => (revision || time ? { ...(revision && { revision }), ...(time && { time }) } : null);
 
 /** Return the address of a view. */
 export function href(screen, thing = '', at = null, options = {}) {

@@ -1,7 +1,7 @@
 // Services: who is there, who has left, and who fell silent.
 import { html, useEffect } from '../ui.js';
 import { TimeLeft, useTimesLeft } from '../leases.js';
-import { Plain, Title, capital, notify } from '../parts.js';
+import { Plain, Title, capital, notify, useCurrentInView } from '../parts.js';
 import { ago, clock, number, t } from '../text/text.js';
 import { now, timeOf } from '../time/clock.js';
 import { href } from '../route.js';
@@ -37,11 +37,11 @@ export function Screen({ view, thing, at, isPast, options, setOptions }) {
 }
 
 const Services = ({ services, more, is_cut: isCut, name, at }) => html`<aside class="side"><h2>${t('services')}</h2>
-  <ul class="things">${services.map(
+  <ul class="things" ref=${useCurrentInView(name)}>${services.map(
     (
       each,
     ) => html`<li key=${each.name}><a href=${href('services', each.name, at)} aria-current=${each.name === name ? 'true' : undefined}>
-    <b>${each.name}</b><small>${t('services.summary', each.here, each.silent, each.vanished)}</small>
+    <b><${Plain} text=${each.name} /></b><small>${t('services.summary', each.here, each.silent, each.vanished)}</small>
     <div class="dots-row" aria-hidden="true">${each.dots.flatMap(([state, n]) => Array.from({ length: n }, () => html`<i class=${state}></i>`))}</div></a></li>`,
   )}</ul>
   ${more > 0 && html`<p class="quiet">${t('services.more', number(more))}</p>`}

@@ -1,7 +1,7 @@
 // Settings: which release is in force, who runs it, and how to publish the next one.
-import { html, useEffect, useRef, useState } from '../ui.js';
+import { html, useState } from '../ui.js';
 import { address, read } from '../connection.js';
-import { Plain, Tag, Title, notify } from '../parts.js';
+import { Plain, Tag, Title, notify, useCurrentInView } from '../parts.js';
 import { href } from '../route.js';
 import { clock, names, number, t } from '../text/text.js';
 import { changesOf, useDraft } from './settings/draft.js';
@@ -25,12 +25,8 @@ function stateOf({ release, trial }) {
 }
 
 function Applications({ apps, thing, at }) {
-  const list = useRef();
+  const list = useCurrentInView(thing);
   const [text, setText] = useState('');
-  useEffect(
-    () => list.current.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' }),
-    [thing],
-  );
   const found = apps.filter((each) => each.thing.toLowerCase().includes(text.trim().toLowerCase()));
   const filter = t('settings.filter-applications', apps.length);
   return html`<aside class="side"><h2>${t('settings.applications')}</h2>

@@ -20,6 +20,8 @@ export default {
   dark: 'Dark',
   light: 'Light',
   production: 'production',
+  'read-only': 'read-only',
+  'read-only.why': 'Nothing can be changed here. pinwheel console --write allows it.',
   screens: 'Screens',
   waiting: 'One moment…',
   again: 'Try again',
@@ -49,6 +51,7 @@ export default {
 
   // Login
   login: 'Log in',
+  logout: (user) => `Log out ${user}`,
   'login.title': 'Who are you?',
   'login.user': 'User of etcd',
   'login.password': 'Password',

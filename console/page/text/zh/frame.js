@@ -20,6 +20,8 @@ export default {
   dark: '深色',
   light: '浅色',
   production: '生产环境',
+  'read-only': '只读',
+  'read-only.why': '这里不能修改任何内容。pinwheel console --write 可以允许修改。',
   screens: '页面',
   waiting: '请稍候…',
   again: '重试',
@@ -49,6 +51,7 @@ export default {
 
   // Login
   login: '登录',
+  logout: (user) => `退出 ${user}`,
   'login.title': '您是谁？',
   'login.user': 'etcd 用户',
   'login.password': '密码',
