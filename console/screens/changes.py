@@ -102,6 +102,13 @@ async def view(look: Look, thing: str) -> View:
     }
 
 
+async def timeline_of_changes(look: Look) -> Timeline:
+    """Return the line of time of this screen, for another one."""
+    followed = await _followed(look)
+    lines = lines_of(chain.from_iterable(each.bursts() for each in followed))
+    return _timeline(lines, [each.progress for each in followed])
+
+
 def _headline(count: int, span: float | None, since: int, until: int, revision: int) -> Sentence:
     """Say how many changes there were, and since when."""
     if since > until:

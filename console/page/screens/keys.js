@@ -23,7 +23,7 @@ export function Screen({ view, ...tools }) {
   const Shown = { all: Everything, folder: Folder, key: Key, begins: Begins }[view.kind];
   return html`<${Tree} thing=${thing} at=${at} count=${count} go=${go} enter=${() => stage.current.focus()} />
     <div class="stage key-stage" ref=${stage} tabindex="-1">${thing && html`<button class="up-link" onClick=${() => go('keys', '')}>← ${t('keys.back')}</button>`}
-      <${Shown} key=${thing} view=${view} ...${tools} /></div>`;
+      <${Shown} key=${view.name} view=${view} ...${tools} /></div>`;
 }
 
 function Everything({ view, ...tools }) {
@@ -56,7 +56,7 @@ function Exchange({ folder, count, may, at, go, canWrite }) {
 }
 
 function Folder({ view, ...tools }) {
-  const { thing, at, isPast, canWrite, setAt, place } = tools;
+  const { at, isPast, canWrite, setAt, place } = tools;
   const [isAsking, ask] = useState(false);
   const { name, count, missing, back, before, lost = [], may } = view;
   const isGone = lost.length > 0 && !count;
@@ -81,7 +81,7 @@ function Folder({ view, ...tools }) {
       ${canWrite && may.includes('write') && count > 0 && html`<button onClick=${() => ask(true)}>${t('keys.delete-all', count)}</button>`}</div>
     <ul class="contents">${list.map(
       ([key, value]) => html`<li key=${key}><a href=${href('keys', key, at)}>
-      <span class="mono"><${Plain} text=${key.slice(thing.length)} /></span><span><${Plain} text=${value.replace(/\n/g, ', ')} /></span></a></li>`,
+      <span class="mono"><${Plain} text=${key.slice(name.length)} /></span><span><${Plain} text=${value.replace(/\n/g, ', ')} /></span></a></li>`,
     )}</ul>
     ${list.length < (isGone ? missing : count) && html`<p class="quiet">${t('keys.listed', number(list.length), number(isGone ? missing : count))}</p>`}`;
 }

@@ -14,6 +14,7 @@ from ...sentences import say
 from ...sources.deletions import Deletions
 from ...timeline import Timeline
 from ...tree import FIRST_ENTRIES, MOST_ENTRIES, level
+from ..changes import timeline_of_changes
 from . import actions
 from .exchange import export, import_, preview_import
 from .folder import folder_view
@@ -53,7 +54,7 @@ async def _all_keys(look: Look) -> View:
         "title": [say("keys.every"), say("keys.choose")],
         "count": count,
         "may": ["write"] if present.writable else [],
-        "timeline": Timeline(),
+        "timeline": await timeline_of_changes(look),
     }
 
 

@@ -101,7 +101,7 @@ function rowsOf(levels, open, folder = '', depth = 0) {
 }
 
 export function Tree({ thing, at, count, go, enter }) {
-  const [open, setOpen] = useState(() => new Set(foldersOf(thing)));
+  const [open, setOpen] = useState(() => new Set(foldersOf(`${thing} `))); // a folder shows its keys
   useEffect(() => setOpen((before) => new Set([...before, ...foldersOf(thing)])), [thing]);
   const [levels, load] = useLevels(open, at);
   const rows = useMemo(() => rowsOf(levels, open), [levels, open]);
