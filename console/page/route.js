@@ -18,7 +18,8 @@ function decoded(part) {
 }
 
 const whole = (text) => (/^\d{1,15}$/.test(text) ? Number(text) : 0);
-const momentOf = (revision, time) => (revision || time ? { ...(revision && { revision }), ...(time && { time }) } : null);
+const momentOf = (revision, time) =>
+  revision || time ? { ...(revision && { revision }), ...(time && { time }) } : null;
 
 /** Return the address of a view. */
 export function href(screen, thing = '', at = null, options = {}) {
