@@ -1,0 +1,16 @@
+"""Local clusters in a thread that runs an event loop, as notebooks and Playwright have it."""
+
+from __future__ import annotations
+
+import threading
+
+from etcd_pinwheel.server_stub.local import LocalCluster
+
+
+async def test_a_cluster_closes_and_leaves_no_thread():
+    before = set(threading.enumerate())
+    with LocalCluster(size=1):
+        (own,) = [
+            each for each in {*threading.enumerate()} - before if each.name == "local-cluster"
+        ]
+    assert not own.is_alive()
