@@ -19,7 +19,9 @@ from typing import Final, Literal, TypeAlias, get_args
 
 from ..lazy_dataclasses import dataclass
 
-Role: TypeAlias = Literal["leads", "follows", "behind", "learns", "down", "removed", "unseen"]
+Role: TypeAlias = Literal[
+    "leads", "follows", "behind", "learns", "cut-off", "down", "removed", "unseen"
+]
 """``unseen``: nobody has looked."""
 
 _log: Final = logging.getLogger("etcd_pinwheel.console")

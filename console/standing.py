@@ -16,6 +16,7 @@ from .notes_file import Role
 LAG_ENTRIES: Final = 1000
 """A member that has applied so many log entries less than the others is behind."""
 NOT_ASKED: Final = "it is not among the endpoints"
+NO_TOKEN: Final = "it lets nobody log in"
 NOT_STARTED: Final = "it was added, and never started"
 
 
@@ -52,8 +53,8 @@ class Standing:
 
     @property
     def is_up(self) -> bool:
-        """Whether it counts as running; one that nobody can ask does."""
-        return self.role != "down"
+        """Whether it counts for a quorum; one that nobody can ask does."""
+        return self.role not in ("cut-off", "down")
 
     @property
     def is_late(self) -> bool:
@@ -67,12 +68,15 @@ def standings(members: Sequence[Member], answers: Collection[Answer]) -> Sequenc
     """
     if not members:
         found = [
-            Standing(address_of(each.endpoint), "down", trouble=each.trouble) for each in answers
+            Standing(
+                address_of(each.endpoint), None if each.is_unknown else "down", trouble=each.trouble
+            )
+            for each in answers
         ]
         return sorted(found, key=_name)
     current = [each.status for each in answers if each.is_up and each.status]
     latest = max((status.raft_index for status in current), default=0)
-    leader = max(current, key=lambda status: (status.raft_term, status.leader != 0), default=None)
+    leader = max(current, key=lambda status: (status.leader != 0, status.raft_term), default=None)
     names = names_of(members)
     return sorted(
         (
@@ -105,6 +109,8 @@ def _standing(
         return Standing(name, None, member.learner, id=member.id, trouble=why)
     if not answer.is_up or answer.status is None:
         return Standing(name, "down", member.learner, id=member.id, trouble=answer.trouble)
+    if follows is not None and follows.leader and not answer.status.leader:
+        return Standing(name, "cut-off", member.learner, id=member.id)
     behind = 0 if answer.trouble else max(latest - answer.status.raft_applied_index, 0)
     role: Role = "learns" if member.learner else "behind" if behind > LAG_ENTRIES else "follows"
     return Standing(name, role, member.learner, behind, member.id)
@@ -129,7 +135,9 @@ def _noted(notes: Notes, seconds: float) -> Iterator[Standing]:
         if role is None or role == "removed":
             continue
         before = [each.role for each in changes if each.seconds <= seconds]
-        is_learner = [each for each in before if each not in ("down", "unseen")][-1:] == ["learns"]
+        is_learner = [each for each in before if each not in ("cut-off", "down", "unseen")][
+            -1:
+        ] == ["learns"]
         yield Standing(name, role, is_learner, LAG_ENTRIES + 1 if role == "behind" else 0)
 
 

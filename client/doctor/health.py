@@ -9,7 +9,6 @@ from ..operations.maintenance import AlarmType
 from ..operations.members import Member
 from .findings import Finding, note, problem, warning
 from .observations import Observations
-from .text import Text
 
 MIB: Final = 1 << 20
 USUAL_QUOTA_BYTES: Final = 2048 * MIB
@@ -106,11 +105,18 @@ def _down(voters: Sequence[Member], seen: Observations) -> Finding:
 
 def _learners(seen: Observations) -> Iterator[Finding]:
     learners = [member for member in seen.members if member.learner]
-    if learners:
+    for member in learners:
+        if not member.name:
+            yield note(
+                "The member at {urls} was added, and never started.",
+                advice="Start it, or remove it.",
+                urls=tuple(member.peer_urls),
+            )
+    if names := tuple(member.name for member in learners if member.name):
         yield note(
             "{names}: a learner, which does not vote.",
             advice="If it is to stay, promote it: pinwheel member promote.",
-            names=tuple(member.name or Text("one not started") for member in learners),
+            names=names,
         )
 
 

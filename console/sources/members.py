@@ -9,6 +9,7 @@ from typing import Final
 
 from ...client.doctor.observations import address_of
 from ...client.doctor.observe import HANGS
+from ...client.endpoint_view import LinkState
 from ...client.errors import (
     CallError,
     EtcdError,
@@ -20,7 +21,7 @@ from ...client.errors import (
 from ...client.operations.members import Member
 from ..notes import Notes
 from ..reader import Reader
-from ..standing import Answer, Standing, standings
+from ..standing import NO_TOKEN, Answer, Standing, standings
 from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0
@@ -72,10 +73,21 @@ class Members(Source):
         except PermissionDenied as error:
             answer = Answer(url, None, is_up=True, trouble=error.text)
         except EtcdError as error:
-            answer = Answer(url, before.status, _is_still_up(before, error), _reason(error, url))
+            if self._lacks_token(url, error):
+                is_again = before.is_up and before.status is None  # one login may just be slow
+                answer = Answer(url, None, is_up=True, trouble=NO_TOKEN if is_again else "")
+            else:
+                is_up = _is_still_up(before, error)
+                answer = Answer(url, before.status, is_up, _reason(error, url))
         else:
             answer = Answer(url, status, is_up=True)
         self.answers[url] = answer
+
+    def _lacks_token(self, url: str, error: EtcdError) -> bool:
+        """Whether a member runs, and was not asked: without a quorum nobody can log in."""
+        view = self.etcd.endpoints.get(url)
+        is_connected = view is not None and view.state is LinkState.READY
+        return is_connected and isinstance(error, NotSent) and "no token" in error.text
 
     def _note(self) -> None:
         """Note what each member does."""

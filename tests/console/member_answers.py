@@ -38,13 +38,14 @@ def answer(of, applied=100, *, is_up=True, trouble="", **more):
 
 
 def cluster(text):
-    """Return members by a letter each: leads, follows, behind, Very behind, down, learner, ?."""
+    """Return members by a letter: leads, follows, behind, Very, down, cut off, learner, ?."""
     kinds = {
         "L": ("leads", False, 0),
         "f": ("follows", False, 5),
         "b": ("behind", False, 2000),
         "V": ("behind", False, 9000),
         "d": ("down", False, 0),
+        "c": ("cut-off", False, 0),
         "l": ("learns", True, 0),
         "?": (None, False, 0),
     }

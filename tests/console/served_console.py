@@ -6,12 +6,21 @@ import asyncio
 import json
 import socket
 import threading
+from contextlib import nullcontext
 from http.client import HTTPConnection
 
 import uvicorn
+from real_etcds import ETCD
 
 from etcd_pinwheel.client.aio.client import AsyncClient
 from etcd_pinwheel.console import console
+from etcd_pinwheel.server_stub.local import LocalCluster
+
+
+def new_cluster(make, *flags, **options):
+    """Return a cluster of ``ours`` or of ``etcd``; ``options`` are those of LocalCluster."""
+    binary = ETCD if make == "etcd" else None
+    return LocalCluster("--unsafe-no-fsync", *flags, binary=binary, **options)
 
 
 class ServedConsole:
@@ -36,9 +45,13 @@ class ServedConsole:
         """Return what is served."""
         return console(etcd, **self._options)
 
+    def beside(self, etcd):
+        """Return what runs while it is served."""
+        return nullcontext()
+
     async def _serve(self):
         try:
-            async with AsyncClient(self._endpoints, **self._client) as etcd:
+            async with AsyncClient(self._endpoints, **self._client) as etcd, self.beside(etcd):
                 options = {"log_level": "critical", "timeout_graceful_shutdown": 1}
                 self._server = uvicorn.Server(uvicorn.Config(self.application(etcd), **options))
                 self._made.set()

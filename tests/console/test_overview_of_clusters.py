@@ -8,7 +8,7 @@ from http.client import HTTPConnection
 
 import pytest
 from secured.newer_status import guarded_status
-from served_console import ServedConsole
+from served_console import ServedConsole, new_cluster
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local.cluster import LocalCluster
@@ -17,9 +17,8 @@ pytestmark = [pytest.mark.process, pytest.mark.slow]
 
 
 @pytest.fixture(autouse=True)
-def console_in_a_hurry(tmp_path, monkeypatch):
+def console_in_a_hurry(monkeypatch):
     """Members are asked ten times a second."""
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr("etcd_pinwheel.console.sources.members.INTERVAL_SECONDS", 0.1)
 
 
@@ -109,3 +108,30 @@ def test_a_user_who_may_not_ask_for_the_status():
             assert (view["title"][0], roles(view)) == (["overview.fine"], ["is-unknown"] * 3)
             assert any("The user 'ann' lacks the role root" in text for text in texts(view))
             assert not any("down" in text or "reached" in text for text in texts(view))
+
+
+@pytest.mark.parametrize("make", ["ours", "etcd"])
+def test_a_leader_is_cut_off(make):
+    with new_cluster(make, partitions=True) as cluster, ServedConsole(cluster.endpoints) as console:
+        former = cluster.wait_for_leader()
+        cluster.isolate(former)
+        view = until(console, lambda view: view["title"][1] == ["overview.cut-off", [former.name]])
+        stops = {name: said[0][0] for name, _, said in view["ifs"] if name != former.name}
+        assert set(stops.values()) == {"overview.if-over"}
+        assert ["lead", former.name] not in view["may"]
+
+
+@pytest.mark.parametrize("make", ["ours", "etcd"])
+def test_without_a_quorum_nobody_can_log_in(make):
+    with new_cluster(make, "--bcrypt-cost=4") as cluster:
+        with Client(cluster.endpoints) as etcd:
+            etcd.auth.add_user("root", "secret")
+            etcd.auth.grant_role("root", "root")
+            etcd.auth.enable()
+        for member in cluster.members[:2]:
+            member.kill()
+        root = {"username": "root", "password": "secret"}
+        with ServedConsole(cluster.endpoints, client=root) as console:
+            view = until(console, lambda view: view["title"][1][0] == "overview.no-quorum")
+            down, *needed = view["title"][1][1:]
+            assert (len(down), needed) == (2, [2, 3])

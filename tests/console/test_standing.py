@@ -100,3 +100,10 @@ def test_the_past_is_what_was_noted():
     assert (alder.role, alder.is_late) == ("behind", True)
     assert (dogwood.role, dogwood.is_learner) == ("down", True)
     assert [each.name for each in standings_at(notes, 1025)] == ["alder"]
+
+
+@pytest.mark.parametrize("term", [4, 9])
+def test_a_member_without_the_leader_of_the_others_is_cut_off(term):
+    """Without pre-votes its term runs ahead."""
+    found = roles(answer(ALDER), answer(BIRCH), answer(CEDAR, leader=0, term=term))
+    assert found == {"alder": "leads", "birch": "follows", "cedar": "cut-off"}

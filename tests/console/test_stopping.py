@@ -70,3 +70,7 @@ def test_in_the_picture_what_is_left_waits_without_a_quorum():
 def test_the_real_leader_is_drawn_first(stopped):
     drawn = picture(cluster("fLf"), stopped)
     assert [each.name for each in drawn.members] == ["birch", "alder", "cedar"]
+
+
+def test_a_member_that_is_cut_off_is_no_reserve():
+    assert consequence(cluster("Lfc"), ["birch"]) == [["overview.if-over", 1]]

@@ -54,6 +54,7 @@ const Roles = ({ may }) => html`<p class="quiet roles">${t('overview.roles')}</p
 /** What the doctor has found; of the past nobody knows it. */
 function Findings({ findings, checked, isOpen }) {
   if (!findings) return html`<section class="findings"><p class="quiet">${t('overview.as-then')}</p></section>`;
+  const isMild = findings.length > 0 && findings.every(({ severity }) => severity !== 'problem'); // a problem may hide others
   return html`<section class="findings">
     <h2>${t(findings.length ? 'overview.worth' : 'overview.nothing')}</h2>
     ${findings.map(
@@ -68,7 +69,7 @@ function Findings({ findings, checked, isOpen }) {
       }
       ${advice.text && html`<p class="do"><${Plain} text=${translated(advice)} /></p>`}</article>`,
     )}
-    <p class="quiet">${checked ? t(findings.length ? 'overview.checked-others' : 'overview.checked', ago(checked)) : t('overview.checking')}</p>
+    <p class="quiet">${checked ? t(isMild ? 'overview.checked-others' : 'overview.checked', ago(checked)) : t('overview.checking')}</p>
     ${isOpen && html`<p class="quiet"><a href=${href('users')}>${t('overview.open')}</a></p>`}
   </section>`;
 }

@@ -80,7 +80,6 @@ export default {
     '{voters} 个有投票权的成员还剩 {left} 个，而写入需要 {quorum} 个。',
   'Start what is down, or replace it, one member at a time.': '请重新启动已停止的成员，或者更换它们，每次一个。',
   '{names}: a learner, which does not vote.': '{names}：学习者（learner），没有投票权。',
-  'one not started': '一个未启动的成员',
   'If it is to stay, promote it: pinwheel member promote.':
     '如果要长期保留，请将它提升为有投票权的成员：pinwheel member promote。',
   'The cluster is being downgraded to {version}.': '集群正在降级到 {version}。',

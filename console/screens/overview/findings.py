@@ -46,7 +46,7 @@ def observed(
 def _facts(answer: Answer, before: EndpointFacts | None) -> EndpointFacts:
     facts = before or EndpointFacts(answer.endpoint)
     if answer.is_unknown:
-        return replace(facts, is_for_root=answer.is_up)
+        return replace(facts, is_for_root=True, trouble="") if answer.is_up else facts
     if answer.is_up:
         return replace(facts, status=answer.status, trouble="")
     return replace(facts, status=None, seconds=None, trouble=facts.trouble or answer.trouble)

@@ -8,7 +8,7 @@ from typing import Final
 from ....client.operations.maintenance import Alarm, AlarmType
 from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
-from ...standing import Standing
+from ...standing import NO_TOKEN, NOT_STARTED, Standing
 from .stopping import Cluster, without
 
 NEAR_QUOTA: Final = 0.8
@@ -52,6 +52,8 @@ def _stopped(members: Sequence[Standing], now: Cluster, store: Store) -> Sequenc
         return [say("overview.stopped"), say("overview.no-quorum", down, now.quorum, now.voters)]
     if not now.leaders and any(each.role for each in members):
         return [say("overview.stopped"), say("overview.no-leader")]
+    if all(each.trouble == NO_TOKEN for each in now.running):
+        return [say("overview.stopped"), say("overview.no-token")]
     if full := _with_alarm(members, store, AlarmType.NOSPACE):
         return [say("overview.stopped"), say("overview.no-space", full)]
     return ()
@@ -61,7 +63,9 @@ def _notable(
     members: Sequence[Standing], now: Cluster, store: Store, worst: Mapping[str, int]
 ) -> Sentence:
     """Say the worst thing that does not stop changes."""
-    down = [each.name for each in members if not each.is_up]
+    down = [each.name for each in members if each.role == "down" and each.trouble != NOT_STARTED]
+    cut_off = [each.name for each in members if each.role == "cut-off"]
+    absent = sum(each.trouble == NOT_STARTED for each in members)
     waiting = [each.name for each in members if each.role is None and not each.trouble]
     late = [each.name for each in members if each.is_late and not each.is_learner]
     learning = [each.name for each in members if each.is_late and each.is_learner]
@@ -70,6 +74,8 @@ def _notable(
     found = (
         (corrupt, say("overview.corrupt", corrupt)),
         (down, say("overview.down", down, now.spare)),
+        (cut_off, say("overview.cut-off", cut_off)),
+        (absent, say("overview.not-started", absent)),
         (store.share > NEAR_QUOTA, say("overview.near-quota", round(store.share * 100))),
         (worst.get("problem"), say("overview.look", worst.get("problem", 0))),
         (late, say("overview.late", late)),

@@ -14,7 +14,12 @@ from ...timeline import Lane, Look, Mark, Segment, Timeline
 MOST_LANES: Final = 9
 MOST_CHANGES: Final = 200
 """Of more only the latest ones of each member are shown."""
-LOOKS: Final[Mapping[Role, Look]] = {"leads": "live", "behind": "warn", "down": "warn"}
+LOOKS: Final[Mapping[Role, Look]] = {
+    "leads": "live",
+    "behind": "warn",
+    "cut-off": "warn",
+    "down": "warn",
+}
 
 
 def timeline(notes: Notes, present: Collection[str]) -> Timeline:

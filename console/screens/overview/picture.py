@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 
 from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
-from ...standing import Standing
+from ...standing import NOT_STARTED, Standing
 from .stopping import Cluster, without
 
 
@@ -58,6 +58,10 @@ def picture(members: Sequence[Standing], stopped: Collection[str]) -> Picture:
 
 
 def _what(member: Standing, cluster: Cluster, leader: str, stopped: Collection[str]) -> Sentence:
+    if member.role == "cut-off":
+        return say("overview.is-cut-off")
+    if member.trouble == NOT_STARTED:
+        return say("overview.is-not-started")
     if not member.is_up:
         return say("overview.is-down")
     if member.name in stopped:
