@@ -142,7 +142,7 @@ class Api:
         look = visitor.look(Moment(), {})
         writer = Writer(visitor.etcd, author, self._place.models, self._place.word, look)
         done = await action(writer, Fields(await body_of(request)))
-        who = visitor.etcd.config.username or author
+        who = visitor.etcd.config.username or author or "no user"
         _log.info("%s: %s, by %s, revision %d", name, done.about, who, done.revision)
         return {"said": done.said, "undo": done.undo, "rest": done.rest}
 

@@ -13,6 +13,8 @@ from starlette.types import Receive, Scope, Send
 
 UNREAD_SECONDS: Final = 30.0
 """A page that does not read for so long is dropped. It begins again by itself."""
+BEAT_SECONDS: Final = 3.0
+"""How often an empty message tells the page that the console is there, however slow etcd is."""
 LOOK_SECONDS: Final = 0.5
 HEADERS: Final = [
     (b"content-type", b"text/event-stream; charset=utf-8"),
@@ -30,7 +32,7 @@ class EventStream:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         await send({"type": "http.response.start", "status": 200, "headers": HEADERS})
-        works = [self._send(send), _page_left(receive), _server_ends()]
+        works = [self._send(send), _beat(send), _page_left(receive), _server_ends()]
         tasks = [asyncio.ensure_future(work) for work in works]
         try:
             await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -45,9 +47,19 @@ class EventStream:
 
     async def _send(self, send: Send) -> None:
         async for message in self._messages:
-            body = f"data: {message}\n\n".encode()
-            async with asyncio.timeout(UNREAD_SECONDS):
-                await send({"type": "http.response.body", "body": body, "more_body": True})
+            await _send_event(send, message)
+
+
+async def _beat(send: Send) -> None:
+    while True:
+        await asyncio.sleep(BEAT_SECONDS)
+        await _send_event(send, "{}")
+
+
+async def _send_event(send: Send, message: str) -> None:
+    body = f"data: {message}\n\n".encode()
+    async with asyncio.timeout(UNREAD_SECONDS):
+        await send({"type": "http.response.body", "body": body, "more_body": True})
 
 
 async def _page_left(receive: Receive) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Hashable, Mapping
+from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, TypeVar
 
@@ -84,8 +84,7 @@ class Look:
         patience_seconds: float = FIRST_ANSWER_SECONDS,
     ) -> S:
         """Return what is known of a thing, as soon as anything is. Raises why nothing is."""
-        self._needed.add(self._sources.use(kind, *about))
-        return await self._use(kind, *about, patience_seconds=patience_seconds)
+        return await self._use(kind, about, patience_seconds, is_needed=True)
 
     async def use_if_known(
         self, kind: Callable[..., S], *about: Hashable, patience_seconds: float = 0.0
@@ -95,19 +94,25 @@ class Look:
         The view is made again when there is more. Why there is not, the page does not tell.
         """
         try:
-            return await self._use(kind, *about, patience_seconds=patience_seconds)
+            return await self._use(kind, about, patience_seconds, is_needed=False)
         except (EtcdError, TimeoutError):
             return None
 
-    async def _use(self, kind: Callable[..., S], *about: Hashable, patience_seconds: float) -> S:
-        source = self._sources.use(kind, *about)
-        try:
-            await source.known(patience_seconds)
-            if self.revision:
-                await source.reach(self.revision)
-        finally:
-            self._used.setdefault(source, source.changes)
-        return source
+    async def _use(
+        self, kind: Callable[..., S], about: Sequence[Hashable], seconds: float, *, is_needed: bool
+    ) -> S:
+        while True:
+            source = self._sources.use(kind, *about)
+            if is_needed:
+                self._needed.add(source)
+            try:
+                await source.known(seconds)
+                if self.revision:
+                    await source.reach(self.revision)
+            finally:
+                self._used.setdefault(source, source.changes)
+            if not source.is_dropped:
+                return source
 
     async def present(self) -> Present:
         """Return the latest revision, and what this person may read."""

@@ -10,15 +10,17 @@ from typing import Any, Final
 from .json_text import as_json
 from .look import Look, Moment
 from .screen import Screen
-from .troubles import EXPECTED, trouble_of
+from .troubles import EXPECTED, kind_of, trouble_of
 from .visitor import Visitor
 
 PAUSE_SECONDS: Final = 0.25
 """Changes within this time are sent together."""
 LONGEST_SECONDS: Final = 5.0
-"""After so long there is a message in any case: so the page knows that it is current."""
+"""After so long a view is made again in any case: some of it depends on the time."""
 NOTES_SECONDS: Final = 30.0
 """How often the notes are sent; between them the page makes its own."""
+STREAM_SECONDS: Final = 60.0
+
 KEPT: Final = frozenset({"view", "clock"})
 """What the page keeps until it gets another one."""
 
@@ -36,7 +38,13 @@ async def message(
     trouble = trouble or next(filter(None, (source.trouble for source in look.needed)), None)
     if trouble is not None:
         told["trouble"] = trouble_of(trouble)
+        if kind_of(trouble) in ("denied", "login"):
+            told["view"] = None  # the page keeps the last one otherwise
+        elif since := look.stale_since:
+            told["since"] = round(since * 1000)
     present = await look.present_if_known()
+    if present is not None and (keys := screen.keys):
+        told["partly"] = not any(each.part(keys) == keys for each in present.readable)
     if present is not None and (latest := look.notes.latest):
         told["clock"] = {"first": present.first_revision, "revision": latest.revision}
         if with_notes:
@@ -50,10 +58,14 @@ async def message(
 async def messages(
     visitor: Visitor, screen: Screen, thing: str, options: Mapping[str, str]
 ) -> AsyncIterator[str]:
-    """Yield a message now, and after each change; what is the same as before is left out."""
+    """Yield a message now, and after each change; what is the same as before is left out.
+
+    The last one has the page ask again: so a program's sign-on decides anew whether it may.
+    """
+    end = time.monotonic() + STREAM_SECONDS
     kept: dict[str, str] = {}
     notes_told = float("-inf")
-    while True:
+    while time.monotonic() < end:
         look = visitor.look(Moment(), options)
         is_due = time.monotonic() - notes_told >= NOTES_SECONDS
         told = await message(look, screen, thing, with_notes=is_due)
@@ -65,3 +77,4 @@ async def messages(
         kept |= {name: part for name, part in new.items() if name in KEPT}
         await asyncio.sleep(PAUSE_SECONDS)
         await look.changed(LONGEST_SECONDS)
+    yield as_json({"again": True})

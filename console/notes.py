@@ -49,6 +49,7 @@ class Notes:
         """``folder``: where they are kept; None: nowhere."""
         self._folder = folder
         self._clock = clock
+        self.cluster_id: int | None = None
         self._file: NotesFile | None = None
         self._notes: list[Note] = []
         self.roles: dict[str, list[RoleChange]] = {}
@@ -58,10 +59,14 @@ class Notes:
 
     def open(self, cluster_id: int) -> None:
         """Take over what was kept about this cluster, once it is known which one it is."""
-        if self._folder is None or self._file is not None:
+        if cluster_id == self.cluster_id:
+            return
+        if self.cluster_id is not None:  # another one has taken its place
+            self._notes, self.roles, self._kept_at = [], {}, 0.0
+        self.cluster_id = cluster_id
+        if self._folder is None:
             return
         self._file = NotesFile(self._folder, cluster_id)
-        self._notes, self.roles, self._kept_at = [], {}, 0.0
         for line in self._file.read():
             self._roles_seen_at = line.seconds
             if isinstance(line, NewRoles):

@@ -9,6 +9,7 @@ from typing import Any, TypeAlias
 from ..client.aio.client import AsyncClient
 from ..lazy_dataclasses import dataclass
 from .fields import Fields
+from .key_range import KeyRange
 from .look import Look
 from .sentences import Sentence
 
@@ -74,3 +75,5 @@ class Screen:
     It gets a look, and so cannot write."""
     actions: Mapping[str, Action] = field(default_factory=dict)
     """What can be done, by its name in the address."""
+    keys: KeyRange | None = None
+    """Where it looks for what it shows. Who may read only some of them is told so."""

@@ -27,7 +27,7 @@ function App({ place, enter }) {
   const name = Object.hasOwn(SCREENS, route.screen) ? route.screen : 'overview';
   const screen = SCREENS[name];
   const { at, thing, options } = route;
-  const { view, trouble, lost } = useView(name, thing, at, options);
+  const { view, isPartial, trouble, lost } = useView(name, thing, at, options);
   const timeline = view?.timeline ?? NOTHING;
   const isPast = at !== null;
   const latest = useRef();
@@ -88,6 +88,7 @@ function App({ place, enter }) {
     <${Header} place=${place} screens=${Object.keys(SCREENS)} name=${name} at=${at} setAt=${setAt} find=${() => setFinding(true)} redraw=${() => again((n) => n + 1)} turning=${!isPast && !lost} />
     <main class="screen-${name} ${thing ? 'has-thing' : ''}">
       ${trouble && html`<p class="trouble" role="status">${t(`trouble.${trouble.kind}`, trouble.text)}</p>`}
+      ${isPartial && !trouble && html`<p class="trouble">${t('partly')}</p>`}
       ${view ? html`<${screen.Screen} key=${name} view=${view} ...${tools} />` : !trouble && html`<p class="waiting">${t('waiting')}</p>`}
     </main>
     <${TimeLine} timeline=${timeline} lost=${lost} at=${at} setAt=${setAt} hint=${name === 'overview' && t('pull')} />
@@ -102,7 +103,7 @@ function Start() {
     try {
       setFound({ place: await read('api/console'), since: Date.now() });
     } catch (error) {
-      setFound({ trouble: error instanceof Refused ? error.trouble : { kind: 'away', text: '' } });
+      setFound({ trouble: error instanceof Refused ? error.trouble : { kind: 'between', text: '' } });
     }
   };
   useEffect(() => {

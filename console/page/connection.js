@@ -1,9 +1,11 @@
 // How the page talks to the console. All addresses are relative, so that it works under any path.
 import { useEffect, useRef, useState } from './ui.js';
-import { setClock } from './time/clock.js';
+import { now, setClock } from './time/clock.js';
 
 const RETRY_MS = 3000;
+const SILENT_MS = 8000; // the console says something every three seconds
 const DRAG_MS = 40;
+const AWAY = ['away', 'between', 'sign-on']; // troubles in which what is shown gets old
 
 /** Return the address of something that a screen reads. */
 export function address(screen, name, thing = '', at = null, options = {}) {
@@ -28,14 +30,16 @@ async function answerOf(response) {
   try {
     answer = text ? JSON.parse(text) : {};
   } catch {
-    answer = { trouble: { kind: 'away', text } };
+    // it is not the console that has answered
   }
-  if (!response.ok) throw new Refused(answer.trouble || answer.cannot ? answer : { trouble: { kind: 'away', text } });
-  return answer;
+  if (response.ok && answer) return answer;
+  if (answer?.trouble || answer?.cannot) throw new Refused(answer);
+  const isSignOn = response.type === 'opaqueredirect' || [401, 403].includes(response.status);
+  throw new Refused({ trouble: { kind: isSignOn ? 'sign-on' : 'between', text: `HTTP ${response.status}` } });
 }
 
-/** Read something once. */
-export const read = async (url, options) => answerOf(await fetch(url, options));
+/** Read something once. Only a sign-on in front of the console redirects. */
+export const read = async (url, options) => answerOf(await fetch(url, { redirect: 'manual', ...options }));
 
 /** Have the console do something. Throws Refused. */
 export const act = (screen, name, fields) =>
@@ -46,8 +50,8 @@ export const act = (screen, name, fields) =>
   });
 
 /**
- * Follow a view. Returns `{ view, trouble, lost }`: the latest view, why there is none or an old one, and since when
- * the console has not been reached.
+ * Follow a view. Returns `{ view, isPartial, trouble, lost }`: the latest view, whether this person's rights hide a part
+ * of it, why there is none or an old one, and of when it is then.
  */
 export function useView(screen, thing, at, options) {
   const wanted = JSON.stringify([screen, thing, at, options]);
@@ -61,12 +65,14 @@ export function useView(screen, thing, at, options) {
     setShown((before) => ({
       screen,
       thing,
-      view: message.view ?? (before.screen === screen && before.thing === thing ? before.view : null),
+      view: 'view' in message ? message.view : before.screen === screen && before.thing === thing ? before.view : null,
+      isPartial: message.partly,
       trouble,
-      lost: trouble?.kind === 'away' ? (before.lost ?? Date.now()) : null,
+      lost: AWAY.includes(trouble?.kind) ? (message.since ?? before.lost ?? now()) : null,
     }));
   };
-  const lose = () => setShown((before) => ({ ...before, lost: before.lost ?? Date.now() }));
+  const lose = (ago = 0) =>
+    setShown((before) => ({ ...before, trouble: { kind: 'between', text: '' }, lost: before.lost ?? now() - ago }));
   useEffect(
     () =>
       at === null
@@ -74,7 +80,7 @@ export function useView(screen, thing, at, options) {
         : once(address(screen, '', thing, at, options), take, lose),
     [wanted],
   );
-  return shown.screen === screen ? shown : { lost: shown.lost };
+  return shown.screen === screen ? shown : { lost: shown.lost, trouble: shown.lost && shown.trouble };
 }
 
 /**
@@ -113,10 +119,23 @@ function follow(url, take, lose) {
     source?.close();
     source = null;
   };
+  const listen = () => {
+    clearTimeout(timer);
+    timer = setTimeout(() => {
+      lose(SILENT_MS); // a console that hangs, or a network that drops everything, closes no connection
+      open();
+    }, SILENT_MS);
+  };
   const open = () => {
     close();
+    listen();
     source = new EventSource(url);
-    source.onmessage = (event) => take(JSON.parse(event.data));
+    source.onmessage = (event) => {
+      const message = JSON.parse(event.data);
+      if (message.again) return open();
+      listen();
+      if (message.now) take(message);
+    };
     source.onerror = async () => {
       close();
       timer = setTimeout(open, RETRY_MS);

@@ -29,7 +29,7 @@ function useSearch(text, at) {
           await pause(view ? AGAIN_MS : RETRY_MS);
         } catch (error) {
           if (stopping.signal.aborted) return;
-          setShown({ text, trouble: error instanceof Refused ? error.trouble : { kind: 'away', text: '' } });
+          setShown({ text, trouble: error instanceof Refused ? error.trouble : { kind: 'between', text: '' } });
           await pause(RETRY_MS);
         }
       }

@@ -13,10 +13,8 @@ export function LogIn({ done }) {
       await act('login', '', { user, password });
       done();
     } catch (error) {
-      const trouble = error instanceof Refused ? error.trouble : null;
-      setWrong(
-        trouble?.kind === 'login' ? t('login.wrong') : t(`trouble.${trouble?.kind ?? 'away'}`, trouble?.text ?? ''),
-      );
+      const { kind, text } = error instanceof Refused ? error.trouble : { kind: 'between', text: '' };
+      setWrong(t({ login: 'login.wrong', away: 'login.away' }[kind] ?? `trouble.${kind}`, text));
     }
   };
   return html`<main class="outside"><${Wheel} size=${40} /><h1>${t('login.title')}</h1>

@@ -9,6 +9,7 @@ from time import time
 from typing import Final
 
 from ...lazy_dataclasses import dataclass
+from ..key_range import ALL_KEYS
 from ..look import Look
 from ..names import folder_name, name_of
 from ..notes import Notes
@@ -176,4 +177,4 @@ def _name(name: bytes) -> str:
     return folder_name(name) if name.endswith(b"/") else name_of(name)
 
 
-SCREEN: Final = Screen(view)
+SCREEN: Final = Screen(view, keys=ALL_KEYS)

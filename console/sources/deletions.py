@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from .past import Past
-from .versions import Version, Versions
+from .versions import Version
 
 
 class Deletions(Past):
@@ -19,11 +19,6 @@ class Deletions(Past):
 
     filters = (WatchFilter.NOPUT,)
     most_versions = 100_000
-
-    async def follow(self) -> None:
-        self.versions = Versions()
-        present = await self.etcd.range(self.keys.start, self.keys.end, limit=1, keys_only=True)
-        await self.follow_from(present.revision)
 
     def take(self, events: Iterable[WatchEvent]) -> None:
         for event in events:

@@ -47,6 +47,8 @@ def state_of(view: EndpointView) -> State:
 class Endpoints(Source):
     """The client's endpoints, and what became of them since somebody looks."""
 
+    is_of_keys = False
+
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
         self.views: Mapping[str, EndpointView] = {}

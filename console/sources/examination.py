@@ -17,6 +17,8 @@ INTERVAL_SECONDS: Final = 15.0
 class Examination(Source):
     """Has the doctor look again and again."""
 
+    is_of_keys = False
+
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
         self.seen = Observations(())

@@ -6,13 +6,12 @@ from collections.abc import Iterable
 from typing import Final
 
 from ...client.registry.layouts import OwnLayout
-from ...client.settings.release import ROOT, Layer
+from ...client.settings.release import Layer
 from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from .past import Past
 
 MOST_REVISIONS: Final = 100_000
-SETTINGS: Final = KeyRange.prefix(f"{ROOT}/".encode())
 SERVICES: Final = KeyRange.prefix(f"{OwnLayout().root}/".encode())
 
 
@@ -21,10 +20,6 @@ class Releases(Past):
 
     filters = (WatchFilter.NODELETE,)
     most_revisions = MOST_REVISIONS
-
-    async def follow(self) -> None:
-        present = await self.etcd.range(self.keys.start, self.keys.end, limit=1, keys_only=True)
-        await self.follow_from(present.revision)
 
     def take(self, events: Iterable[WatchEvent]) -> None:
         super().take(event for event in events if layer_of(event.key) is not None)
@@ -44,7 +39,3 @@ class Departures(Past):
 
     filters = (WatchFilter.NOPUT,)
     most_revisions = MOST_REVISIONS
-
-    async def follow(self) -> None:
-        present = await self.etcd.range(self.keys.start, self.keys.end, limit=1, keys_only=True)
-        await self.follow_from(present.revision)

@@ -33,6 +33,8 @@ SHORT_SECONDS: Final = 0.3
 class Members(Source):
     """The members, and the last answer of each. One that hangs does not delay the others."""
 
+    is_of_keys = False
+
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
         self.members: Sequence[Member] = ()
@@ -94,7 +96,8 @@ class Members(Source):
         told = [each.status.header for each in self.answers.values() if each.status]
         if not told or not self.members:
             return
-        self.notes.open(told[0].cluster_id)
+        if self.notes.cluster_id is None:  # without a quorum nothing else tells it
+            self.notes.open(told[0].cluster_id)
         present = {each.name: each.role for each in self.standings}
         roles = {name: present.get(name, "removed") for name in [*self.notes.roles, *present]}
         self.notes.note_roles({name: role for name, role in roles.items() if role is not None})

@@ -21,17 +21,17 @@ STEP: Final = 0.02
 """How often progress is told: whenever another fiftieth is done."""
 
 
-async def first_revision(etcd: Reader, key: bytes) -> int:
+async def first_revision(etcd: Reader, key: bytes, known: int = 1) -> int:
     """Return the first revision that is left: 1, or the last one that was compacted.
 
-    ``key``: any that may be read.
+    ``key``: any that may be read. ``known``: which one it was before.
     """
     try:
-        await etcd.range(key, limit=1, keys_only=True, revision=1)
+        await etcd.range(key, limit=1, keys_only=True, revision=known)
     except Compacted:
         pass
     else:
-        return 1
+        return known
     try:
         async with etcd.watch(key, start_revision=1, require_leader=False) as watch:
             await watch.next_event()  # there is none; and only a watch tells what is left
@@ -105,9 +105,18 @@ class Past(Source):
         """Wait until the changes from a revision on are known, but not for a very long history."""
         deadline = monotonic() + REACH_SECONDS
         while revision < self.versions.since and self.progress is not None:
-            if (left := deadline - monotonic()) <= 0:
+            if self.is_dropped or (left := deadline - monotonic()) <= 0:
                 return
             await self.next_change(left)
+
+    async def follow(self) -> None:
+        """Follow the changes alone. A subclass that needs the present keys reads those first."""
+        self.versions = Versions()
+        await self.follow_from(await self.latest_revision())
+
+    async def latest_revision(self) -> int:
+        """Return the revision of now."""
+        return (await self.etcd.range(self.keys.start, limit=1, keys_only=True)).revision
 
     async def follow_from(self, revision: int) -> None:
         """Follow the keys from the next revision on, and read what was until then."""

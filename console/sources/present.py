@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from time import monotonic
 from typing import Final
 
 from ...client.errors import PermissionDenied, Refused
@@ -16,31 +15,39 @@ from .past import first_revision
 from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0
-COMPACTION_SECONDS: Final = 60.0
-"""How often to look whether the beginning of the history was compacted."""
 
 
 class Present(Source):
     """What every page needs to know."""
 
+    is_of_keys = False
+
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
+        self._cluster_id = 0
         self.revision = 0
         self.first_revision = 0
         self.readable: Sequence[KeyRange] = ()
         self.writable: Sequence[KeyRange] = ()
 
     async def follow(self) -> None:
-        looked_at = float("-inf")
         while True:
-            if monotonic() - looked_at > COMPACTION_SECONDS:
-                self.readable, self.writable = await _rights(self.etcd)
-                self.first_revision = await first_revision(self.etcd, self.readable[0].start)
-                looked_at = monotonic()
-            page = await self.etcd.range(self.readable[0].start, limit=1, keys_only=True)
-            self.notes.open(page.header.cluster_id)
+            readable, writable = await _rights(self.etcd)
+            key = readable[0].start
+            page = await self.etcd.range(key, limit=1, keys_only=True)
+            cluster_id = page.header.cluster_id
+            is_same_store = cluster_id == self._cluster_id and page.revision >= self.revision
+            self.notes.open(cluster_id)
             self.notes.note(page.revision)
-            self.revision = page.revision
+            first = await first_revision(
+                self.etcd, key, self.first_revision if is_same_store else 1
+            )
+            # A watch outlives its user's rights, and what it has told outlives a compaction
+            is_same = is_same_store and (readable, first) == (self.readable, self.first_revision)
+            if self.revision and not is_same:
+                self.drop_keys()
+            self._cluster_id, self.revision, self.first_revision = cluster_id, page.revision, first
+            self.readable, self.writable = readable, writable
             self.changed()
             await asyncio.sleep(INTERVAL_SECONDS)
 

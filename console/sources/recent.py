@@ -35,11 +35,7 @@ class Recent(Past):
 
     async def follow(self) -> None:
         self._bursts, self._taken = Bursts(), 0
-        await self.follow_from(await self._latest_revision())
-
-    async def _latest_revision(self) -> int:
-        page = await self.etcd.range(self.keys.start, self.keys.end, limit=1, keys_only=True)
-        return page.revision
+        await super().follow()
 
     def take(self, events: Iterable[WatchEvent]) -> None:
         for event in events:
@@ -68,7 +64,7 @@ class Before(Recent):
     async def follow(self) -> None:
         self._bursts, self._taken = Bursts(), 0
         self.progress = 1.0  # nothing is told before all of it is there
-        await self._read_earlier(min(self._last, await self._latest_revision()))
+        await self._read_earlier(min(self._last, await self.latest_revision()))
 
 
 def _what(event: WatchEvent) -> What:

@@ -7,9 +7,9 @@ import logging
 from collections.abc import Callable, Coroutine, Hashable
 from contextlib import suppress
 from time import monotonic
-from typing import Any, Final, TypeVar, cast
+from typing import Any, ClassVar, Final, TypeVar, cast
 
-from ...client.errors import EtcdError
+from ...client.errors import EtcdError, PermissionDenied, Unauthenticated
 from ..notes import Notes
 from ..reader import Reader
 
@@ -25,12 +25,19 @@ _log = logging.getLogger("etcd_pinwheel.console")
 class Source:
     """Follows one thing. A subclass says how, and calls :meth:`changed` after each change."""
 
+    is_of_keys: ClassVar = True
+    """Whether what it has read is void after other rights, a compaction, or in another store."""
+
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         self.etcd = etcd
         self.notes = notes
         self.trouble: Exception | None = None
         """Why it is not up to date at the moment."""
         self.changes = 0
+        self.is_dropped = False
+        """Whether it follows nothing any more, and another one has to."""
+        self.drop_keys: Callable[[], None] = lambda: None
+        """Has this person's sources of keys begin anew."""
         self._has_answered = False
         self._known = asyncio.Event()
         self._waiting: set[asyncio.Event] = set()
@@ -50,7 +57,7 @@ class Source:
         with suppress(TimeoutError):
             async with asyncio.timeout(patience_seconds):
                 await self._known.wait()
-        if not self._has_answered:
+        if not self._has_answered and not self.is_dropped:
             raise self.trouble or TimeoutError("etcd has not answered yet")
 
     async def reach(self, revision: int) -> None:
@@ -72,6 +79,8 @@ class Source:
         while True:
             try:
                 return await self.follow()
+            except (PermissionDenied, Unauthenticated) as error:
+                self.trouble, self._has_answered = error, False  # what it has is not theirs to see
             except EtcdError as error:
                 self.trouble = error
             except Exception as error:
@@ -79,6 +88,11 @@ class Source:
                 self.trouble = error
             self._tell()
             await asyncio.sleep(PAUSE_SECONDS)
+
+    def drop(self) -> None:
+        """Tell the pages to look again."""
+        self.is_dropped = True
+        self._tell()
 
     def _tell(self) -> None:
         self.changes += 1
@@ -110,6 +124,7 @@ class Sources:
         name = (kind, about)
         if name not in self._sources:
             source = kind(self.etcd, self.notes, *about)
+            source.drop_keys = self._drop_keys
             self._sources[name] = source, _begin(source.keep_following())
         self._used_at[name] = monotonic()
         if self._sweeping is None:
@@ -124,10 +139,20 @@ class Sources:
         self._sweeping = None
         for name, used_at in list(self._used_at.items()):
             if monotonic() - used_at >= IDLE_SECONDS:
-                self._sources.pop(name)[1].cancel()
-                del self._used_at[name]
+                self._drop(name)
         if self._sources:
             self._sweep_later()
+
+    def _drop_keys(self) -> None:
+        for name, (source, _) in list(self._sources.items()):
+            if source.is_of_keys:
+                self._drop(name)
+
+    def _drop(self, name: Hashable) -> None:
+        source, task = self._sources.pop(name)
+        del self._used_at[name]
+        task.cancel()
+        source.drop()
 
     async def close(self) -> None:
         """Stop following everything."""

@@ -51,9 +51,11 @@ class Users(Source):
             if revision != self._revision or revision < 0:
                 rights = await self._read(is_enabled=is_enabled)
                 self._revision = revision
-                if rights != self.rights or not self.changes:
-                    self.rights = rights
+                is_new, self.rights = rights != self.rights or not self.changes, rights
+                if is_new:
                     self.changed()
+            if self.trouble:  # it is over
+                self.changed()
             await asyncio.sleep(INTERVAL_SECONDS)
 
     async def _status(self) -> tuple[bool, int]:

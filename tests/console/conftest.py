@@ -1,24 +1,45 @@
-"""A cluster and its console, shared by the tests of a process. Each test has keys of its own."""
+"""A cluster and its console, shared by the tests of a file. Each test has keys of its own."""
 
 from __future__ import annotations
 
 import sys
+from contextlib import ExitStack
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.server_stub.local.cluster import LocalCluster
 
 sys.path.insert(0, str(Path(__file__).parent))  # for served_console, which no package holds
 
-from served_console import ServedConsole
+from served_console import ServedConsole, new_cluster
 
 
-@pytest.fixture(scope="session")
-def console_cluster():
-    with LocalCluster(size=3) as cluster:
-        yield cluster
+@pytest.fixture(scope="module", autouse=True)
+def own_notes(tmp_path_factory):
+    """No test writes into the notes of the user who runs it."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
+@pytest.fixture
+def make():
+    """Whose members: ``ours`` or ``etcd``. The tests in the browser run on both."""
+    return "ours"
+
+
+@pytest.fixture(scope="module")
+def shared():
+    """Return a function that enters ``kind(*arguments)`` once for all tests of a file."""
+    with ExitStack() as entered:
+        yield cache(lambda kind, *arguments: entered.enter_context(kind(*arguments)))
+
+
+@pytest.fixture
+def console_cluster(shared, make):
+    return shared(new_cluster, make)
 
 
 @pytest.fixture
@@ -27,10 +48,11 @@ def etcd(console_cluster):
         yield client
 
 
-@pytest.fixture(scope="session")
-def served(console_cluster, tmp_path_factory):
+def allowing_everything(cluster):
+    return ServedConsole(cluster.endpoints, write=True, name="shop")
+
+
+@pytest.fixture
+def served(shared, console_cluster):
     """The console, with everything allowed, of a cluster called ``shop``."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
-        with ServedConsole(console_cluster.endpoints, write=True, name="shop") as console:
-            yield console
+    return shared(allowing_everything, console_cluster)

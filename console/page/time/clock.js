@@ -4,7 +4,7 @@
 
 let ahead = 0; // how far the server's clock is ahead of this machine's
 let first = 1; // the first revision that is left
-let latest = 1;
+let latest = 0; // etcd has not told it yet
 let notes = []; // [revision, time, whether nobody has looked since the note before], in order
 
 export const now = () => Date.now() + ahead;

@@ -127,7 +127,7 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
             lost && !isPast
               ? html`<strong class="is-warn">${t('lost')}</strong><small>${t('lost.since', clock({ time: lost }, true))}</small>`
               : html`<strong>${isPast ? clock(at) : html`<i class="pulse"></i>${t('now')}`}</strong>
-              <small>${isPast ? (isTimed(at) ? ago(at) : t('no-time')) : clock(null, true)}${revision !== null && html` · ${t('revision')} <span class="num">${number(revision)}</span>`}</small>`
+              <small>${isPast ? (isTimed(at) ? ago(at) : t('no-time')) : clock(null, true)}${revision > 0 && html` · ${t('revision')} <span class="num">${number(revision)}</span>`}</small>`
           }
         </div>
         <div class="steps">

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
+from ...key_range import ALL_KEYS
 from ...leases import lease_name, times_left
 from ...look import Look
 from ...names import name_of
@@ -107,5 +108,8 @@ async def _leases(look: Look, renewed: Collection[int]) -> Mapping[str, Any] | N
 
 
 SCREEN: Final = Screen(
-    view, reads={"left": times_left, "lease": keys_of_lease}, actions={"end": end_lease}
+    view,
+    reads={"left": times_left, "lease": keys_of_lease},
+    actions={"end": end_lease},
+    keys=ALL_KEYS,
 )

@@ -16,8 +16,9 @@ from ...look import Look
 from ...names import folder_name
 from ...notes import Notes
 from ...sentences import Sentence, say, when
+from ...sources.applications import ALL_SETTINGS
 from ...sources.deletions import Deletions
-from ...sources.lately import SERVICES, SETTINGS, Departures, Releases, layer_of
+from ...sources.lately import SERVICES, Departures, Releases, layer_of
 from ...sources.past import Past
 from ...sources.versions import Versions
 from ...timeline import Position
@@ -50,7 +51,7 @@ async def lately(look: Look, readable: Sequence[KeyRange]) -> Sequence[Event]:
     """Return the latest events until the moment that is looked at, the last one first."""
     notes = look.notes
     found = chain(
-        *(releases(each, notes) for each in await _known(look, Releases, readable, SETTINGS)),
+        *(releases(each, notes) for each in await _known(look, Releases, readable, ALL_SETTINGS)),
         *(departures(each, notes) for each in await _known(look, Departures, readable, SERVICES)),
         *(deleted_folders(each, notes) for each in await _known(look, Deletions, readable)),
         new_leaders(notes),

@@ -10,6 +10,7 @@ from ...leases import times_left
 from ...look import Look
 from ...screen import Screen, View
 from ...sentences import say, when
+from ...sources.lately import SERVICES
 from ...sources.lives import KnownInstance
 from ...sources.registrations import Formats, Registrations
 from ...timeline import Timeline
@@ -84,4 +85,4 @@ def _instances_shown(seen: Sequence[Seen], look: Look) -> Mapping[str, Any]:
     return {**there, **gone(seen, look.revision)}
 
 
-SCREEN: Final = Screen(view, reads={"left": times_left})
+SCREEN: Final = Screen(view, reads={"left": times_left}, keys=SERVICES)

@@ -14,7 +14,13 @@ from ...key_range import KeyRange
 from ...look import Look
 from ...screen import Screen, View
 from ...sentences import say
-from ...sources.applications import InForce, SettingsKeys, read_settings_keys, readable_settings
+from ...sources.applications import (
+    ALL_SETTINGS,
+    InForce,
+    SettingsKeys,
+    read_settings_keys,
+    readable_settings,
+)
 from ...sources.history import History
 from ...sources.releases import Listed, Releases
 from ...timeline import Timeline
@@ -195,4 +201,5 @@ SCREEN: Final = Screen(
         "again": actions.again,
         "promote": actions.promote,
     },
+    keys=ALL_SETTINGS,
 )

@@ -26,7 +26,6 @@ function useLevels(open, at) {
   const [levels, setLevels] = useState({});
   const moment = at?.revision ?? 0;
   const latest = useRef();
-  latest.current = { open, moment, levels };
   const loading = useRef(new Set());
 
   const load = async (folder, begin = '') => {
@@ -48,6 +47,7 @@ function useLevels(open, at) {
       loading.current.delete(name);
     }
   };
+  latest.current = { open, moment, levels, load };
   useEffect(() => {
     // While the line of time is being dragged, only the moment where it rests is read
     const timer = setTimeout(
@@ -67,7 +67,7 @@ function useLevels(open, at) {
       seen = latestRevision();
       if (!document.hidden)
         await Promise.all(
-          ['', ...now.open].filter((folder) => isDue(now.levels[folder])).map((folder) => load(folder)),
+          ['', ...now.open].filter((folder) => isDue(now.levels[folder])).map((folder) => now.load(folder)),
         );
       const pause = Object.values(latest.current.levels).some((level) => level.reading) ? READING_MS : REFRESH_MS;
       if (timer !== null) timer = setTimeout(refresh, Math.max(pause, (performance.now() - began) / SHARE));
@@ -128,7 +128,8 @@ export function Tree({ thing, at, count, go, enter }) {
       ? html`<span class="quiet">${t('keys.loading')}</span>`
       : html`<span class="branch ${each.is_gone ? 'gone' : ''}" style=${{ paddingLeft: `${each.depth * 16}px` }}><i class="twig ${each.folder ? (each.open ? 'open' : 'shut') : ''}"></i
         ><span class="leaf"><${Plain} text=${each.label} /></span>${each.is_gone ? html`<small>${t('keys.gone')}</small>` : each.folder && html`<small>${number(each.count)}</small>`}</span>`;
-  return html`<aside class="side tree"><h2>${count === undefined ? t('keys') : t('keys.all', number(count))}</h2>
+  // On a narrow screen the tree is all there is, and has the heading
+  return html`<aside class="side tree">${!thing && html`<h1 class="unseen narrow">${t('keys.every')}</h1>`}<h2>${count === undefined ? t('keys') : t('keys.all', number(count))}</h2>
     <${Rows} rows=${rows} role="tree" label=${t('keys')} selected=${selected} onSelect=${select} onOpen=${act} onNear=${near} row=${row} />
   </aside>`;
 }

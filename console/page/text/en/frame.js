@@ -47,6 +47,9 @@ export default {
   'trouble.compacted': 'The history does not go back so far: it was compacted.',
   'trouble.wrong': (text) => `This cannot be asked for: ${text}`,
   'trouble.refused': (text) => `etcd has refused it: ${text}`,
+  'trouble.between': (text) => `The console does not answer. ${text ? `(${text})` : ''}`,
+  'trouble.sign-on': 'You are not signed on here, or no longer. Load the page again.',
+  partly: 'You may read only some keys. What the others have is missing here.',
   'trouble.away': (text) => `etcd does not answer. Trying again. ${text ? `(${text})` : ''}`,
 
   // Login
@@ -55,6 +58,7 @@ export default {
   'login.title': 'Who are you?',
   'login.user': 'User of etcd',
   'login.password': 'Password',
+  'login.away': (text) => `etcd cannot check passwords now: most of its members may be down. (${text})`,
   'login.wrong': 'etcd does not know this name with this password.',
 
   // Find

@@ -47,6 +47,9 @@ export default {
   'trouble.compacted': '历史没有这么早：更早的部分已被压缩。',
   'trouble.wrong': (text) => `无法这样查询：${text}`,
   'trouble.refused': (text) => `etcd 拒绝了操作：${text}`,
+  'trouble.between': (text) => `控制台没有响应。${text ? `（${text}）` : ''}`,
+  'trouble.sign-on': '您尚未登录，或登录已失效。请重新加载页面。',
+  partly: '您只能读取部分键，其他键的内容不会显示在这里。',
   'trouble.away': (text) => `etcd 没有响应，正在重试。${text ? `（${text}）` : ''}`,
 
   // Login
@@ -55,6 +58,7 @@ export default {
   'login.title': '您是谁？',
   'login.user': 'etcd 用户',
   'login.password': '密码',
+  'login.away': (text) => `etcd 现在无法验证密码：可能多数成员已停止。（${text}）`,
   'login.wrong': '用户名或密码不正确。',
 
   // Find
