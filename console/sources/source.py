@@ -171,10 +171,15 @@ def _begin(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
 
 
 async def together(*works: Coroutine[Any, Any, None]) -> None:
-    """Do several things at the same time, and raise what the first one raises."""
+    """Do several things at the same time, and raise what the first one raises.
+
+    A TaskGroup loses a cancellation that meets an error, and a source would then never end.
+    """
+    tasks = [_begin(work) for work in works]
     try:
-        async with asyncio.TaskGroup() as tasks:
-            for work in works:
-                tasks.create_task(work)
-    except BaseExceptionGroup as group:
-        raise group.exceptions[0] from None
+        for done in asyncio.as_completed(tasks):
+            await done
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)

@@ -1,0 +1,65 @@
+"""What follows the cluster for a person: it reads in parts, and ends when it is told to."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from etcd_pinwheel import AsyncClient
+from etcd_pinwheel.console.key_range import KeyRange
+from etcd_pinwheel.console.notes import Notes
+from etcd_pinwheel.console.reader import Reader
+from etcd_pinwheel.console.sources.history import History
+from etcd_pinwheel.console.sources.source import together
+
+
+async def test_a_cancellation_that_meets_an_error_is_not_lost():
+    """So it is when a program closes its client, and ends."""
+
+    async def fail_when_cancelled():
+        try:
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            raise OSError("the client is closed") from None
+
+    task = asyncio.ensure_future(together(fail_when_cancelled(), asyncio.Event().wait()))
+    for _ in range(2):
+        await asyncio.sleep(0)
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+
+
+class ShortHistory(History):
+    """A thousandth of the real sizes. It notes what it tells the pages."""
+
+    first_part = 10
+    most_versions = 100
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.told = []
+
+    def changed(self):
+        self.told.append((self.progress, self.versions.since))
+        super().changed()
+
+
+async def test_a_long_history_is_read_from_its_end_and_never_whole(etcd_member):
+    async with AsyncClient(etcd_member.endpoint) as etcd:
+        for _ in range(10):
+            puts = await asyncio.gather(*(etcd.put("counter", str(n)) for n in range(100)))
+        latest = max(each.revision for each in puts)
+        history = ShortHistory(Reader(etcd), Notes(), KeyRange.one(b"counter"))
+        following = asyncio.ensure_future(history.follow())
+        while history.progress is not None:
+            await history.next_change(10)
+        following.cancel()
+        await asyncio.wait([following])
+    shares = [share for share, _ in history.told[:-1]]
+    assert shares == sorted(shares)
+    assert 0 == shares[0] < shares[-1] < 1
+    revisions = [each.revision for each in history.versions.of(b"counter")]
+    assert 100 <= len(revisions) <= 200
+    assert revisions == list(range(revisions[0], latest + 1))
