@@ -2,15 +2,17 @@
 
 What cannot be seen, or changes the order in which text is shown, is written as ``\\u202e``; bytes
 that are no UTF-8 as ``\\xff``; and a backslash as two. A name that ends with a slash is that of a
-folder, so a key's own last slash is ``\\x2f``.
+folder, so a key's own last slash is ``\\x2f``. A space that nobody would see is ``\\x20``.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from typing import Final
 
 _ESCAPE: Final = re.compile(r"\\(\\|x[0-9a-f]{2}|u[0-9a-f]{4}|U[0-9a-f]{8}|)")
+_UNSEEN_SPACE: Final = re.compile(r" (?=[ /]|$)")
 _FIRST_RAW: Final = 0xDC80
 _LAST_RAW: Final = 0xDCFF
 """What Python makes of bytes that are no UTF-8."""
@@ -29,7 +31,9 @@ def name_of(key: bytes) -> str:
 def folder_name(prefix: bytes) -> str:
     """Return the name of all keys that begin with a prefix."""
     text = prefix.decode(errors="surrogateescape")
-    return text if text.isprintable() and "\\" not in text else "".join(map(_shown, text))
+    if not text.isprintable() or "\\" in text:
+        text = "".join(map(_shown, text))
+    return _UNSEEN_SPACE.sub(r"\\x20", text) if " " in text else text
 
 
 def key_of(name: str) -> bytes:
@@ -38,6 +42,14 @@ def key_of(name: str) -> bytes:
         return _ESCAPE.sub(_meant, name).encode(errors="surrogateescape")
     except UnicodeEncodeError:
         raise BadName(f"{name!r} is no text") from None
+
+
+def common_folder(keys: Collection[bytes]) -> bytes:
+    """Return the innermost folder with all of these keys; empty: they have none in common."""
+    folder, last = min(keys, default=b""), max(keys, default=b"")
+    while folder and not (folder.endswith(b"/") and last.startswith(folder)):
+        folder = folder[: folder.rfind(b"/", 0, -1) + 1]
+    return folder
 
 
 def _shown(character: str) -> str:

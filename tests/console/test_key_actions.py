@@ -233,19 +233,37 @@ async def test_a_file_may_be_saved_by_any_editor(person, save):
 
 
 @pytest.mark.parametrize(
-    "content",
+    ("content", "why"),
     [
-        "",
-        "[]",
-        "{}",
-        '{"keys": []}',
-        '{"keys": [1]}',
-        '{"keys": [{"key": "a"}]}',
-        '{"keys": [{"key": "a", "value": 1}]}',
-        '{"keys": [{"key": "a", "value": {"base64": "?"}}]}',
-        '{"keys": ' + "[" * 100_000,
+        (b"", ["file-json", 1, 1]),
+        (b"[]", ["no-export"]),
+        (b"{}", ["no-export"]),
+        (b'{"keys": []}', ["no-export"]),
+        (b'{"keys": [1]}', ["file-entry", 1]),
+        (b'{"keys": [{"key": "a"}]}', ["file-entry", 1]),
+        (b'{"keys": [{"key": "a", "value": "1"}, {"key": "b", "value": 1}]}', ["file-entry", 2]),
+        (b'{"keys": [{"key": "a", "value": {"base64": "?"}}]}', ["file-entry", 1]),
+        (b'{"keys": [\n{"key": "a" "value": "1"}]}', ["file-json", 2, 13]),
+        (b'{"keys": [{"key": "a", "value": "1"}, {"key": "a", "value": ""}]}', ["file-twice", "a"]),
+        ('{"keys": [{"key": "a", "value": "中文"}]}'.encode("gb18030"), ["file-encoding"]),
+        pytest.param(b'{"keys": ' + b"[" * 100_000, ["no-export"], id="deep"),
     ],
 )
-async def test_any_other_file_is_refused(person, content):
-    with pytest.raises(CannotDo, match="no-export"):
-        await person.preview("import-preview", file=as_file(content))
+async def test_any_other_file_is_refused_with_the_reason(person, content, why):
+    with pytest.raises(CannotDo) as refused:
+        await person.preview("import-preview", file=b64encode(content).decode())
+    assert refused.value.why == [f"keys.{why[0]}", *why[1:]]
+
+
+@pytest.mark.parametrize(
+    ("folder", "typed", "name", "exists"),
+    [
+        ("", "C:\\temp", r"C:\\temp", False),
+        (r"\xff/", "\\xff/a\u3000b", r"\xff/a\u3000b", False),
+        ("other/", "typed/a", "typed/a", True),
+    ],
+)
+async def test_a_new_name_means_what_was_typed(person, folder, typed, name, exists):
+    await person.etcd.put("typed/a", "")
+    found = await person.preview("new-name", folder=folder, typed=typed)
+    assert found == {"name": name, "exists": exists}

@@ -50,3 +50,11 @@ def test_what_cannot_be_seen_is_written_out(key, name):
 def test_a_text_that_is_no_name_is_refused(name):
     with pytest.raises(BadName):
         key_of(name)
+
+
+def test_spaces_that_nobody_would_see_are_written_out():
+    assert [name_of(key) for key in (b"a b", b"a  b", b"a /b ")] == [
+        "a b",
+        r"a\x20 b",
+        r"a\x20/b\x20",
+    ]

@@ -1,11 +1,12 @@
 // Keys, with a time machine: what is there, what was there, and how to get it back.
 import { html, useEffect, useRef, useState } from '../ui.js';
 import { address } from '../connection.js';
+import { useDraft } from '../drafts.js';
 import { Deletion, Lines, Plain, Title, perform } from '../parts.js';
 import { href } from '../route.js';
 import { latestRevision } from '../time/clock.js';
 import { clock, number, size, t, tell } from '../text/text.js';
-import { Editor, draftOf, keepDraft } from './keys/editor.js';
+import { Editor } from './keys/editor.js';
 import { Import, NewKey } from './keys/exchange.js';
 import { Tree } from './keys/tree.js';
 
@@ -74,7 +75,7 @@ function Folder({ view, ...tools }) {
     }
     ${
       isAsking &&
-      html`<${Deletion} names=${view.keys.map(([key]) => key.slice(name.length))} count=${count} word=${place.production ? place.name : ''}
+      html`<${Deletion} names=${view.keys.map(([key]) => key)} count=${count} word=${place.production ? place.name : ''}
       close=${() => ask(false)} yes=${remove} />`
     }
     <div class="bar wrap"><h2>${t(isGone ? 'keys.will-be' : 'keys')}</h2><${Exchange} folder=${name} count=${count} may=${may} ...${tools} />
@@ -88,7 +89,7 @@ function Folder({ view, ...tools }) {
 
 function Key({ view, options, setOptions, setAt, isPast, canWrite, place }) {
   const { name, may, value, lines, revision } = view;
-  const [draft, setDraft] = useState(() => draftOf(name));
+  const [draft, write] = useDraft('keys', name);
   const [isAsking, ask] = useState(false);
   const editing = useRef();
   const wasEditing = useRef(false);
@@ -96,10 +97,6 @@ function Key({ view, options, setOptions, setAt, isPast, canWrite, place }) {
     if (wasEditing.current && !draft) editing.current?.focus();
     wasEditing.current = !!draft;
   }, [!draft]);
-  const write = (next) => {
-    keepDraft(name, next);
-    setDraft(next);
-  };
   const begin = () => write({ text: value?.text ?? '', before: value?.text ?? '', known: value ? revision : 0 });
   if (draft && !isPast)
     return html`<${Name} name=${name} /><${Editor} view=${view} draft=${draft} write=${write} canWrite=${canWrite} />`;

@@ -1,10 +1,11 @@
 // Settings: which release is in force, who runs it, and how to publish the next one.
-import { html, useState } from '../ui.js';
+import { html, useEffect, useRef, useState } from '../ui.js';
 import { address, read } from '../connection.js';
+import { useDraft } from '../drafts.js';
 import { Plain, Tag, Title, notify, useCurrentInView } from '../parts.js';
 import { href } from '../route.js';
 import { clock, names, number, t } from '../text/text.js';
-import { changesOf, useDraft } from './settings/draft.js';
+import { changesOf } from './settings/draft.js';
 import { Band, Trial } from './settings/instances.js';
 import { Review, usePreview } from './settings/review.js';
 import { Settings, useRows } from './settings/rows.js';
@@ -58,7 +59,7 @@ const Unreadable = ({ what, why, children }) => html`<div class="stuck"><p><b>${
 
 function Application({ view, at, isPast, place, canWrite, options, setOptions, go }) {
   const { thing, release, present } = view;
-  const [draft, setDraft] = useDraft(thing);
+  const [draft, setDraft] = useDraft('settings', thing);
   const isEditing = draft !== null && !isPast;
   const chosen = isEditing ? 0 : Number(options.release) || 0;
   const shown = isEditing ? draft.base : chosen || release;
@@ -66,6 +67,13 @@ function Application({ view, at, isPast, place, canWrite, options, setOptions, g
   const { rows, trouble, isOld } = useRows(thing, shown, other, at);
   const { preview, isCurrent } = usePreview(thing, isEditing ? draft : null, present);
   const mayWrite = place.write && view.may_write;
+  const heading = useRef();
+  const wasEditing = useRef(isEditing);
+  useEffect(() => {
+    // The button that had the focus is gone
+    if (wasEditing.current !== isEditing && document.activeElement === document.body) heading.current.focus();
+    wasEditing.current = isEditing;
+  }, [isEditing]);
 
   /** Begin to edit. What somebody has typed before can be had back. */
   const begin = (changes, comment) => {
@@ -97,7 +105,7 @@ function Application({ view, at, isPast, place, canWrite, options, setOptions, g
       <a href=${href('keys', `settings/${thing}/current`)}>${t('settings.see-key')}</a><//>`
     }
     <div class="columns"><section class="values">
-        <div class="bar"><h2>${title}</h2>
+        <div class="bar"><h2 ref=${heading} tabindex="-1">${title}</h2>
           ${chosen > 0 && html`<button onClick=${() => setOptions({ release: '' })}>${t('settings.close')}</button>`}
           ${canRestore && html`<button class="main" onClick=${restore}>${t('settings.restore')}</button>`}
           ${canChange && html`<button class="main" onClick=${() => begin({}, '')}>${t('settings.change')}</button>`}</div>

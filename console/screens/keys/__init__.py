@@ -18,7 +18,7 @@ from ..changes import timeline_of_changes
 from . import actions
 from .exchange import export, import_, preview_import
 from .folder import folder_view
-from .key import difference, key_view
+from .key import difference, key_view, new_name
 
 
 async def view(look: Look, thing: str) -> View:
@@ -91,7 +91,7 @@ async def _whole_value(look: Look, thing: str) -> Response:
 SCREEN: Final = Screen(
     view,
     reads={"level": _level, "value": _whole_value, "export": export},
-    previews={"difference": difference, "import-preview": preview_import},
+    previews={"difference": difference, "import-preview": preview_import, "new-name": new_name},
     actions={
         "save": actions.save,
         "delete": actions.delete,

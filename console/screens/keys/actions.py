@@ -19,7 +19,7 @@ from ...screen import CannotDo, Done, Writer
 from ...sentences import say
 from ...sources.past import earlier_changes
 from ...values import is_kubernetes, text_in, with_line_ends_of
-from .outcome import MOST_NAMES, Outcome, undo_of
+from .outcome import MOST_NAMES, Outcome, about, undo_of
 
 PART_KEYS: Final = 5_000
 PART_BYTES: Final = 64 << 20
@@ -89,9 +89,10 @@ async def restore(writer: Writer, fields: Fields) -> Done:
         async for key, before in each_at(reader, dict.fromkeys(keys, at))
     ]
     written = await write(writer.etcd, writes)
-    about = name_of(keys[0]) if len(keys) == 1 else ""
-    undo = undo_of(keys, written, seen)
-    return Outcome.of(written, seen, fields).done("keys.did-bring-back", about, undo)
+    what = (
+        "keys.did-delete" if all(each.value is None for each in writes) else "keys.did-bring-back"
+    )
+    return Outcome.of(written, seen, fields).done(what, about(keys), undo_of(keys, written, seen))
 
 
 async def _former(

@@ -32,7 +32,7 @@ from ...screen import CannotDo, Done, Writer
 from ...sentences import say
 from ...values import is_kubernetes, short, text_in
 from .actions import own
-from .outcome import Outcome, undo_of
+from .outcome import Outcome, about, undo_of
 
 MOST_ROWS: Final = 200
 _NO_FILE_NAME: Final = re.compile(r"[^A-Za-z0-9._-]+")
@@ -69,19 +69,35 @@ def _written(value: bytes) -> Text:
 
 
 def keys_in(file: str) -> dict[bytes, bytes]:
-    """Return the keys and values of a file, in whatever encoding an editor has saved it.
+    """Return the keys and values of a file, in UTF-8, UTF-16 or UTF-32.
 
     ``file``: as Base64. Raises CannotDo if it is no such file, or has keys of Kubernetes.
     """
-    try:
-        entries = json.loads(b64decode(file))["keys"]
-        found = {_meant(each["key"]): _meant(each["value"]) for each in entries}
-    except (ValueError, LookupError, TypeError, RecursionError):
-        raise CannotDo(say("keys.no-export")) from None
-    for key, value in found.items():
+    found: dict[bytes, bytes] = {}
+    for number, entry in enumerate(_entries(file), 1):
+        try:
+            key, value = _meant(entry["key"]), _meant(entry["value"])
+        except (ValueError, LookupError, TypeError):
+            raise CannotDo(say("keys.file-entry", number)) from None
         if is_kubernetes(key, value):
             raise CannotDo(say("keys.kubernetes", name_of(key)))
+        if found.setdefault(key, value) != value:
+            raise CannotDo(say("keys.file-twice", name_of(key)))
     return found
+
+
+def _entries(file: str) -> list[Any]:
+    try:
+        entries = json.loads(b64decode(file))["keys"]
+    except UnicodeDecodeError:
+        raise CannotDo(say("keys.file-encoding")) from None
+    except json.JSONDecodeError as error:
+        raise CannotDo(say("keys.file-json", error.lineno, error.colno)) from None
+    except (ValueError, LookupError, TypeError, RecursionError):
+        entries = None
+    if not isinstance(entries, list):
+        raise CannotDo(say("keys.no-export"))
+    return entries
 
 
 def _meant(written: Any) -> bytes:
@@ -115,8 +131,9 @@ async def import_(writer: Writer, fields: Fields) -> Done:
             revision = min(own(now).mod_revision, known) if now else 0
             writes.append(Write(key, wanted[key], revision))
     written = await write(writer.etcd, writes)
-    undo = undo_of([each.key for each in writes], written, seen)
-    return Outcome.of(written, seen, fields).done("keys.did-import", "", undo)
+    keys = [each.key for each in writes]
+    undo = undo_of(keys, written, seen)
+    return Outcome.of(written, seen, fields).done("keys.did-import", about(keys), undo)
 
 
 async def _revision(etcd: Reader, keys: Mapping[bytes, bytes]) -> int:

@@ -10,7 +10,7 @@ from ...comparison import Line, around_changes, compare
 from ...fields import Fields
 from ...key_range import KeyRange
 from ...look import Look
-from ...names import name_of
+from ...names import key_of, name_of
 from ...screen import View
 from ...sentences import Sentence, at, say
 from ...sources.history import History
@@ -149,6 +149,17 @@ async def difference(look: Look, fields: Fields) -> Sequence[Line]:
     """Return what somebody has changed so far in a text: from ``before`` to ``after``."""
     lines = compare(fields.text("before"), fields.text("after"))
     return [(sign, line) for sign, line in lines if sign != " "][:MOST_LINES]
+
+
+async def new_name(look: Look, fields: Fields) -> View:
+    """Return the name of the key that somebody has ``typed`` in a ``folder``, and if it exists.
+
+    What they have added means what it says: nobody knows that a backslash is written as two.
+    """
+    folder, typed = fields.text("folder"), fields.text("typed")
+    kept = folder if typed.startswith(folder) else ""
+    key = key_of(kept + typed.removeprefix(kept).replace("\\", "\\\\"))
+    return {"name": name_of(key), "exists": await look.etcd.count(key) > 0}
 
 
 def _timeline(history: History, versions: Sequence[Version]) -> Timeline:

@@ -8,7 +8,7 @@ from typing import Any, Final
 from ....lazy_dataclasses import dataclass
 from ...fields import Fields
 from ...guarded import Written
-from ...names import name_of
+from ...names import common_folder, folder_name, name_of
 from ...screen import CannotDo, Done
 from ...sentences import say
 from ...troubles import trouble_of
@@ -49,12 +49,17 @@ class Outcome:
         said = say(what, self.count, self.count + left)
         return Done(said, folder, revision=self.revision, rest={"folder": folder, **fields, **told})
 
-    def done(self, what: str, about: str, undo: tuple[str, Mapping[str, Any]] | None) -> Done:
+    def done(self, what: str, name: str, undo: tuple[str, Mapping[str, Any]] | None) -> Done:
         """Say what was done to a key or a folder. Raises CannotDo if that is nothing."""
         if not self.count:
             raise CannotDo(say("keys.changed-meanwhile", *self.skipped[:1]))
-        said = say(what, self.count, about, self.skipped, self.trouble)
-        return Done(said, about, undo, self.revision)
+        said = say(what, self.count, name, self.skipped, self.trouble)
+        return Done(said, name, undo, self.revision)
+
+
+def about(keys: Sequence[bytes]) -> str:
+    """Return the name of one key, or the folder of several."""
+    return name_of(keys[0]) if len(keys) == 1 else folder_name(common_folder(keys))
 
 
 def undo_of(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from heapq import nlargest
 from itertools import chain, pairwise
 from typing import Final, TypeVar
@@ -13,7 +13,7 @@ from ....client.settings.release import Pointer
 from ....lazy_dataclasses import dataclass
 from ...key_range import ALL_KEYS, KeyRange
 from ...look import Look
-from ...names import folder_name
+from ...names import common_folder, folder_name
 from ...notes import Notes
 from ...sentences import Sentence, say, when
 from ...sources.applications import ALL_SETTINGS
@@ -145,17 +145,9 @@ def deleted_folders(gone: Versions, notes: Notes) -> Iterator[Event]:
         keys = {key for _, key in wave}
         if len({revision for revision, _ in wave}) == len(wave):
             continue  # one by one, as programs do
-        folder, revision = folder_name(_folder_of(keys)), wave[0][0]
+        folder, revision = folder_name(common_folder(keys)), wave[0][0]
         text = say("overview.deleted", len(keys), folder)
         yield _event(revision, notes, text, "keys", folder, shown=revision - 1)
-
-
-def _folder_of(keys: Collection[bytes]) -> bytes:
-    """Return the innermost folder with all of these keys; empty: they have none in common."""
-    folder, last = min(keys), max(keys)
-    while folder and not (folder.endswith(b"/") and last.startswith(folder)):
-        folder = folder[: folder.rfind(b"/", 0, -1) + 1]
-    return folder
 
 
 def _waves(changes: Iterable[tuple[int, T]]) -> Iterator[Sequence[tuple[int, T]]]:

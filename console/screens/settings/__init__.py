@@ -109,7 +109,8 @@ def _chosen(thing: str, layers: Sequence[Layer]) -> Layer:
     """Return what the page asks for: an application, perhaps with its environment, or the first."""
     if "/" in thing:
         return layer_named(thing)
-    return next((layer for layer in layers if layer.app == thing), layers[0])
+    found = (layer for layer in layers if layer.app == thing or not thing)
+    return next(found, None) or layer_named(f"{thing}/{DEFAULT_ENV}")
 
 
 async def _then(look: Look, now: SettingsKeys, layer: Layer) -> SettingsKeys:

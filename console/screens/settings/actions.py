@@ -47,6 +47,17 @@ class _Target:
             undo = undo[0], {"thing": str(self.layer), **undo[1]}
         return Done(said, f"settings {self.layer}, release {release}", undo, revision)
 
+    def back(self, to: int, base: int) -> tuple[str, Mapping[str, Any]] | None:
+        """Return how to undo that the release ``base`` has replaced another, and ended trials."""
+        trials = [_trial_fields(each) for each in self.pointer.trials]
+        return ("back", {"to": to, "base": base, "trials": trials}) if to else None
+
+    async def resume(self, trial: Fields) -> int:
+        """Go on with a trial that was ended; return its release."""
+        number, labels = trial.number("release"), trial.mapping("labels")
+        await self.releases.widen_trial(number, labels=labels, percent=_percent(trial))
+        return number
+
     async def refused(self, error: SettingsError, based_on: int) -> CannotDo:
         """Return why nothing was published, for people."""
         with suppress(SettingsError):
@@ -80,7 +91,7 @@ async def publish(writer: Writer, fields: Fields) -> Done:
         release = await target.releases.publish(values, **about)
     except SettingsError as error:
         raise await target.refused(error, base) from None
-    undo = ("back", {"to": base, "base": release.number}) if base else None
+    undo = target.back(base, release.number)
     said = say("settings.did-publish", release.number, len(target.users))
     return await target.done(said, release.number, undo)
 
@@ -112,14 +123,19 @@ async def _try(
 
 
 async def back(writer: Writer, fields: Fields) -> Done:
-    """Publish the values of the release ``to`` again, unless others than ``base`` are in force."""
+    """Publish the values of the release ``to`` again, unless others than ``base`` are in force.
+
+    ``trials``: those that ``base`` has ended, and that go on now.
+    """
     to, base = fields.number("to"), fields.number("base")
     target = await _Target.of(writer, fields)
     try:
         release = await target.releases.rollback(to, author=writer.author, based_on=base)
     except SettingsError as error:
         raise await target.refused(error, base) from None
-    undo = ("back", {"to": base, "base": release.number})
+    for trial in fields.list("trials", []):
+        await target.resume(Fields(trial if isinstance(trial, dict) else {}))
+    undo = target.back(base, release.number)
     return await target.done(say("settings.did-back", release.number, to), release.number, undo)
 
 
@@ -151,15 +167,18 @@ async def end(writer: Writer, fields: Fields) -> Done:
     target = await _Target.of(writer, fields)
     trial = await target.trial(number)
     await target.releases.end_trial(number)
-    undo = {"release": number, "labels": dict(trial.labels), "percent": str(trial.percent)}
-    return await target.done(say("settings.did-end", number), number, ("again", undo))
+    undo = "again", _trial_fields(trial)
+    return await target.done(say("settings.did-end", number), number, undo)
+
+
+def _trial_fields(trial: Trial) -> Mapping[str, Any]:
+    return {"release": trial.release, "labels": dict(trial.labels), "percent": str(trial.percent)}
 
 
 async def again(writer: Writer, fields: Fields) -> Done:
     """Go on with a trial that was ended."""
-    number, labels = fields.number("release"), fields.mapping("labels")
     target = await _Target.of(writer, fields)
-    await target.releases.widen_trial(number, labels=labels, percent=_percent(fields))
+    number = await target.resume(fields)
     said = say("settings.did-again", number)
     return await target.done(said, number, ("end", {"release": number}))
 
@@ -173,5 +192,5 @@ async def promote(writer: Writer, fields: Fields) -> Done:
         await target.releases.promote(number, based_on=base)
     except SettingsError as error:
         raise await target.refused(error, base) from None
-    undo = ("back", {"to": base, "base": number}) if base else None
+    undo = target.back(base, number)
     return await target.done(say("settings.did-promote", number, len(target.users)), number, undo)

@@ -6,18 +6,6 @@ import { t } from '../../text/text.js';
 
 const PAUSE_MS = 150;
 
-// By key, also while another screen is open. A draft has its `text`, the text `before`, and the revision `known` that
-// has made that one; 0: there was none.
-const drafts = new Map();
-
-export const draftOf = (name) => drafts.get(name) ?? null;
-
-/** Keep what somebody has typed for a key; null: forget it. */
-export function keepDraft(name, draft) {
-  if (draft) drafts.set(name, draft);
-  else drafts.delete(name);
-}
-
 /** Return what Python finds to be changed so far; null: nothing, or it is not known yet. */
 function useDifference({ before, text }) {
   const [found, setFound] = useState(null);
@@ -44,6 +32,7 @@ const isJson = (text) => {
   }
 };
 
+/** A draft has its `text`, the text `before`, and the revision `known` that has made that one; 0: there was none. */
 export function Editor({ view, draft, write, canWrite }) {
   const { name, value } = view;
   const field = useRef();

@@ -1,9 +1,9 @@
 // New keys, and folders from files.
 import { html, useState } from '../../ui.js';
 import { Refused, act } from '../../connection.js';
+import { draftOf, keepDraft } from '../../drafts.js';
 import { Dialog, Plain, explain, perform } from '../../parts.js';
 import { number, size, t } from '../../text/text.js';
-import { draftOf, keepDraft } from './editor.js';
 
 const MOST_BYTES = 5 << 20; // as Base64 a request has a third more, and may have 8 MB
 
@@ -11,17 +11,24 @@ const MOST_BYTES = 5 << 20; // as Base64 a request has a third more, and may hav
 export function NewKey({ folder, close, go }) {
   const [name, setName] = useState(folder);
   const isWhole = name !== '' && !name.endsWith('/');
-  const submit = (event) => {
+  const [trouble, setTrouble] = useState('');
+  const submit = async (event) => {
     event.preventDefault();
     if (!isWhole) return;
-    if (!draftOf(name)) keepDraft(name, { text: '', before: '', known: 0 });
-    close();
-    go('keys', name);
+    try {
+      const found = await act('keys', 'new-name', { folder, typed: name });
+      if (found.exists) return setTrouble(t('keys.exists', found.name));
+      if (!draftOf('keys', found.name)) keepDraft('keys', found.name, { text: '', before: '', known: 0 });
+      close();
+      go('keys', found.name);
+    } catch (error) {
+      setTrouble(error instanceof Refused ? explain(error) : t('lost'));
+    }
   };
   return html`<${Dialog} close=${close} class="ask-dialog" aria-labelledby="new-title"><form onSubmit=${submit}>
     <h3 id="new-title">${t('keys.new-title')}</h3>
     <label>${t('keys.name')}<input class="mono" value=${name} onInput=${(event) => setName(event.target.value)} autocomplete="off" spellcheck=${false} /></label>
-    <p class="quiet">${t('keys.name-how')}</p>
+    <p class=${trouble ? 'is-warn' : 'quiet'} role="status">${trouble || t('keys.name-how')}</p>
     <div class="buttons"><button class="main" disabled=${!isWhole}>${t('keys.write-value')}</button><button type="button" onClick=${close}>${t('cancel')}</button></div>
   </form><//>`;
 }

@@ -1,21 +1,5 @@
-// What people have typed and not published. It waits for them while they look at the past, or at another screen.
-import { useState } from '../../ui.js';
-
-const drafts = new Map();
-
-/**
- * Return the draft of an application, or null, and how to change it. It has the release that it is `base`d on, a
- * `comment`, and the `changes`: by path the kind and the text of a value, or null if the setting is to be removed.
- */
-export function useDraft(thing) {
-  const [, redraw] = useState(0);
-  const set = (draft) => {
-    if (draft) drafts.set(thing, draft);
-    else drafts.delete(thing);
-    redraw((n) => n + 1);
-  };
-  return [drafts.get(thing) ?? null, set];
-}
+// A draft of settings has the release that it is `base`d on, a `comment`, and the `changes`: by path the kind and the
+// text of a value, or null if the setting is to be removed.
 
 /** Return what the page sends for a value. */
 export const fieldsOf = (value) => (value ? [value.kind, value.text] : null);

@@ -37,6 +37,7 @@ function Missing({ name, about, value, below, set }) {
 
 function Field({ about, value, set, common }) {
   const { kind, text } = value;
+  const [isLong] = useState(text.length > LONG_TEXT); // once: another element would not have the focus
   const type = (event) => set({ kind, text: event.target.value });
   if (kind === 'none') return html`<span class="quiet">${t('settings.null')}</span>`;
   if (kind === 'switch') {
@@ -54,7 +55,7 @@ function Field({ about, value, set, common }) {
       ${about.limits.length > 0 && html`<small>${tell(about.limits)}</small>`}`;
   }
   const lines = text.split('\n').length;
-  if (kind === 'text' && lines === 1 && text.length <= LONG_TEXT) {
+  if (kind === 'text' && lines === 1 && !isLong) {
     return html`<input ...${common} class="long" value=${text} onInput=${type} autocomplete="off" />`;
   }
   const height = Math.min(MOST_LINES, Math.max(2, lines, Math.ceil(text.length / LONG_TEXT)));

@@ -92,10 +92,12 @@ function whyNot({ canWrite, stops, newer, draft }) {
 }
 
 function TryFirst({ all, isReady, send }) {
-  const [some, setSome] = useState(Math.max(1, Math.round(all / FIRST_SHARE)));
-  const choose = (event) => setSome(Math.max(1, Math.min(all - 1, Number(event.target.value) || 1)));
-  const field = html`<input type="number" min="1" max=${all - 1} value=${some} aria-label=${t('settings.try-count')} onInput=${choose} />`;
-  return html`<p class="try"><button disabled=${!isReady} onClick=${() => send(some)}>${t('settings.try-first')}</button> ${t(
+  const [typed, setTyped] = useState(String(Math.max(1, Math.round(all / FIRST_SHARE))));
+  const some = Number(typed);
+  const fits = Number.isInteger(some) && some > 0 && some < all;
+  const field = html`<input type="number" min="1" max=${all - 1} value=${typed} aria-label=${t('settings.try-count')}
+    aria-invalid=${fits ? undefined : 'true'} onInput=${(event) => setTyped(event.target.value)} />`;
+  return html`<p class="try"><button disabled=${!isReady || !fits} onClick=${() => send(some)}>${t('settings.try-first')}</button> ${t(
     'settings.on',
   )} ${field} ${t('settings.of-all', all)}</p>`;
 }

@@ -7,7 +7,7 @@ export default {
   'locks.lock': '锁',
   'locks.holder': '持有者',
   'locks.since': '开始',
-  'locks.free-in': '若持有者停止，释放需',
+  'locks.free-in': '持有者停止后多久释放',
   'locks.next': '下一个',
   'locks.nobody': '无',
   'locks.seconds': (s) => `${s} 秒`,
