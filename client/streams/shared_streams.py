@@ -36,7 +36,7 @@ class Streams(Generic[AnyPump]):
         """What the streams themselves use: it names whole keys, also for users in a namespace."""
         self._background = runtime
         self._lock = threading.Lock()
-        self._watches: dict[Metadata, tuple[WatchMachine, AnyPump]] = {}
+        self._watches: dict[tuple[bool, str], tuple[WatchMachine, AnyPump]] = {}
         self._keep_alive: tuple[KeepAliveMachine, AnyPump] | None = None
         self.claims: dict[bytes, Any] = {}
         """Locks and candidacies of this client that may have a key, by that whole key."""
@@ -79,19 +79,21 @@ class Streams(Generic[AnyPump]):
         if self.call.connections.is_forked:
             self.call.connections.check_open()
 
-    def for_watches(self, *, require_leader: bool) -> tuple[WatchMachine, AnyPump]:
+    def for_watches(
+        self, *, require_leader: bool, stream: str = ""
+    ) -> tuple[WatchMachine, AnyPump]:
         """Return the machine of the watches that share a stream, and its pump."""
-        metadata = REQUIRE_LEADER if require_leader else ()
+        name, metadata = (require_leader, stream), REQUIRE_LEADER if require_leader else ()
         with self._lock:
-            if metadata not in self._watches:
+            if name not in self._watches:
                 tokens = self.call.credentials
                 machine = WatchMachine(
                     Random(),
                     has_password=tokens is not None,
                     awaits_tokens=tokens is not None and tokens.come_from_elsewhere,
                 )
-                self._watches[metadata] = machine, self._pump(WATCH_WATCH, machine, metadata)
-            return self._watches[metadata]
+                self._watches[name] = machine, self._pump(WATCH_WATCH, machine, metadata)
+            return self._watches[name]
 
     def for_leases(self) -> tuple[KeepAliveMachine, AnyPump]:
         """Return the machine of the leases that are kept alive, and its pump."""

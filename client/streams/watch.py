@@ -110,6 +110,7 @@ class WatchOptions:
     timeout_seconds: float
     key_prefix: KeyPrefix | None = None
     """What the request's keys begin with, and those of the events that its user gets do not."""
+    stream: str = ""
     known_revision: int = 0
     """A revision that the cluster has certainly reached."""
     tells_resumption: bool = False
@@ -138,6 +139,7 @@ def watch(
     progress_notify: bool = False,
     fragment: bool | None = None,
     require_leader: bool = True,
+    stream: str = "",
     buffer_events: int = DEFAULT_BUFFER_EVENTS,
     max_outage: float | None = None,
     timeout: float | None = None,
@@ -152,6 +154,10 @@ def watch(
     an event. ``require_leader``: leave a member that has lost its leader, where the watch would be
     silent. ``max_outage``: end the watch with WatchInterrupted when no member has served it for so
     many seconds; None: never. ``timeout``: seconds for creating it; None: the client's ``timeout``.
+
+    ``stream``: watches with the same name share a stream. A server tells progress only when all
+    watches of a stream have caught up, so one that reads a long history should have its own. The
+    client keeps a little for each name: use few.
 
     ``buffer_events``: when so many events wait to be read, the watch pauses: it is cancelled on the
     server, and resumed at the same place when half of them have been read. So a slow consumer needs
@@ -168,6 +174,8 @@ def watch(
     start, end = to_range(key, range_end, prefix, from_key)
     if not start:
         raise _no_key()
+    if not isinstance(stream, str):
+        raise InvalidArgument(f"stream: a name is needed, not {stream!r}")
     request = WatchCreateRequest(
         key=start,
         range_end=end,
@@ -184,6 +192,7 @@ def watch(
         seconds("max_outage", max_outage),
         call.allowance(timeout),
         call.key_prefix,
+        stream,
     )
 
 

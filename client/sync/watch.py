@@ -39,7 +39,9 @@ class Watch:
         self._options = options
         self._watcher = options.watcher()
         self._reading = Reading(options.key_prefix)
-        self._machine, self._pump = streams.for_watches(require_leader=options.require_leader)
+        self._machine, self._pump = streams.for_watches(
+            require_leader=options.require_leader, stream=options.stream
+        )
         self._news = self._pump.condition()
 
     @undone_by(lambda watch, _: watch._end())
@@ -106,7 +108,7 @@ class Watch:
     def request_progress(self) -> None:
         """Ask the server how far this watch has got; the answer is a batch without events.
 
-        The server answers only when every watch of the client has caught up, so the question is
+        The server answers only when every watch of its stream has caught up, so the question is
         repeated until then. The bundled server and recent etcd (PR 20229) also wait for each
         ``start_revision`` in the future. etcd before 3.4.25 and 3.5.8 answers at once, and the
         answer may overtake earlier events (etcd issue 15220).

@@ -385,3 +385,17 @@ async def test_iterating_batches_in_asyncio(server: LocalMember) -> None:
         async for batch in watch.batches():
             assert (batch.revision, len(batch.events)) == (revision, 1)
             await watch.close()
+
+
+def test_a_watch_on_another_stream_holds_up_no_progress(etcd: Any) -> None:
+    revision = etcd.put("other", "x").revision
+    with (
+        etcd.watch("x") as beside,
+        etcd.watch("w", start_revision=revision + 2, stream="later") as later,
+    ):
+        beside.request_progress()
+        assert beside.next_batch(SOON).is_progress
+        assert sum(view.streams for view in etcd.endpoints.values()) == 2
+        etcd.put("w", "early")
+        etcd.put("w", "due")
+        assert values(later, 1) == [b"due"]
