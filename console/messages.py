@@ -15,6 +15,8 @@ from .visitor import Visitor
 
 PAUSE_SECONDS: Final = 0.25
 """Changes within this time are sent together."""
+SHARE: Final = 0.2
+"""How much of the processor a page may take: after a view of very many keys it waits longer."""
 LONGEST_SECONDS: Final = 5.0
 """After so long a view is made again in any case: some of it depends on the time."""
 NOTES_SECONDS: Final = 30.0
@@ -66,15 +68,16 @@ async def messages(
     kept: dict[str, str] = {}
     notes_told = float("-inf")
     while time.monotonic() < end:
-        look = visitor.look(Moment(), options)
+        look, began = visitor.look(Moment(), options), time.thread_time()
         is_due = time.monotonic() - notes_told >= NOTES_SECONDS
         told = await message(look, screen, thing, with_notes=is_due)
         if "notes" in told:
             notes_told = time.monotonic()
         parts = {name: as_json(part) for name, part in told.items()}
         new = {name: part for name, part in parts.items() if kept.get(name) != part}
+        pause = min(max((time.thread_time() - began) / SHARE, PAUSE_SECONDS), LONGEST_SECONDS)
         yield "{" + ",".join(f'"{name}":{part}' for name, part in new.items()) + "}"
         kept |= {name: part for name, part in new.items() if name in KEPT}
-        await asyncio.sleep(PAUSE_SECONDS)
+        await asyncio.sleep(pause)
         await look.changed(LONGEST_SECONDS)
     yield as_json({"again": True})

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from itertools import count
 
 from ..client.aio.client import AsyncClient
 from ..client.doctor import examine, judge
 from ..client.doctor.findings import Finding
 from ..client.doctor.observations import Observations
 from ..client.endpoint_view import EndpointView
+from ..client.errors import PermissionDenied
 from ..client.operations.txn import Txn, get
 from ..client.results import KeyValue, RangeResult
+from ..client.streams.progress import answers_in_order
 from ..client.sync.client import Client
 
 
@@ -26,6 +30,8 @@ class Reader:
 
     def __init__(self, etcd: AsyncClient) -> None:
         self._etcd = etcd
+        self._tells_progress: bool | None = None
+        self._streams: set[str] = set()
         self.get = etcd.get
         self.range = etcd.range
         self.count = etcd.count
@@ -48,6 +54,26 @@ class Reader:
         answer = await self._etcd.commit(Txn().then(*reads))
         found = (each for each in answer.responses if isinstance(each, RangeResult))
         return {key: kvs[0] if kvs else None for key, kvs in zip(revisions, found, strict=True)}
+
+    async def tells_progress(self) -> bool:
+        """Return whether etcd says when a watch has caught up: from 3.4.25 and 3.5.8 on."""
+        if self._tells_progress is None:
+            try:
+                self._tells_progress = answers_in_order((await self.status()).version)
+            except PermissionDenied:  # only later ones keep their status for root
+                self._tells_progress = True
+        return self._tells_progress
+
+    @contextmanager
+    def own_stream(self) -> Iterator[str]:
+        """Lend the name of a stream of watches that nothing else uses."""
+        names = (f"console {number}" for number in count())
+        name = next(each for each in names if each not in self._streams)
+        self._streams.add(name)
+        try:
+            yield name
+        finally:
+            self._streams.remove(name)
 
     @property
     def username(self) -> str | None:

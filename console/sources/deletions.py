@@ -6,7 +6,10 @@ from collections.abc import Iterable, Mapping
 
 from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
-from .past import Past
+from ..notes import Notes
+from ..reader import Reader
+from .past import Past, earlier_changes
+from .source import Source
 from .versions import Version
 
 
@@ -42,3 +45,18 @@ class Deletions(Past):
             for each in self.versions.of(key)
             if each.created <= revision < each.revision
         }
+
+
+class Deleted(Source):
+    """All keys that some revisions have deleted, however many. They are read once."""
+
+    def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange, first: int, last: int) -> None:
+        super().__init__(etcd, notes)
+        self._wanted = keys, first, last
+        self.last_seen: dict[bytes, int] = {}
+        """Each key, and the last revision that still had it."""
+
+    async def follow(self) -> None:
+        async for _, events in earlier_changes(self.etcd, *self._wanted, Deletions.filters):
+            self.last_seen |= {event.key: event.revision - 1 for event in events}
+        self.changed()

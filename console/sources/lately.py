@@ -9,6 +9,7 @@ from ...client.registry.layouts import OwnLayout
 from ...client.settings.release import Layer
 from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
+from .deletions import Deletions
 from .past import Past
 
 MOST_REVISIONS: Final = 100_000
@@ -38,4 +39,10 @@ class Departures(Past):
     """The instances of services that have gone."""
 
     filters = (WatchFilter.NOPUT,)
+    most_revisions = MOST_REVISIONS
+
+
+class LatestDeletions(Deletions):
+    """Those of all keys: for these etcd takes a second for each ten thousand revisions."""
+
     most_revisions = MOST_REVISIONS

@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Iterable
-from contextlib import aclosing
+import asyncio
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Sequence
+from contextlib import aclosing, suppress
 from time import monotonic
 from typing import ClassVar, Final
 
-from ...client.errors import Compacted
-from ...client.streams.watch import WatchBatch, WatchEvent, WatchFilter
+from ...client.aio.watch import AsyncWatch
+from ...client.errors import Compacted, WaitTimedOut
+from ...client.streams.watch import EventType, WatchBatch, WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
 from .source import Source, together
 from .versions import Versions
 
-GROWTH: Final = 10
+GROWTH: Final = 4
+"""By how much each part is longer than the one before: etcd reads each on up to the present."""
+SILENT_SECONDS: Final = 2.0
+"""etcd sends a watch that catches up more every tenth of a second."""
+LAG_SECONDS: Final = 0.2
 REACH_SECONDS: Final = 2.0
-STEP: Final = 0.02
-"""How often progress is told: whenever another fiftieth is done."""
+STEP: Final = 0.005
+"""How often progress is told: whenever another such share is done."""
 
 
 async def first_revision(etcd: Reader, key: bytes, known: int = 1) -> int:
@@ -45,26 +51,45 @@ async def earlier_changes(
     keys: KeyRange,
     begin: int,
     last: int,
-    filters: Iterable[WatchFilter] = (),
+    filters: Sequence[WatchFilter] = (),
     *,
     needs_previous: bool = False,
-) -> AsyncGenerator[WatchBatch, None]:
-    """Yield what has changed from one revision to another, and in between how far it is."""
-    # It has a stream of its own, like all watches that need no leader, and so delays no other
-    async with etcd.watch(
-        keys.start,
-        keys.end,
-        start_revision=begin,
-        filters=tuple(filters),
-        prev_kv=needs_previous,
-        require_leader=False,
-    ) as watch:
+) -> AsyncGenerator[tuple[int, Sequence[WatchEvent]], None]:
+    """Yield the revisions from one to another with their changes, or only how far it is."""
+    is_exact = await etcd.tells_progress()
+    left_out = {
+        EventType.PUT if each is WatchFilter.NOPUT else EventType.DELETE for each in filters
+    }
+    with etcd.own_stream() as stream:  # or it would not end before all others have caught up
+        async with etcd.watch(
+            keys.start,
+            keys.end,
+            start_revision=begin,
+            filters=filters if is_exact else (),  # there only events show that it goes on
+            prev_kv=needs_previous,
+            require_leader=False,
+            stream=stream,
+        ) as watch:
+            async for batch in _until_caught_up(watch, is_exact=is_exact):
+                if batch.revision <= last:
+                    yield (
+                        batch.revision,
+                        [each for each in batch.events if each.type not in left_out],
+                    )
+                if batch.revision >= last:
+                    return
+
+
+async def _until_caught_up(watch: AsyncWatch, *, is_exact: bool) -> AsyncIterator[WatchBatch]:
+    """Yield what a watch tells, and how far it is. An old etcd cannot: there silence ends it."""
+    if is_exact:
         await watch.request_progress()
-        async for batch in watch.batches():
-            if batch.revision <= last:
-                yield batch
-            if batch.revision >= last:
-                return
+    with suppress(WaitTimedOut):
+        while (batch := await watch.next_batch(None if is_exact else SILENT_SECONDS)) is not None:
+            yield batch
+            if batch.is_progress:  # of a member that lags
+                await asyncio.sleep(LAG_SECONDS)
+                await watch.request_progress()
 
 
 class Past(Source):
@@ -156,7 +181,9 @@ class Past(Source):
         if self.most_revisions is not None:
             first = max(first, newest - self.most_revisions)
         while last >= first and (room := self.most_versions - self.taken) > 0:
-            begin, before = max(first, last - size + 1), self.taken
+            begin, before = last - size + 1, self.taken
+            if begin - first < size:  # so little would be left
+                begin = first
             try:
                 forgotten = await self._read_part(begin, last, first, newest)
             except Compacted:  # meanwhile
@@ -164,6 +191,7 @@ class Past(Source):
             self.versions.since = max(begin, forgotten)
             if forgotten:
                 break
+            self._tell_progress((newest - begin) / max(newest - first, 1))
             density = (self.taken - before) / (last - begin + 1)
             last = begin - 1
             size = min(size * GROWTH, int(room / density) + 1 if density else size * GROWTH)
@@ -182,11 +210,14 @@ class Past(Source):
             needs_previous=self.needs_previous,
         )
         async with aclosing(changes):
-            async for batch in changes:
-                self.take(batch.events)
+            async for revision, events in changes:
+                self.take(events)
                 forgotten = self._forget() or forgotten
-                read = (newest - last + batch.revision - begin) / max(newest - first, 1)
-                if read > (self.progress or 0.0) + STEP:
-                    self.progress = read
-                    self.changed()
+                read = newest - last + revision - begin
+                self._tell_progress(read / max(newest - first, 1))
         return forgotten
+
+    def _tell_progress(self, share: float) -> None:
+        if (self.progress or 0.0) + STEP < share < 1:
+            self.progress = share
+            self.changed()

@@ -5,13 +5,16 @@ from __future__ import annotations
 import asyncio
 
 import pytest
+from real_etcds import release
 
 from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.console.key_range import KeyRange
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.reader import Reader
+from etcd_pinwheel.console.sources.deletions import Deletions
 from etcd_pinwheel.console.sources.history import History
 from etcd_pinwheel.console.sources.source import together
+from etcd_pinwheel.server_stub.local import LocalMember
 
 
 async def test_a_cancellation_that_meets_an_error_is_not_lost():
@@ -29,6 +32,27 @@ async def test_a_cancellation_that_meets_an_error_is_not_lost():
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
         await task
+
+
+async def read(past):
+    following = asyncio.ensure_future(past.follow())
+    while past.progress is not None:
+        await past.next_change(10)
+    following.cancel()
+    await asyncio.wait([following])
+
+
+@pytest.mark.process
+async def test_an_etcd_that_tells_no_progress():
+    with LocalMember(binary=release("3.5.1").etcd) as member:
+        async with AsyncClient(member.endpoint) as etcd:
+            await etcd.put("sale/boots", "1")
+            revision = (await etcd.delete("sale/boots")).revision
+            await etcd.put("other", "1")
+            reader, keys = Reader(etcd), KeyRange.prefix(b"sale/")
+            assert not await reader.tells_progress()
+            await read(deletions := Deletions(reader, Notes(), keys))
+    assert deletions.within(keys) == {b"sale/boots": revision}
 
 
 class ShortHistory(History):
@@ -52,11 +76,7 @@ async def test_a_long_history_is_read_from_its_end_and_never_whole(etcd_member):
             puts = await asyncio.gather(*(etcd.put("counter", str(n)) for n in range(100)))
         latest = max(each.revision for each in puts)
         history = ShortHistory(Reader(etcd), Notes(), KeyRange.one(b"counter"))
-        following = asyncio.ensure_future(history.follow())
-        while history.progress is not None:
-            await history.next_change(10)
-        following.cancel()
-        await asyncio.wait([following])
+        await read(history)
     shares = [share for share, _ in history.told[:-1]]
     assert shares == sorted(shares)
     assert 0 == shares[0] < shares[-1] < 1

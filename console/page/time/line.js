@@ -107,6 +107,7 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
   const tip = hover && (hover.mark || !isDragging.current) ? hover : null;
   const revision = at === null ? latestRevision() : timeOf(at) === null ? null : at.revision; // else it stands above
   const isPast = at !== null;
+  const extent = extentOf(timeline);
   const ticks = TICKS.filter(([, , ms]) => ms < scale.span * 0.8).map(([n, unit, ms]) => ({
     text: span(n, unit),
     x: scale.place({ time: now() - ms }),
@@ -142,7 +143,7 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
       onPointerDown=${down} onPointerMove=${move} onPointerUp=${up} onPointerCancel=${up} onPointerLeave=${() => setHover(null)} onKeyDown=${keys}>
       <canvas ref=${canvas}></canvas>
       ${timeline.empty?.length > 0 && html`<p class="lanes-empty">${tell(timeline.empty)}</p>`}
-      ${timeline.progress !== null && timeline.progress !== undefined && html`<p class="lanes-reading">${t('reading', Math.round(timeline.progress * 100))}</p>`}
+      ${extent && html`<p class="lanes-reading">${extent}</p>`}
       ${lanes.length !== 1 && html`<div class="after" style=${{ left: `${left * 100}%` }}></div>`}
       <div class="head ${isPast ? '' : lost ? 'is-lost' : 'is-now'}" style=${{ left: `${left * 100}%` }}><b></b></div>
       ${tip && html`<div class="tip" style=${{ left: `${Math.min(Math.max(tip.x, 70), tip.width - 70)}px` }}>${tipText(tip)}</div>`}
@@ -154,6 +155,12 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
       </div>
     </div>
   </section>`;
+}
+
+/** Say how much of the history the lanes have, unless that is all of it. */
+function extentOf(/** @type {Record<string, any>} */ { progress = null, since = 0 }) {
+  if (progress !== null) return t('reading', Math.round(progress * 100));
+  return since > firstRevision() && t('read-since', number(since));
 }
 
 function tipText({ x, mark, moment }) {

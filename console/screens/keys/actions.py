@@ -2,28 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Final
 
 from ....client.aio.client import AsyncClient
 from ....client.errors import InvalidArgument, LeaseNotFound
 from ....client.results import KeyValue
-from ....client.streams.watch import WatchFilter
 from ...fields import Fields
 from ...guarded import Write, write
 from ...key_range import KeyRange
 from ...names import key_of, name_of
-from ...reader import Reader
 from ...reading import each_at, names_in, pages
 from ...screen import CannotDo, Done, Writer
 from ...sentences import say
-from ...sources.past import earlier_changes
+from ...sources.deletions import Deleted
 from ...values import is_kubernetes, text_in, with_line_ends_of
 from .outcome import MOST_NAMES, Outcome, about, undo_of
 
 PART_KEYS: Final = 5_000
 PART_BYTES: Final = 64 << 20
 """How much is written before the page is told how far it is."""
+READ_SECONDS: Final = 300.0
+"""How long it may take to find what was deleted, a million revisions ago, too."""
 
 
 async def save(writer: Writer, fields: Fields) -> Done:
@@ -56,9 +55,8 @@ async def delete(writer: Writer, fields: Fields) -> Done:
     known, folder = fields.number("known"), fields.text("folder", "")
     name = folder or fields.text("name")
     keys = KeyRange.prefix(key_of(folder)) if folder else KeyRange.one(key_of(name))
-    begin = max(key_of(fields.text("begin", "")), keys.start)
     seen, left, writes = 0, 0, []
-    async for page in pages(Reader(writer.etcd), KeyRange(begin, keys.end)):
+    async for page in pages(writer.look.etcd, _rest_of(keys, fields)):
         seen = seen or page.revision
         writes += [Write(own(kv).key, None, min(kv.mod_revision, known)) for kv in page]
         left = page.count - len(page)
@@ -75,12 +73,17 @@ async def delete(writer: Writer, fields: Fields) -> Done:
     return outcome.done("keys.did-delete", name, undo)
 
 
+def _rest_of(keys: KeyRange, fields: Fields) -> KeyRange:
+    """Return the keys that the earlier parts of an action have left: those from ``begin`` on."""
+    return KeyRange(max(key_of(fields.text("begin", "")), keys.start), keys.end)
+
+
 async def restore(writer: Writer, fields: Fields) -> Done:
     """Make keys ``names`` what they were ``at`` a revision, unless they changed after ``known``.
 
     Those that did not exist are deleted.
     """
-    at, known, reader = fields.number("at"), fields.number("known"), Reader(writer.etcd)
+    at, known, reader = fields.number("at"), fields.number("known"), writer.look.etcd
     keys = [key_of(str(name)) for name in fields.list("names")[:MOST_NAMES]]
     seen = (await reader.range(keys[0], keys_only=True)).revision if keys else 0
     now = dict([each async for each in each_at(reader, dict.fromkeys(keys, 0))])
@@ -123,16 +126,18 @@ async def bring_back(writer: Writer, fields: Fields) -> Done:
     Either what was deleted ``since`` a revision, as it was last; or what existed ``at`` one, as it
     was then. Much of it is brought back in parts.
     """
-    folder, reader = fields.text("folder"), Reader(writer.etcd)
-    keys, begin = KeyRange.prefix(key_of(folder)), key_of(fields.text("begin", ""))
+    folder, reader = fields.text("folder"), writer.look.etcd
+    whole = KeyRange.prefix(key_of(folder))
+    keys = _rest_of(whole, fields)
     seen = (await reader.range(keys.start, keys.end, limit=1, keys_only=True)).revision
     since, at = fields.number("since", 0), fields.number("at", 0)
     if since:
-        former = await _deleted(reader, keys, since, seen)
+        until = fields.number("seen", 0) or seen  # that of the first part, so that all share it
+        found = await writer.look.use(Deleted, whole, since, until, patience_seconds=READ_SECONDS)
+        former = {key: revision for key, revision in found.last_seen.items() if key in keys}
     else:
         former = dict.fromkeys(await names_in(reader, keys, revision=at), at)
-    missing = former.keys() - await names_in(reader, keys)
-    left = sorted(key for key in missing if key >= begin)
+    left = sorted(former.keys() - await names_in(reader, keys))
     writes, size, count = [], 0, 0
     async for key, kv in each_at(reader, {key: former[key] for key in left}):
         count += 1
@@ -149,14 +154,6 @@ async def bring_back(writer: Writer, fields: Fields) -> Done:
     is_whole = outcome.count == written.count
     undo = undo_of([each.key for each in writes], written, seen) if is_whole else None
     return outcome.done("keys.did-bring-back", folder, undo)
-
-
-async def _deleted(etcd: Reader, keys: KeyRange, since: int, until: int) -> Mapping[bytes, int]:
-    """Return what was deleted since a revision, each with the last revision that still had it."""
-    found: dict[bytes, int] = {}
-    async for batch in earlier_changes(etcd, keys, since, until, (WatchFilter.NOPUT,)):
-        found |= {event.key: event.revision - 1 for event in batch.events}
-    return found
 
 
 def own(kv: KeyValue) -> KeyValue:

@@ -123,7 +123,7 @@ async def preview_import(look: Look, fields: Fields) -> Mapping[str, Any]:
 async def import_(writer: Writer, fields: Fields) -> Done:
     """Write the keys of a ``file``, unless they have changed since the revision ``known``."""
     wanted, known = keys_in(fields.text("file")), fields.number("known")
-    reader = Reader(writer.etcd)
+    reader = writer.look.etcd
     seen = await _revision(reader, wanted)
     writes = []
     async for key, now in each_at(reader, dict.fromkeys(wanted, 0)):

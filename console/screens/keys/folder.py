@@ -50,7 +50,7 @@ async def folder_view(look: Look, folder: bytes) -> View:
     told["lead"] = say("keys.large" if history.is_too_large else "keys.count", count)
     if history.is_too_large and history.count > MOST_NAMES:
         return told
-    deletions = await look.use(Deletions, readable[0])
+    deletions = await look.use(Deletions, part)
     if look.moment.is_now:
         gone = await _not_living(look, deletions.within(part), part, history)
         return told | _lately_deleted(gone, history.versions, count, look.notes.time_of)

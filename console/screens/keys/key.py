@@ -59,7 +59,9 @@ async def key_view(look: Look, key: bytes) -> View:
     around = Neighbours.of(shown, versions)
     value = await _value(look, key, shown)
     told |= {
-        "lead": _lead(around, len(versions)),
+        "lead": _lead(
+            around, len(versions) if history.versions.since <= present.first_revision else 0
+        ),
         "revision": shown.revision,
         "value": None if value is None else shown_value(value),
         "compare": {"before": around.before is not None, "now": around.newer > 0},
@@ -88,11 +90,11 @@ def _nothing(history: History, versions: Sequence[Version]) -> dict[str, Any]:
 
 
 def _lead(around: Neighbours, count: int) -> Sentence:
-    """Say when this value was written, and which of all it is."""
+    """Say when this value was written, and which of all it is. ``count``: 0: not all were read."""
     shown = around.shown
     what = "deleted" if shown.value is None else "created" if shown.is_new else "changed"
     written = at(shown.revision, exactly=True)
-    return say(f"keys.{what}", written, around.newer, count, bool(shown.lease))
+    return say(f"keys.{what}", written, around.newer if count else 0, count, bool(shown.lease))
 
 
 def _may(around: Neighbours, key: bytes, value: bytes | None, *, is_now: bool) -> Sequence[str]:

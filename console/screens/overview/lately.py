@@ -17,8 +17,7 @@ from ...names import common_folder, folder_name
 from ...notes import Notes
 from ...sentences import Sentence, say, when
 from ...sources.applications import ALL_SETTINGS
-from ...sources.deletions import Deletions
-from ...sources.lately import SERVICES, Departures, Releases, layer_of
+from ...sources.lately import SERVICES, Departures, LatestDeletions, Releases, layer_of
 from ...sources.past import Past
 from ...sources.versions import Versions
 from ...timeline import Position
@@ -53,7 +52,7 @@ async def lately(look: Look, readable: Sequence[KeyRange]) -> Sequence[Event]:
     found = chain(
         *(releases(each, notes) for each in await _known(look, Releases, readable, ALL_SETTINGS)),
         *(departures(each, notes) for each in await _known(look, Departures, readable, SERVICES)),
-        *(deleted_folders(each, notes) for each in await _known(look, Deletions, readable)),
+        *(deleted_folders(each, notes) for each in await _known(look, LatestDeletions, readable)),
         new_leaders(notes),
     )
     return latest(found, look.revision, None if look.moment.is_now else look.seconds)

@@ -15,6 +15,7 @@ export default {
   lost: 'No connection',
   'lost.since': (when) => `As it was at ${when}. Trying again.`,
   reading: (percent) => `Reading the history: ${percent} %`,
+  'read-since': (r) => `Too many changes: shown from revision ${r} on`,
   back: 'Back to now',
   find: 'Find',
   dark: 'Dark',

@@ -1,7 +1,7 @@
 import { many, number } from './words.js';
 
 const newer = (n, count) =>
-  n ? `${number(n)} newer.` : count === 1 ? 'The only value.' : `The newest of ${number(count)} values.`;
+  !count ? '' : n ? `${number(n)} newer.` : count === 1 ? 'The only value.' : `The newest of ${number(count)} values.`;
 const leased = (is) => (is ? ' It vanishes by itself when its program stops.' : '');
 const except = (skipped) => (skipped.length ? ` Not ${skipped.join(', ')}: somebody has just changed that.` : '');
 const ended = (trouble) => (trouble ? ` Then etcd gave up, and the others are as before. (${trouble})` : '');

@@ -15,6 +15,7 @@ export default {
   lost: '连接中断',
   'lost.since': (when) => `显示 ${when} 的状态，正在重试。`,
   reading: (percent) => `正在读取历史：${percent}%`,
+  'read-since': (r) => `变更太多：从版本 ${r} 开始显示`,
   back: '回到现在',
   find: '查找',
   dark: '深色',

@@ -1,7 +1,13 @@
 import { number } from './words.js';
 
 const newer = (n, count) =>
-  n ? `之后还有 ${number(n)} 个值。` : count === 1 ? '只有这一个值。' : `共 ${number(count)} 个值，这是最新的。`;
+  !count
+    ? ''
+    : n
+      ? `之后还有 ${number(n)} 个值。`
+      : count === 1
+        ? '只有这一个值。'
+        : `共 ${number(count)} 个值，这是最新的。`;
 const leased = (is) => (is ? '它的程序停止后，它会自动消失。' : '');
 const except = (skipped) => (skipped.length ? `以下键刚被别人修改，未处理：${skipped.join('、')}。` : '');
 const ended = (trouble) => (trouble ? `随后 etcd 中断了操作，其余的键未改变。（${trouble}）` : '');
