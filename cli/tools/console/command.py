@@ -91,7 +91,7 @@ def console(session: Session, /, **flags: Any) -> None:
     options = Options(**flags)
     options.check()
     wants_json(session.out)  # or else refuse the format before anything starts
-    _check_installed("starlette", "uvicorn")
+    _check_installed("pydantic", "starlette", "uvicorn")
     session.log()
     with ended_by_signals():
         if options.demo:
@@ -100,13 +100,13 @@ def console(session: Session, /, **flags: Any) -> None:
             _show_cluster(session, options)
 
 
-def _check_installed(*modules: str, extra: str = "console") -> None:
+def _check_installed(*modules: str) -> None:
     """Raise Failure if the console cannot run without more packages."""
     for name in modules:
         try:
             import_module(name)
         except ModuleNotFoundError as missing:
-            raise Failure(f"{name} is missing: {install(extra)}") from missing
+            raise Failure(f"{name} is missing: {install('console')}") from missing
 
 
 def _show_cluster(session: Session, options: Options) -> None:
@@ -142,7 +142,6 @@ def _show_cluster(session: Session, options: Options) -> None:
 
 def _show_shop(out: Output, options: Options) -> None:
     """Start a cluster and a shop, and serve them."""
-    _check_installed("pydantic", extra="console,server,settings")
     from ....client.config import Config
     from ....client.endpoints import Endpoint
     from ....console.api import Place

@@ -87,18 +87,11 @@ def test_a_port_in_use(capfd):
     assert told in capfd.readouterr().err
 
 
-@pytest.mark.parametrize(
-    ("flags", "missing", "extras"),
-    [
-        ([], "starlette", "console"),
-        ([], "uvicorn", "console"),
-        (["--demo"], "pydantic", "console,server,settings"),
-    ],
-)
-def test_a_missing_extra(capfd, monkeypatch, flags, missing, extras):
+@pytest.mark.parametrize("missing", ["pydantic", "starlette", "uvicorn"])
+def test_a_missing_extra(capfd, monkeypatch, missing):
     monkeypatch.setitem(sys.modules, missing, None)
-    assert run(["console", *flags], "pinwheel") == 1
-    assert f"{missing} is missing: {install(extras)}" in capfd.readouterr().err
+    assert run(["console"], "pinwheel") == 1
+    assert f"{missing} is missing: {install('console')}" in capfd.readouterr().err
 
 
 def test_other_machines_need_users(capfd, etcd_member, tmp_path):
