@@ -2,34 +2,18 @@
 
 from __future__ import annotations
 
-import shutil
-import subprocess
-import sys
 import zipfile
 from pathlib import Path
 
 import pytest
+from wheels import build_wheel
 
 ROOT = Path(__file__).parents[2]
-NOT_BUILT = shutil.ignore_patterns(".*", "__pycache__", "build", "*.egg-info")
 
 
 @pytest.fixture(scope="module")
 def wheel_names(tmp_path_factory: pytest.TempPathFactory) -> set[str]:
-    folder = tmp_path_factory.mktemp("wheel")
-    own = folder / "source"  # two builds in one folder break each other
-    shutil.copytree(ROOT, own, symlinks=True, ignore=NOT_BUILT)
-    built_before = own / "build" / "lib" / "etcd_pinwheel"
-    built_before.mkdir(parents=True)
-    (built_before / "moved.py").touch()
-    subprocess.run(
-        [sys.executable, "-m", "build", "--wheel", "--no-isolation", "--outdir", folder, own],
-        check=True,
-        capture_output=True,
-        timeout=100,
-    )
-    (wheel,) = folder.glob("*.whl")
-    return set(zipfile.ZipFile(wheel).namelist())
+    return set(zipfile.ZipFile(build_wheel(tmp_path_factory.mktemp("wheel"))).namelist())
 
 
 @pytest.mark.slow
@@ -41,6 +25,8 @@ def wheel_names(tmp_path_factory: pytest.TempPathFactory) -> set[str]:
         "__pyinstaller/hook-etcd_pinwheel.py",
         "cli/__main__.py",
         "client/__init__.py",
+        "console/page/vendor/LICENSE-htm",
+        "console/page/vendor/LICENSE-preact",
         "balancers/round_robin.py",
         "protos/descriptors.binpb",
         "protos/etcdserverpb.proto",

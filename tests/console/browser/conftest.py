@@ -6,12 +6,20 @@ import shutil
 
 import pytest
 from node_packages import with_packages
-from playwright.sync_api import sync_playwright
+from playwright.sync_api import expect, sync_playwright
 
 PATIENCE_MS = 20_000
 SETTLED = """() => Promise.allSettled(document.getAnimations().filter(
     (each) => each instanceof CSSTransition).map((each) => each.finished))"""
 """Waits until no colour changes any more."""
+QUIET = ("--disable-background-networking", "--disable-component-update", "--disable-sync")
+
+expect.set_options(timeout=PATIENCE_MS)
+
+
+@pytest.fixture(params=["ours", "etcd"])
+def make(request):
+    return request.param
 
 
 @pytest.fixture(scope="module")
@@ -21,14 +29,14 @@ def chromium():
     if path is None:
         pytest.skip("needs Chromium")
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=path, args=["--no-sandbox"])
+        browser = playwright.chromium.launch(executable_path=path, args=QUIET)
         yield browser
         browser.close()
 
 
 @pytest.fixture
 def open_page(chromium, served):
-    """Return a function that opens a view; its arguments are the browser's: size, colours, ..."""
+    """Return a function that opens a view of ``served``, with the browser's size, colours, ..."""
     contexts, problems, expected = [], [], []
 
     def opened(view="", *, url=None, width=1280, theme="light", language="en", **options):
@@ -57,7 +65,8 @@ def axe(tmp_path_factory):
     script = (folder / "axe-core" / "axe.min.js").read_text()
 
     def found(page):
-        page.evaluate(script)
+        if not page.evaluate("() => 'axe' in window"):
+            page.evaluate(script)
         page.evaluate(SETTLED)
         result = page.evaluate("() => axe.run({resultTypes: ['violations']})")
         return [

@@ -5,14 +5,20 @@ from __future__ import annotations
 import ast
 import re
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import expect
 from served_console import ServedConsole
+from starlette.applications import Starlette
+from starlette.exceptions import HTTPException
+from starlette.routing import Mount
 
+from etcd_pinwheel.console import console as mounted
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
+from tests.cli.tools import running_console
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 
@@ -49,6 +55,15 @@ PLACES = """async () => {
         }
     }
     return wrong;
+}"""
+
+GAP = """async () => {
+    const { setClock } = await import('./time/clock.js');
+    const { ago, clock } = await import('./text/text.js');
+    const at = (hour) => Date.UTC(2026, 0, 1, hour);
+    const notes = [[1, at(5), 1], [10, at(6), 0], [90, at(11), 1], [91, at(11), 0]];
+    setClock({ now: at(12), clock: { first: 1, revision: 91 }, notes });
+    return [10, 50, 91].map((revision) => [ago(revision), clock(revision)]);
 }"""
 
 TEXTS = """async () => {
@@ -104,6 +119,22 @@ def test_a_view_has_an_address(open_page, etcd):
     expect(page.get_by_label("Value", exact=True).last).to_contain_text("one")
 
 
+def test_an_address_may_be_typed_by_hand(open_page, etcd):
+    etcd.put("typed/50%", "half")
+    page = open_page("keys/typed/50%?at=yesterday")
+    expect(page.get_by_label("Value", exact=True).last).to_contain_text("half")
+
+
+def test_what_happened_while_no_console_ran_has_no_exact_time(open_page):
+    page = open_page(timezone_id="UTC")
+    expect(page.get_by_role("heading", level=1)).to_be_visible()
+    assert page.evaluate(GAP) == [
+        ["6 hours ago", "06:00"],
+        ["between 06:00 and 11:00", "at revision 50"],
+        ["60 minutes ago", "11:00"],
+    ]
+
+
 def test_the_page_works_below_any_path(open_page, served, etcd, tmp_path):
     program = shutil.which("nginx", path="/usr/sbin:/usr/bin")
     if program is None:
@@ -149,3 +180,40 @@ def test_a_hidden_page_needs_no_connection(open_page, served, etcd):
     etcd.put("hidden/key", "two")
     page.evaluate(hide, False)
     expect(page.get_by_label("Value", exact=True).last).to_contain_text("two")
+
+
+def test_a_console_that_hangs_is_noticed(open_page, console_cluster):
+    with running_console.console(f"--endpoints={console_cluster.endpoints[0]}") as running:
+        page = open_page(url=running.address)
+        expect(page.get_by_role("heading", level=1)).to_contain_text("Everything works.")
+        running.process.send_signal(signal.SIGSTOP)
+        expect(page.get_by_text("The console does not answer.")).to_be_visible()
+        expect(page.get_by_text("No connection")).to_be_visible()
+        running.process.send_signal(signal.SIGCONT)
+        expect(page.get_by_text("No connection")).to_be_hidden()
+        page.close()
+
+
+class BehindSignOn(ServedConsole):
+    """Mounted in a program that sends people to its sign-on, once theirs has ended."""
+
+    is_signed_on = True
+
+    def application(self, etcd):
+        def client_of(request):
+            if not self.is_signed_on:
+                raise HTTPException(303, headers={"location": "/sign-on"})
+            return etcd
+
+        return Starlette(routes=[Mount("/team/etcd", mounted(client_of))])
+
+
+def test_an_open_page_ends_with_the_sign_on(open_page, console_cluster, monkeypatch):
+    open_page.expects("404 (Not Found)")
+    monkeypatch.setattr("etcd_pinwheel.console.messages.STREAM_SECONDS", 0.5)
+    with BehindSignOn(console_cluster.endpoints) as program:
+        page = open_page("client", url=f"{program.url}team/etcd")
+        expect(page.get_by_role("heading", level=1)).to_contain_text("endpoints get calls")
+        program.is_signed_on = False
+        expect(page.get_by_text("You are not signed on here, or no longer.")).to_be_visible()
+        page.close()

@@ -21,12 +21,14 @@ class Shop(BaseModel):
     sale: Sale = Sale()
 
 
-@pytest.fixture(scope="module")
-def with_model(console_cluster):
-    """The address of a console that knows the models of two applications."""
-    models = {"sale": Shop, "axe": Shop}
-    with ServedConsole(console_cluster.endpoints, write=True, models=models) as console:
-        yield console.url
+def knowing_models(cluster):
+    return ServedConsole(cluster.endpoints, write=True, models={"sale": Shop, "axe": Shop})
+
+
+@pytest.fixture
+def served(shared, console_cluster):
+    """A console that knows the models of two applications."""
+    return shared(knowing_models, console_cluster)
 
 
 def report(etcd, app, count, release):
@@ -37,11 +39,11 @@ def report(etcd, app, count, release):
         etcd.put(f"settings/{app}/prod/instances/{n}", json.dumps(user))
 
 
-def test_a_setting_is_published_and_its_program_takes_it(open_page, etcd, with_model):
+def test_a_setting_is_published_and_its_program_takes_it(open_page, etcd):
     releases = etcd.releases("sale", env="prod")
     releases.publish({"sale": {"banner": "Boots", "discount": 10}}, comment="The first")
     with etcd.settings("sale", Shop, env="prod", instance="till") as program:
-        page = open_page("settings/sale/prod", url=with_model)
+        page = open_page("settings/sale/prod")
         page.get_by_role("button", name="Change settings").click()
         discount = page.get_by_label("Discount", exact=True)
         discount.fill("70")
@@ -88,7 +90,10 @@ def test_a_trial_is_pulled_over_more_instances(open_page, etcd):
     page.get_by_role("button", name="Change settings").click()
     page.get_by_label("page", exact=True).fill("one step")
     page.get_by_label("Why?").fill("Faster?")
-    page.get_by_label("Instances that try it").fill("3")
+    count = page.get_by_label("Instances that try it")
+    count.clear()
+    expect(page.get_by_role("button", name="Try it first")).to_be_disabled()
+    count.press_sequentially("3")
     page.get_by_role("button", name="Try it first").click()
     handle = page.get_by_role("slider", name="Instances that try release 2")
     expect(handle).to_have_value("3")
@@ -98,6 +103,25 @@ def test_a_trial_is_pulled_over_more_instances(open_page, etcd):
     page.get_by_role("button", name="Use for all 12").click()
     expect(page.get_by_role("heading", name="Trial uses release 2.")).to_be_visible()
     assert releases.trials() == ()
+    page.get_by_role("button", name="Undo").click()
+    expect(page.get_by_role("heading", level=1)).to_have_text(
+        "Trial uses release 3. 2 is being tried on 4 of 12."
+    )
+
+
+def test_a_long_text_is_typed_and_a_reload_asks_first(open_page, etcd):
+    etcd.releases("long", env="prod").publish({"text": ""})
+    page = open_page("settings/long/prod")
+    page.get_by_role("button", name="Change settings").click()
+    field = page.get_by_label("text", exact=True)
+    field.fill("a" * 59)
+    page.keyboard.type("bcd/e")
+    with page.expect_event("dialog") as asked:
+        page.evaluate("() => { setTimeout(() => location.reload()) }")
+    asked.value.dismiss()
+    expect(field).to_have_value("a" * 59 + "bcd/e")
+    page.evaluate("() => { location.hash = '#/settings/nothing' }")
+    expect(page.get_by_role("heading", level=1)).to_contain_text("Nothing has no release yet.")
 
 
 def test_a_former_release_is_restored_after_it_was_seen(open_page, etcd):
@@ -118,12 +142,12 @@ def test_a_former_release_is_restored_after_it_was_seen(open_page, etcd):
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
-def test_axe_finds_nothing(open_page, etcd, axe, with_model, theme):
+def test_axe_finds_nothing(open_page, etcd, axe, theme):
     releases = etcd.releases("axe", env="prod")
     releases.publish({"sale": {"banner": "<b>Boots</b>", "discount": 5}})
     releases.start_trial({"sale": {"banner": "Coats"}}, percent=50)
     report(etcd, "axe", 4, 1)
-    page = open_page("settings/axe/prod", url=with_model, theme=theme)
+    page = open_page("settings/axe/prod", theme=theme)
     expect(page.get_by_text("<b>Boots</b>").first).to_be_visible()
     assert axe(page) == []
     page.get_by_role("button", name="Change settings").click()
