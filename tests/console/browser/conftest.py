@@ -13,6 +13,7 @@ SETTLED = """() => Promise.allSettled(document.getAnimations().filter(
     (each) => each instanceof CSSTransition).map((each) => each.finished))"""
 """Waits until no colour changes any more."""
 QUIET = ("--disable-background-networking", "--disable-component-update", "--disable-sync")
+NAMES = "--host-resolver-rules=MAP shop.example 127.0.0.1"
 
 expect.set_options(timeout=PATIENCE_MS)
 
@@ -29,7 +30,7 @@ def chromium():
     if path is None:
         pytest.skip("needs Chromium")
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=path, args=QUIET)
+        browser = playwright.chromium.launch(executable_path=path, args=[*QUIET, NAMES])
         yield browser
         browser.close()
 

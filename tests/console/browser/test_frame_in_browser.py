@@ -7,7 +7,9 @@ import re
 import shutil
 import signal
 import subprocess
+from contextlib import contextmanager
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 from playwright.sync_api import expect
@@ -33,7 +35,9 @@ http {{
     uwsgi_temp_path {folder}; scgi_temp_path {folder};
     server {{
         listen 127.0.0.1:{port};
-        location /team/etcd/ {{ proxy_pass http://127.0.0.1:{console}/; }}
+        location /team/etcd/ {{
+            proxy_pass http://127.0.0.1:{console}/; proxy_set_header Host $http_host;
+        }}
     }}
 }}
 """
@@ -135,26 +139,49 @@ def test_what_happened_while_no_console_ran_has_no_exact_time(open_page):
     ]
 
 
-def test_the_page_works_below_any_path(open_page, served, etcd, tmp_path):
+@contextmanager
+def nginx_before(console_port, folder):
+    """Run nginx, and yield its port."""
     program = shutil.which("nginx", path="/usr/sbin:/usr/bin")
     if program is None:
         pytest.skip("nginx is not installed")
-    etcd.put("nginx/key", "before")
     ports = ReservedPorts(1)
     (port,) = ports.numbers
-    settings = tmp_path / "settings"
-    settings.write_text(NGINX.format(folder=tmp_path, port=port, console=served.port))
-    running = subprocess.Popen([program, "-c", settings, "-p", tmp_path])
+    settings = folder / "settings"
+    settings.write_text(NGINX.format(folder=folder, port=port, console=console_port))
+    running = subprocess.Popen([program, "-c", settings, "-p", folder])
     try:
-        page = open_page("keys/nginx/key", url=f"http://127.0.0.1:{port}/team/etcd/")
-        expect(page.get_by_label("Value", exact=True).last).to_contain_text("before")
-        etcd.put("nginx/key", "after")
-        expect(page.get_by_label("Value", exact=True).last).to_contain_text("after")
-        page.close()
+        while not (folder / "pid").exists():  # which it writes once it listens
+            assert running.poll() is None
+        yield port
     finally:
         running.terminate()
         running.wait()
         ports.release()
+
+
+def test_the_page_works_below_any_path(open_page, console_cluster, etcd, tmp_path):
+    """Without TLS, and at another name than localhost, browsers send no ``Sec-Fetch-Site``."""
+    etcd.put("nginx/key", "before")
+    flags = (
+        "--write",
+        "--allowed-host=shop.example",
+        f"--endpoints={console_cluster.endpoints[0]}",
+    )
+    with running_console.console(*flags) as running:
+        address = urlsplit(running.address)
+        with nginx_before(address.port, tmp_path) as port:
+            page = open_page(url=f"http://shop.example:{port}/team/etcd/enter?{address.query}")
+            page.get_by_role("link", name="Keys").click()
+            for name in ("nginx/", "key"):
+                page.get_by_role("treeitem", name=name).click()
+            value = page.get_by_label("Value", exact=True).last
+            expect(value).to_contain_text("before")
+            etcd.put("nginx/key", "after")
+            expect(value).to_contain_text("after")
+            page.get_by_role("button", name="Undo this change").click()
+            expect(value).to_contain_text("before")
+            page.close()
 
 
 def test_without_the_console_the_page_keeps_what_it_has(open_page, console_cluster, etcd):
