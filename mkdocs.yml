@@ -96,6 +96,7 @@ nav:
           - guide/server/http.md
           - guide/server/metrics.md
           - guide/server/differences.md
+      - Console: guide/console.md
       - Command line: guide/command-line.md
       - Running etcd:
           - guide/operations/index.md
@@ -135,6 +136,7 @@ nav:
       - reference/balancers.md
       - reference/balancing.md
       - reference/testing.md
+      - reference/console.md
   - Benchmarks:
       - benchmarks/index.md
       - A member fails: benchmarks/failover.md
