@@ -33,6 +33,11 @@ def frame(kind: int, flags: int, stream_id: int, payload: bytes) -> bytes:
     return head + payload
 
 
+def setting(identifier: int, value: int) -> bytes:
+    """Return a SETTINGS frame; hyperframe 6.2 writes none with a forbidden value."""
+    return frame(4, 0, 0, identifier.to_bytes(2) + value.to_bytes(4))
+
+
 VIOLATIONS: list[tuple[str, Callable[[Any], list[Any]], int]] = [
     ("DATA on stream 0", lambda c: [frame(0, 0, 0, b"x")], PROTOCOL),
     ("DATA on an idle stream", lambda c: [DataFrame(5, b"x")], PROTOCOL),
@@ -51,10 +56,10 @@ VIOLATIONS: list[tuple[str, Callable[[Any], list[Any]], int]] = [
     ("SETTINGS on a stream", lambda c: [frame(4, 0, 1, b"")], PROTOCOL),
     ("SETTINGS of an odd size", lambda c: [frame(4, 0, 0, b"12345")], SIZE),
     ("an acknowledgement with settings", lambda c: [frame(4, 1, 0, b"123456")], SIZE),
-    ("a window too large", lambda c: [SettingsFrame(0, {4: 2**31})], FLOW),
-    ("a frame size too small", lambda c: [SettingsFrame(0, {5: 16_383})], PROTOCOL),
-    ("a frame size too large", lambda c: [SettingsFrame(0, {5: 2**24})], PROTOCOL),
-    ("ENABLE_PUSH of 2", lambda c: [SettingsFrame(0, {2: 2})], PROTOCOL),
+    ("a window too large", lambda c: [setting(4, 2**31)], FLOW),
+    ("a frame size too small", lambda c: [setting(5, 16_383)], PROTOCOL),
+    ("a frame size too large", lambda c: [setting(5, 2**24)], PROTOCOL),
+    ("ENABLE_PUSH of 2", lambda c: [setting(2, 2)], PROTOCOL),
     ("PUSH_PROMISE", lambda c: [c.headers(1), PushPromiseFrame(1, 2, b"\x82")], PROTOCOL),
     ("PING too short", lambda c: [frame(6, 0, 0, b"1234567")], SIZE),
     ("PING on a stream", lambda c: [frame(6, 0, 1, b"12345678")], PROTOCOL),
