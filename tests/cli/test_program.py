@@ -57,7 +57,7 @@ def test_a_script_for_powershell(capfd):
 @pytest.mark.parametrize(
     ("words", "expected"),
     [
-        ("pinwheel co", {"compaction", "completion"}),
+        ("pinwheel co", {"compaction", "completion", "console"}),
         ("pinwheel lease ke", {"keep-alive"}),
         ("pinwheel get --pre", {"--prefix"}),
         ("pinwheel get --endp", {"--endpoints"}),

@@ -55,6 +55,6 @@ def test_commands_are_found(text: str, found: list[tuple[str, list[str]]]) -> No
 
 def test_messages_name_extras_that_exist() -> None:
     named = re.findall(r"""\binstall\(["'](\w+)["']\)""", "".join(map(Path.read_text, SOURCES)))
-    assert set(named) == {"cli", "server", "settings", "srv"}
+    assert set(named) == {"cli", "console", "server", "settings", "srv"}
     assert set(named) <= EXTRAS.keys()
     assert list(installed(install("srv"))) == [(PACKAGE, ["srv"])]

@@ -1,5 +1,5 @@
 // What is wrong with a cluster, in Chinese. The English templates are in client/doctor; a test
-// compares them with these, which it reads as JSON.
+// compares them with these, which it reads as a literal of Python.
 export default {
   'Nothing listens there: start the member, or correct the address.':
     '那里没有程序在监听：请启动该成员，或者更正地址。',

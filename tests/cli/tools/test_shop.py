@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import signal
+from collections import Counter
 
 import pytest
 
@@ -20,9 +21,16 @@ def config(etcd_member):
     return Config(endpoints=(etcd_member.endpoint,))
 
 
+class IdleShop(Shop):
+    """Its instances do not come and go."""
+
+    def _habits(self):
+        return {}
+
+
 async def test_its_history(config):
     """A sale was deleted, and a release is tried that one instance cannot use."""
-    async with AsyncClient(config=config) as etcd, Shop(config, pause_seconds=0) as shop:
+    async with AsyncClient(config=config) as etcd, IdleShop(config, pause_seconds=0) as shop:
         await shop.has_history.wait()
         async with etcd.watch(PROMOTION, prefix=True, start_revision=1) as watch:
             batches = [await watch.next_batch(), await watch.next_batch()]
@@ -30,12 +38,12 @@ async def test_its_history(config):
         assert not await etcd.get_prefix(PROMOTION)
         releases = etcd.releases("checkout", env=ENV)
         latest, (trial,) = (await releases.current()).number, await releases.trials()
+        wanted = {trial.release: 2, latest: SERVICES["checkout"] - 3, latest - 1: 1}
         reports = {}
-        while len(reports) < SERVICES["checkout"]:  # they report after a second
+        while Counter(each.releases[f"checkout/{ENV}"] for each in reports.values()) != wanted:
+            reports = {user.instance: user for user in await releases.users()}  # a second later
+        while not reports[SMALL].trouble:
             reports = {user.instance: user for user in await releases.users()}
-        runs = [user.releases[f"checkout/{ENV}"] for user in reports.values()]
-        assert runs.count(trial.release) == 2
-        assert runs.count(latest) == SERVICES["checkout"] - 3
         assert "pool_size" in reports[SMALL].trouble
 
 

@@ -1,7 +1,6 @@
 """The Chinese of the console has every text that the doctor can say."""
 
 import ast
-import json
 import re
 from pathlib import Path
 from string import Formatter
@@ -36,7 +35,8 @@ def templates_of(part):
 def test_every_template_has_its_chinese():
     english = {template for path in SOURCES for template in templates_in(path)}
     written = CHINESE.read_text().partition("export default ")[2].rstrip(";\n")
-    pairs = json.loads(written, object_pairs_hook=list)  # a dict would hide what is there twice
+    table = ast.parse(written, mode="eval").body  # a dict would hide what is there twice
+    pairs = [(key.value, text.value) for key, text in zip(table.keys, table.values, strict=True)]
     assert sorted(template for template, _ in pairs) == sorted(english)
     for template, chinese in pairs:
         names = {name for _, name, _, _ in Formatter().parse(template) if name}
