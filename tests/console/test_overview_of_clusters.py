@@ -48,6 +48,7 @@ def texts(view):
     return [each["what"]["text"] for each in view["findings"]]
 
 
+@pytest.mark.exhaustive
 def test_a_failing_cluster():
     """One member hangs, then another is killed; the page is there all the time, and when opened."""
     with LocalCluster(size=3, processes=True) as cluster:

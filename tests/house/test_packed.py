@@ -52,6 +52,7 @@ def test_a_program_uses_a_zip_file(archive: Path) -> None:
 
 @pytest.mark.process
 @pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.timeout(600)
 def test_a_frozen_program(tmp_path: Path) -> None:
     """PyInstaller finds the package's hook by itself."""

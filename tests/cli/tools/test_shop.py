@@ -60,6 +60,7 @@ async def test_an_instance_that_crashes_says_no_goodbye(config):
 
 @pytest.mark.process
 @pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_demo(tmp_path):
     with console("--demo", TMPDIR=str(tmp_path)) as running:
         running.enter()

@@ -56,7 +56,7 @@ def test_who_may_do_what(open_page, etcd):
         etcd.auth.remove_role("pricing")
 
 
-@pytest.mark.parametrize("theme", ["light", "dark"])
+@pytest.mark.parametrize("theme", ["light", pytest.param("dark", marks=pytest.mark.exhaustive)])
 def test_axe_finds_nothing(open_page, etcd, axe, theme):
     etcd.put("axe/lately", "1")
     page = open_page("client", theme=theme)

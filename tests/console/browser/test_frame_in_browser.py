@@ -209,6 +209,7 @@ def test_a_hidden_page_needs_no_connection(open_page, served, etcd):
     expect(page.get_by_label("Value", exact=True).last).to_contain_text("two")
 
 
+@pytest.mark.exhaustive
 def test_a_console_that_hangs_is_noticed(open_page, console_cluster):
     with running_console.console(f"--endpoints={console_cluster.endpoints[0]}") as running:
         page = open_page(url=running.address)

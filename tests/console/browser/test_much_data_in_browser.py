@@ -58,6 +58,7 @@ def test_a_hundred_thousand_keys_are_read_in_pieces(open_page, carts):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.timeout(240)
 def test_a_hundred_thousand_keys_are_deleted_and_brought_back(open_page, etcd, carts):
     page = open_page("keys/carts/")
     page.get_by_role("button", name="Delete all 100,000").click()

@@ -41,7 +41,7 @@ def test_another_member_leads_and_the_past_shows_the_former_one(open_page, conso
     expect(button).to_have_count(0)
 
 
-@pytest.mark.parametrize("theme", ["light", "dark"])
+@pytest.mark.parametrize("theme", ["light", pytest.param("dark", marks=pytest.mark.exhaustive)])
 def test_axe_finds_nothing(open_page, axe, theme):
     page = open_page(theme=theme)
     expect(page.get_by_text("Checked")).to_be_visible()

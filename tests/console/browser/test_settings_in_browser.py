@@ -141,7 +141,7 @@ def test_a_former_release_is_restored_after_it_was_seen(open_page, etcd):
     assert releases.current().values == {"list": ["a", "b"], "gone": None}
 
 
-@pytest.mark.parametrize("theme", ["light", "dark"])
+@pytest.mark.parametrize("theme", ["light", pytest.param("dark", marks=pytest.mark.exhaustive)])
 def test_axe_finds_nothing(open_page, etcd, axe, theme):
     releases = etcd.releases("axe", env="prod")
     releases.publish({"sale": {"banner": "<b>Boots</b>", "discount": 5}})
