@@ -36,7 +36,8 @@ def test_every_template_has_its_chinese():
     english = {template for path in SOURCES for template in templates_in(path)}
     written = CHINESE.read_text().partition("export default ")[2].rstrip(";\n")
     table = ast.parse(written, mode="eval").body  # a dict would hide what is there twice
-    pairs = [(key.value, text.value) for key, text in zip(table.keys, table.values, strict=True)]
+    names = [key.id if isinstance(key, ast.Name) else key.value for key in table.keys]
+    pairs = [(name, text.value) for name, text in zip(names, table.values, strict=True)]
     assert sorted(template for template, _ in pairs) == sorted(english)
     for template, chinese in pairs:
         names = {name for _, name, _, _ in Formatter().parse(template) if name}
