@@ -12,17 +12,13 @@ import { Tree } from './keys/tree.js';
 
 export function Screen({ view, ...tools }) {
   const { thing, at, go } = tools;
-  const [count, setCount] = useState();
   const stage = useRef();
-  useEffect(() => {
-    if (view.kind === 'all') setCount(view.count);
-  }, [view]);
   // On a narrow screen the tree disappears with the focus in it
   useEffect(() => {
     if (thing && document.activeElement === document.body) stage.current.focus();
   }, [thing]);
   const Shown = { all: Everything, folder: Folder, key: Key, begins: Begins }[view.kind];
-  return html`<${Tree} thing=${thing} at=${at} count=${count} go=${go} enter=${() => stage.current.focus()} />
+  return html`<${Tree} thing=${thing} at=${at} count=${view.kind === 'all' ? view.count : undefined} go=${go} enter=${() => stage.current.focus()} />
     <div class="stage key-stage" ref=${stage} tabindex="-1">${thing && html`<button class="up-link" onClick=${() => go('keys', '')}>← ${t('keys.back')}</button>`}
       <${Shown} key=${view.name} view=${view} ...${tools} /></div>`;
 }
