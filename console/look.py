@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
-from contextlib import suppress
 from typing import Any, Final, TypeVar
 
 from ..client.errors import EtcdError
 from ..lazy_dataclasses import dataclass
 from .sources.present import Present
-from .sources.source import Source, Sources
+from .sources.source import Source, Sources, any_change
 
 S = TypeVar("S", bound=Source)
 
@@ -124,15 +122,5 @@ class Look:
 
     async def changed(self, within_seconds: float) -> None:
         """Wait until something changes that was used, or for so long."""
-        if any(source.changes != seen for source, seen in self._used.items()):
-            return
-        news = asyncio.Event()
-        for source in self._used:
-            source.wake(news)
-        try:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(within_seconds):
-                    await news.wait()
-        finally:
-            for source in self._used:
-                source.let_sleep(news)
+        if all(source.changes == seen for source, seen in self._used.items()):
+            await any_change(self._used, within_seconds)

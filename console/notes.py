@@ -96,6 +96,11 @@ class Notes:
             self._kept_at = now
             self._keep(self._notes[-1])
 
+    def note_event(self, revision: int) -> None:
+        """Note a revision that a watch tells, unless it may be catching up after an outage."""
+        if self.latest and self._clock() - self.latest.seconds < SLOW_SECONDS:
+            self.note(revision)
+
     def note_roles(self, roles: Mapping[str, Role]) -> None:
         """Note what the members do now."""
         now, seen_at = self._clock(), self._roles_seen_at

@@ -22,7 +22,7 @@ from ..lazy_dataclasses import dataclass
 Role: TypeAlias = Literal[
     "leads", "follows", "behind", "learns", "cut-off", "down", "removed", "unseen"
 ]
-"""``unseen``: nobody has looked."""
+"""``unseen``: nobody has looked, or could ask the member."""
 
 _log: Final = logging.getLogger("etcd_pinwheel.console")
 

@@ -132,9 +132,9 @@ def standings_at(notes: Notes, seconds: float) -> Sequence[Standing]:
 def _noted(notes: Notes, seconds: float) -> Iterator[Standing]:
     for name, changes in notes.roles.items():
         role = notes.role_at(name, seconds)
-        if role is None or role == "removed":
-            continue
         before = [each.role for each in changes if each.seconds <= seconds]
+        if not before or role == "removed":
+            continue
         is_learner = [each for each in before if each not in ("cut-off", "down", "unseen")][
             -1:
         ] == ["learns"]

@@ -93,6 +93,11 @@ class Sessions:
     def has_logged_in(self, visitor: Visitor) -> bool:
         return visitor is not self.own
 
+    async def end_idle(self) -> None:
+        """End the sessions that nobody has used for long."""
+        for name in [name for name, each in self._visitors.items() if self._is_over(each)]:
+            await self._end(name)
+
     async def close(self) -> None:
         """End all sessions, and their clients."""
         self.noting.stop()
@@ -151,10 +156,9 @@ class Sessions:
         return name if name in self._visitors else ""
 
     async def _begin(self, answer: Response, visitor: Visitor) -> Response:
-        """Begin a session, and end those that nobody uses, or the oldest if there are too many."""
-        for name in sorted(self._visitors, key=lambda name: self._visitors[name].used_at):
-            if self._is_over(self._visitors[name]) or len(self._visitors) >= MOST_SESSIONS:
-                await self._end(name)
+        """Begin a session, and end the one that was used longest ago if there are too many."""
+        while len(self._visitors) >= MOST_SESSIONS:
+            await self._end(min(self._visitors, key=lambda name: self._visitors[name].used_at))
         name = secrets.token_urlsafe(32)
         self._visitors[name] = visitor
         answer.set_cookie(

@@ -94,8 +94,8 @@ function once(url, take, lose) {
     try {
       const message = await read(url, { signal: stopping.signal });
       take(message);
-      // a long history is still being read
-      if (typeof message.view?.timeline?.progress === 'number') setTimeout(ask, RETRY_MS);
+      const isReading = typeof message.view?.timeline?.progress === 'number';
+      if (isReading || AWAY.includes(message.trouble?.kind)) setTimeout(ask, RETRY_MS);
     } catch (error) {
       if (stopping.signal.aborted) return;
       if (error instanceof Refused) take({ trouble: error.trouble });

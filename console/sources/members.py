@@ -20,6 +20,7 @@ from ...client.errors import (
 )
 from ...client.operations.members import Member
 from ..notes import Notes
+from ..notes_file import Role
 from ..reader import Reader
 from ..standing import NO_TOKEN, Answer, Standing, standings
 from .source import Source
@@ -98,9 +99,10 @@ class Members(Source):
             return
         if self.notes.cluster_id is None:  # without a quorum nothing else tells it
             self.notes.open(told[0].cluster_id)
-        present = {each.name: each.role for each in self.standings}
-        roles = {name: present.get(name, "removed") for name in [*self.notes.roles, *present]}
-        self.notes.note_roles({name: role for name, role in roles.items() if role is not None})
+        roles: dict[str, Role] = dict.fromkeys(self.notes.roles, "removed")
+        for each in self.standings:
+            roles[each.name] = each.role or "unseen"
+        self.notes.note_roles(roles)
 
 
 def _is_still_up(before: Answer, error: EtcdError) -> bool:

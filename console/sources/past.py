@@ -113,6 +113,8 @@ class Past(Source):
         self.keys = keys
         self.versions = Versions()
         self._most = 2 * self.most_versions
+        self._forgotten = 0
+        """Before this revision there were too many changes to keep; 0: none."""
         self.progress: float | None = 0.0
         """The share of the history that was read; None: it is done."""
 
@@ -145,7 +147,7 @@ class Past(Source):
 
     async def follow_from(self, revision: int) -> None:
         """Follow the keys from the next revision on, and read what was until then."""
-        self.versions.since = revision + 1
+        self.versions.since, self._forgotten = revision + 1, 0
         self.progress = 0.0
         self.changed()
         await together(self._follow_new(revision + 1), self._read_earlier(revision))
@@ -161,19 +163,19 @@ class Past(Source):
             async for batch in watch.batches():
                 if not batch.events:
                     continue
-                self.notes.note(batch.revision)
+                self.notes.note_event(batch.revision)
                 self.take(batch.events)
-                self.versions.since = max(self.versions.since, self._forget())
+                self._forget()
+                self.versions.since = max(self.versions.since, self._forgotten)
                 self.changed()
 
-    def _forget(self) -> int:
-        """Forget the oldest versions if there are far too many; see :meth:`.Versions.keep`."""
+    def _forget(self) -> None:
+        """Forget the oldest versions if there are far too many."""
         if self.versions.count <= self._most:
-            return 0
-        forgotten = self.versions.keep(self.most_versions)
+            return
+        self._forgotten = max(self._forgotten, self.versions.keep(self.most_versions))
         # One revision may have changed more keys: then looking again soon would be in vain
         self._most = 2 * max(self.versions.count, self.most_versions)
-        return forgotten
 
     async def _read_earlier(self, last: int) -> None:
         newest, size = last, self.first_part
@@ -185,11 +187,11 @@ class Past(Source):
             if begin - first < size:  # so little would be left
                 begin = first
             try:
-                forgotten = await self._read_part(begin, last, first, newest)
+                await self._read_part(begin, last, first, newest)
             except Compacted:  # meanwhile
                 break
-            self.versions.since = max(begin, forgotten)
-            if forgotten:
+            self.versions.since = max(begin, self._forgotten)
+            if self._forgotten:
                 break
             self._tell_progress((newest - begin) / max(newest - first, 1))
             density = (self.taken - before) / (last - begin + 1)
@@ -198,9 +200,8 @@ class Past(Source):
         self.progress = None
         self.changed()
 
-    async def _read_part(self, begin: int, last: int, first: int, newest: int) -> int:
-        """Read some revisions. Returns before which of them there are too many changes; or 0."""
-        forgotten = 0
+    async def _read_part(self, begin: int, last: int, first: int, newest: int) -> None:
+        """Read the revisions from ``begin`` to ``last``, of those from ``first`` to ``newest``."""
         changes = earlier_changes(
             self.etcd,
             self.keys,
@@ -212,10 +213,9 @@ class Past(Source):
         async with aclosing(changes):
             async for revision, events in changes:
                 self.take(events)
-                forgotten = self._forget() or forgotten
+                self._forget()
                 read = newest - last + revision - begin
                 self._tell_progress(read / max(newest - first, 1))
-        return forgotten
 
     def _tell_progress(self, share: float) -> None:
         if (self.progress or 0.0) + STEP < share < 1:

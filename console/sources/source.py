@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine, Hashable
+from collections.abc import Callable, Collection, Coroutine, Hashable
 from contextlib import suppress
 from time import monotonic
 from typing import Any, ClassVar, Final, TypeVar, cast
@@ -39,8 +39,8 @@ class Source:
         self.drop_keys: Callable[[], None] = lambda: None
         """Has this person's sources of keys begin anew."""
         self._has_answered = False
-        self._known = asyncio.Event()
-        self._waiting: set[asyncio.Event] = set()
+        self.waiting: set[asyncio.Event] = set()
+        """What is set with its next change."""
 
     async def follow(self) -> None:
         """Read the thing, and whatever becomes of it. It begins anew after an EtcdError."""
@@ -54,9 +54,8 @@ class Source:
 
     async def known(self, patience_seconds: float) -> None:
         """Wait until something is known. Raises why nothing is."""
-        with suppress(TimeoutError):
-            async with asyncio.timeout(patience_seconds):
-                await self._known.wait()
+        if not self.changes:
+            await self.next_change(patience_seconds)
         if not self._has_answered and not self.is_dropped:
             raise self.trouble or TimeoutError("etcd has not answered yet")
 
@@ -65,14 +64,7 @@ class Source:
 
     async def next_change(self, within_seconds: float) -> None:
         """Wait for the next change, or for so long."""
-        news = asyncio.Event()
-        self.wake(news)
-        try:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(within_seconds):
-                    await news.wait()
-        finally:
-            self.let_sleep(news)
+        await any_change([self], within_seconds)
 
     async def keep_following(self) -> None:
         """Follow it for as long as it takes."""
@@ -96,17 +88,22 @@ class Source:
 
     def _tell(self) -> None:
         self.changes += 1
-        self._known.set()
-        for each in self._waiting:
+        for each in self.waiting:
             each.set()
 
-    def wake(self, event: asyncio.Event) -> None:
-        """Set an event with each change from now on."""
-        self._waiting.add(event)
 
-    def let_sleep(self, event: asyncio.Event) -> None:
-        """Do not set it any more."""
-        self._waiting.discard(event)
+async def any_change(sources: Collection[Source], within_seconds: float) -> None:
+    """Wait until one of some sources changes, or for so long."""
+    news = asyncio.Event()
+    for source in sources:
+        source.waiting.add(news)
+    try:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(within_seconds):
+                await news.wait()
+    finally:
+        for source in sources:
+            source.waiting.discard(news)
 
 
 class Sources:
@@ -138,7 +135,7 @@ class Sources:
         """Stop following what nobody has looked at for a while."""
         self._sweeping = None
         for name, used_at in list(self._used_at.items()):
-            if monotonic() - used_at >= IDLE_SECONDS:
+            if monotonic() - used_at >= IDLE_SECONDS and not self._sources[name][0].waiting:
                 self._drop(name)
         if self._sources:
             self._sweep_later()
@@ -158,6 +155,7 @@ class Sources:
         """Stop following everything."""
         if self._sweeping is not None:
             self._sweeping.cancel()
+            self._sweeping = None  # what an open page begins after this has to end, too
         tasks = [task for _, task in self._sources.values()]
         self._sources.clear()
         self._used_at.clear()

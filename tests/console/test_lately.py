@@ -127,3 +127,17 @@ def test_the_latest_three_until_a_moment():
         ["overview.took-over", "birch"],
         ["overview.deleted", 2, "1050/"],
     ]
+
+
+def test_a_new_leader_is_an_event_only_if_the_console_saw_it_come():
+    """Followers that are no endpoints are not seen."""
+    now = [1000.0]
+    notes = Notes(clock=lambda: now[0])
+    for seconds, alder, birch in (
+        (0, "leads", "unseen"),
+        (2, "unseen", "leads"),
+        (999, "leads", "unseen"),
+    ):
+        now[0] += seconds
+        notes.note_roles({"alder": alder, "birch": birch})
+    assert [each.text for each in new_leaders(notes)] == [["overview.took-over", "birch"]]

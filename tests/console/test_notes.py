@@ -165,3 +165,14 @@ def test_the_file_stays_small_while_the_console_runs(clock, tmp_path, monkeypatc
     later = noted(clock, folder=tmp_path)
     assert later.time_of(7 * 100) == pytest.approx(began + 1000, abs=1, rel=0)
     assert later.role_at("alder", began) == "leads"
+
+
+def test_what_a_watch_tells_after_an_outage_has_not_just_happened(clock):
+    notes = noted(clock, (0, 90), (10, 100))
+    clock.now += 3600
+    for revision in range(101, 151):
+        notes.note_event(revision)
+    notes.note(150)
+    clock.now += 1
+    notes.note_event(151)
+    assert [notes.time_of(each) for each in (101, 102, 150, 151)] == [None, None, None, clock.now]

@@ -130,6 +130,16 @@ async def test_a_session_ends(doors, guarded):
     assert not known._visitors
 
 
+async def test_a_session_ends_though_its_browser_never_comes_back(doors, guarded):
+    known, browser = doors(guarded, is_shared=True)
+    await browser().ask("POST", "/api/login", ALICE)
+    await known.end_idle()
+    (visitor,) = known._visitors.values()
+    visitor.used_at -= sessions.IDLE_SECONDS
+    await known.end_idle()
+    assert not known._visitors
+
+
 async def test_there_are_not_too_many_sessions(doors, guarded, monkeypatch):
     monkeypatch.setattr(sessions, "MOST_SESSIONS", 3)
     known, browser = doors(guarded)

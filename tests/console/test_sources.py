@@ -13,7 +13,7 @@ from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.reader import Reader
 from etcd_pinwheel.console.sources.deletions import Deletions
 from etcd_pinwheel.console.sources.history import History
-from etcd_pinwheel.console.sources.source import together
+from etcd_pinwheel.console.sources.source import Source, Sources, together
 from etcd_pinwheel.server_stub.local import LocalMember
 
 
@@ -83,3 +83,29 @@ async def test_a_long_history_is_read_from_its_end_and_never_whole(etcd_member):
     revisions = [each.revision for each in history.versions.of(b"counter")]
     assert 100 <= len(revisions) <= 200
     assert revisions == list(range(revisions[0], latest + 1))
+
+
+class Slow(Source):
+    """It answers after several idle times."""
+
+    async def follow(self):
+        await asyncio.sleep(0.05)
+        self.changed()
+
+
+class Endless(Source):
+    async def follow(self):
+        await asyncio.Event().wait()
+
+
+async def test_what_is_awaited_is_not_idle_and_everything_else_ends(monkeypatch):
+    monkeypatch.setattr("etcd_pinwheel.console.sources.source.IDLE_SECONDS", 0.01)
+    sources = Sources(None, Notes())
+    sources.use(Slow)
+    await sources.close()
+    slow = sources.use(Slow)
+    await slow.known(30)
+    assert not slow.is_dropped
+    forgotten = sources.use(Endless)
+    await asyncio.wait([sources._sources[Endless, ()][1]], timeout=30)
+    assert forgotten.is_dropped

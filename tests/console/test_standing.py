@@ -107,3 +107,9 @@ def test_a_member_without_the_leader_of_the_others_is_cut_off(term):
     """Without pre-votes its term runs ahead."""
     found = roles(answer(ALDER), answer(BIRCH), answer(CEDAR, leader=0, term=term))
     assert found == {"alder": "leads", "birch": "follows", "cedar": "cut-off"}
+
+
+def test_a_member_that_nobody_could_ask_still_counts_in_the_past():
+    notes = Notes(clock=lambda: 1000.0)
+    notes.note_roles({"alder": "leads", "birch": "unseen"})
+    assert [each.role for each in standings_at(notes, 1000.0)] == ["leads", None]

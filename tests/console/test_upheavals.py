@@ -124,3 +124,11 @@ async def test_a_page_has_to_ask_again_after_a_while(console_cluster, monkeypatc
         await page.until(lambda told: "again" in told)
         with pytest.raises(StopAsyncIteration):
             await page.until(bool)
+
+
+async def test_while_nobody_asks_for_users_their_roles_hide_nothing(console_cluster, etcd):
+    etcd.auth.add_user("ann", "secret")
+    etcd.put("key", "1")
+    async with Page(as_ann(console_cluster), "keys") as page:
+        view = (await page.until(bool))["view"]
+        assert (view["count"], view["may"]) == (1, ["write"])

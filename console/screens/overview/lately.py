@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from heapq import nlargest
-from itertools import chain, pairwise
+from itertools import chain, pairwise, zip_longest
+from math import inf
 from typing import Final, TypeVar
 
 from ....client.errors import SettingsError
@@ -177,13 +178,12 @@ def _deletions(gone: Versions) -> Iterator[tuple[int, bytes]]:
 
 def new_leaders(notes: Notes) -> Iterator[Event]:
     """Yield each time that another member began to lead while the console looked."""
-    began = sorted(
-        (change.seconds, name if change.role == "leads" else "")
+    terms = sorted(
+        (change.seconds, name, end.seconds if end and end.role == "unseen" else inf)
         for name, changes in notes.roles.items()
-        for change in changes
-        if change.role in ("leads", "unseen")
+        for change, end in zip_longest(changes, changes[1:])
+        if change.role == "leads"
     )
-    for (_, before), (seconds, name) in pairwise(began):
-        if name and before and name != before:
-            text = say("overview.took-over", name)
-            yield Event(seconds, 0, when(seconds), text, "overview")
+    for (_, before, seen_until), (seconds, name, _) in pairwise(terms):
+        if name != before and seconds <= seen_until:
+            yield Event(seconds, 0, when(seconds), say("overview.took-over", name), "overview")
