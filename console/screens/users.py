@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
 from typing import Final, Literal, TypeAlias
 
 from ...client.keys import FROM_KEY
@@ -53,10 +54,8 @@ def who_may(
             if any(each.part(keys) for each in (*readable[role], *writable[role]))
         ]
         if through:
-            read, write = (
-                share(keys, (each for ranges in by_role.values() for each in ranges))
-                for by_role in (readable, writable)
-            )
+            read = share(keys, chain.from_iterable(readable.values()))
+            write = share(keys, chain.from_iterable(writable.values()))
             found.append(Access(user, read, write, through))
     return found
 

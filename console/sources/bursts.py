@@ -63,7 +63,7 @@ class Burst:
 
     def __init__(self, folder: bytes, what: What, point: Point) -> None:
         self.folder = folder
-        self.what = what
+        self.what: What = what
         self.start = self.end = point
         self.count = 0
         self.counts: Counter[bytes] = Counter()
@@ -100,7 +100,7 @@ class Steady:
 
     def __init__(self, name: bytes, what: What, start: Point) -> None:
         self.name = name
-        self.what = what
+        self.what: What = what
         self.count = 0
         self.start = self.end = start
 

@@ -38,7 +38,7 @@ def _segments(changes: Sequence[RoleChange]) -> Iterator[Segment]:
     for change, end in zip(changes, ends, strict=True):
         if change.role not in ("removed", "unseen"):
             text = "" if change.role == "follows" else say(f"overview.role-{change.role}")
-            look = LOOKS.get(change.role, "quiet")
+            look: Look = LOOKS.get(change.role, "quiet")
             yield Segment(when(change.seconds), end, text, look)
 
 

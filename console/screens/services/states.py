@@ -93,7 +93,9 @@ def dots(states: Sequence[State]) -> list[tuple[State, int]]:
     """
     if len(states) > MOST_DOTS:
         counts = Counter(states)
-        shown = {state: max(1, n * MOST_DOTS // len(states)) for state, n in counts.items()}
+        shown: dict[State, int] = {
+            state: max(1, n * MOST_DOTS // len(states)) for state, n in counts.items()
+        }
         shown[counts.most_common(1)[0][0]] += MOST_DOTS - sum(shown.values())
         return list(shown.items())
     return [(state, len(list(same))) for state, same in groupby(states)]

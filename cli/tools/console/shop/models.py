@@ -31,10 +31,13 @@ class Database(BaseModel):
     password: str = Field(title="Password of the database")
 
 
-class Checkout(BaseModel):
+class Storefront(BaseModel):
     delivery: Delivery
     payment: Payment
     sale: Sale
+
+
+class Checkout(Storefront):
     db: Database
 
 
@@ -42,7 +45,7 @@ class SmallDatabase(Database):
     pool_size: int = Field(title="Connections to the database", ge=1, le=30)
 
 
-class SmallCheckout(Checkout):
+class SmallCheckout(Storefront):
     """What an instance on a small machine takes: not every release is for it."""
 
     db: SmallDatabase
