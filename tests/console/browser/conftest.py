@@ -8,6 +8,8 @@ import pytest
 from node_packages import with_packages
 from playwright.sync_api import expect, sync_playwright
 
+PROGRAMS = ("chromium-headless-shell", "chromium", "google-chrome")
+"""The first draws no window around each page, which takes as long as the page itself."""
 PATIENCE_MS = 20_000
 SETTLED = """() => Promise.allSettled(document.getAnimations().filter(
     (each) => each instanceof CSSTransition).map((each) => each.finished))"""
@@ -26,7 +28,7 @@ def make(request):
 @pytest.fixture(scope="module")
 def chromium():
     """A browser for the tests of one module: while it runs, this thread has an event loop."""
-    path = shutil.which("chromium") or shutil.which("google-chrome")
+    path = next(filter(None, map(shutil.which, PROGRAMS)), None)
     if path is None:
         pytest.skip("needs Chromium")
     with sync_playwright() as playwright:

@@ -1,4 +1,4 @@
-"""Very many keys, and a very long history."""
+"""Very many keys."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ def served(console_cluster):
         yield console
 
 
-@pytest.fixture
-def carts(etcd):
-    for start in range(0, MANY, AT_ONCE):
+def fill(etcd, count):
+    for start in range(0, count, AT_ONCE):
         puts = (put(f"carts/{n:06}", f"cart {n}") for n in range(start, start + AT_ONCE))
         etcd.txn().then(*puts).commit()
 
 
-def test_a_hundred_thousand_keys_are_read_in_pieces(open_page, carts):
+def test_a_hundred_thousand_keys_are_read_in_pieces(open_page, etcd):
+    fill(etcd, MANY)
     page = open_page("keys/carts/")
     sizes = []
     page.on("response", lambda answer: sizes.append(int(answer.headers.get("content-length", 0))))
@@ -58,16 +58,17 @@ def test_a_hundred_thousand_keys_are_read_in_pieces(open_page, carts):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.timeout(240)
-def test_a_hundred_thousand_keys_are_deleted_and_brought_back(open_page, etcd, carts):
+def test_a_large_folder_is_deleted_and_brought_back_in_parts(open_page, etcd, monkeypatch):
+    monkeypatch.setattr("etcd_pinwheel.console.screens.keys.actions.PART_KEYS", 500)
+    fill(etcd, 2_500)
     page = open_page("keys/carts/")
-    page.get_by_role("button", name="Delete all 100,000").click()
+    page.get_by_role("button", name="Delete all 2,500").click()
     page.get_by_role("dialog").get_by_role("button", name="Delete").click()
-    expect(page.get_by_text(re.compile("of 100,000 keys deleted…"))).to_be_visible()
-    expect(page.get_by_text("100,000 keys deleted.")).to_be_visible(timeout=90_000)
+    expect(page.get_by_text(re.compile("of 2,500 keys deleted…"))).to_be_visible()
+    expect(page.get_by_text("2,500 keys deleted.")).to_be_visible()
     assert etcd.count("carts/", prefix=True) == 0
-    page.get_by_role("button", name="Bring back 100,000 keys").click()
-    expect(page.get_by_text(re.compile("of 100,000 keys are back…"))).to_be_visible()
-    expect(page.get_by_text("100,000 keys are as they were.")).to_be_visible(timeout=90_000)
-    assert etcd.count("carts/", prefix=True) == MANY
-    assert etcd.get("carts/054321").text == "cart 54321"
+    page.get_by_role("button", name="Bring back 2,500 keys").click()
+    expect(page.get_by_text(re.compile("of 2,500 keys are back…"))).to_be_visible()
+    expect(page.get_by_text("2,500 keys are as they were.")).to_be_visible()
+    assert etcd.count("carts/", prefix=True) == 2_500
+    assert etcd.get("carts/002222").text == "cart 2222"

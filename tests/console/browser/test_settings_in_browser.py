@@ -48,7 +48,7 @@ def test_a_setting_is_published_and_its_program_takes_it(open_page, etcd):
         discount = page.get_by_label("Discount", exact=True)
         discount.fill("70")
         page.get_by_label("Why?").fill("Boots have to go")
-        expect(page.get_by_text("At most 60.")).to_be_visible()
+        expect(page.locator(".is-bad")).to_have_text("At most 60.")
         publish = page.get_by_role("button", name="Publish")
         expect(publish).to_be_disabled()
         discount.fill("50")
@@ -152,5 +152,5 @@ def test_axe_finds_nothing(open_page, etcd, axe, theme):
     assert axe(page) == []
     page.get_by_role("button", name="Change settings").click()
     page.get_by_label("Discount", exact=True).fill("70")
-    expect(page.get_by_text("At most 60.")).to_be_visible()
+    expect(page.locator(".is-bad")).to_have_text("At most 60.")
     assert axe(page) == []

@@ -123,6 +123,7 @@ def test_a_newcomer_publishes_a_setting_and_brings_a_folder_back(open_page, etcd
     page.get_by_role("link", name="Keys").click()
     for folder in ("shop/", "promotions/", "winter/ deleted"):
         page.get_by_role("treeitem", name=folder).click()
+    expect(title).to_have_text(PROMOTION)
     expect(page.locator(".lead")).to_contain_text(re.compile("Deleted .*, with 7 keys"))
     page.get_by_role("button", name="Bring back 7 keys").click()
     expect(page.get_by_text("7 keys are as they were.")).to_be_visible()
@@ -166,6 +167,8 @@ def test_the_same_with_the_keyboard_alone(open_page, etcd):
     for folder in ("spring/", "winter/"):
         page.keyboard.press("ArrowDown")
         expect(page.get_by_role("treeitem", name=folder, selected=True)).to_be_visible()
+    # The folder above it has such a button, too
+    expect(page.get_by_role("heading", level=1)).to_have_text(PROMOTION)
     press(page, "Bring back 7 keys")
     expect(page.get_by_text("7 keys are as they were.")).to_be_visible()
     assert len(etcd.get_prefix(PROMOTION)) == len(PROMOTION_KEYS)
