@@ -25,6 +25,7 @@ def test_new_changes_wait_while_somebody_is_in_the_list(open_page, etcd):
     assert page.url.endswith(f"#/keys/autumn/sale/boots?at={revision}")
 
 
+@pytest.mark.exhaustive
 def test_the_search_finds_services_and_former_keys(open_page, etcd):
     etcd.put("services/basket/basket-1/1f", '{"Op": 0, "Addr": "10.0.0.1:80"}')
     revision = etcd.put("former/basket", "full").revision
@@ -56,7 +57,8 @@ def test_who_may_do_what(open_page, etcd):
         etcd.auth.remove_role("pricing")
 
 
-@pytest.mark.parametrize("theme", ["light", pytest.param("dark", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("theme", ["light", "dark"])
+@pytest.mark.exhaustive
 def test_axe_finds_nothing(open_page, etcd, axe, theme):
     etcd.put("axe/lately", "1")
     page = open_page("client", theme=theme)

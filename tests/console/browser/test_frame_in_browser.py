@@ -123,6 +123,7 @@ def test_a_view_has_an_address(open_page, etcd):
     expect(page.get_by_label("Value", exact=True).last).to_contain_text("one")
 
 
+@pytest.mark.exhaustive
 def test_an_address_may_be_typed_by_hand(open_page, etcd):
     etcd.put("typed/50%", "half")
     page = open_page("keys/typed/50%?at=yesterday")
@@ -184,6 +185,7 @@ def test_the_page_works_below_any_path(open_page, console_cluster, etcd, tmp_pat
             page.close()
 
 
+@pytest.mark.exhaustive
 def test_without_the_console_the_page_keeps_what_it_has(open_page, console_cluster, etcd):
     open_page.expects("Failed to load resource")
     etcd.put("lost/key", "kept")
@@ -197,6 +199,7 @@ def test_without_the_console_the_page_keeps_what_it_has(open_page, console_clust
         expect(page.get_by_role("button", name="Edit")).to_be_visible()
 
 
+@pytest.mark.exhaustive
 def test_a_hidden_page_needs_no_connection(open_page, served, etcd):
     etcd.put("hidden/key", "one")
     page = open_page("keys/hidden/key")
@@ -236,6 +239,7 @@ class BehindSignOn(ServedConsole):
         return Starlette(routes=[Mount("/team/etcd", mounted(client_of))])
 
 
+@pytest.mark.exhaustive
 def test_an_open_page_ends_with_the_sign_on(open_page, console_cluster, monkeypatch):
     open_page.expects("404 (Not Found)")
     monkeypatch.setattr("etcd_pinwheel.console.messages.STREAM_SECONDS", 0.5)

@@ -21,6 +21,7 @@ def downloaded(page, link):
     return download.value.path()
 
 
+@pytest.mark.exhaustive
 def test_a_deleted_folder_is_found_and_brought_back(open_page, etcd):
     for n in range(7):
         etcd.put(f"winter/{n}", f"Boots {n} % off")
@@ -35,6 +36,7 @@ def test_a_deleted_folder_is_found_and_brought_back(open_page, etcd):
     assert not etcd.get_prefix("winter/")
 
 
+@pytest.mark.exhaustive
 def test_axe_finds_nothing(open_page, etcd, axe):
     etcd.put("axe/key", '{"a": 1}')
     etcd.put("axe/key", '{"a": 2}')
@@ -97,6 +99,7 @@ def test_two_people_edit_one_key(open_page, etcd):
     expect(value_on(ann)).to_have_text("Bob's")
 
 
+@pytest.mark.exhaustive
 def test_a_new_key(open_page, etcd):
     etcd.put("new/there", "1")
     page = open_page("keys/new/")
@@ -113,6 +116,7 @@ def test_a_new_key(open_page, etcd):
     assert etcd.get("new/C:\\temp").text == "2"
 
 
+@pytest.mark.exhaustive
 def test_a_draft_stays_with_its_key(open_page, etcd):
     for name in ("one", "two"):
         etcd.put(f"drafts/{name}", name)
@@ -126,6 +130,7 @@ def test_a_draft_stays_with_its_key(open_page, etcd):
     expect(page.get_by_role("textbox", name="Value")).to_have_value("typed")
 
 
+@pytest.mark.exhaustive
 def test_a_folder_is_exported_and_imported(open_page, etcd):
     etcd.put("files/a", "1")
     etcd.put("files/b", b"\xff")
@@ -169,6 +174,7 @@ def test_without_write_nothing_offers_a_change(open_page, console_cluster, etcd)
         page.close()
 
 
+@pytest.mark.exhaustive
 def test_the_tree_goes_on_after_a_look_at_the_past(open_page, etcd):
     revision = etcd.put("tree/old", "1").revision
     page = open_page(f"keys/tree/?at={revision}")

@@ -37,6 +37,7 @@ def test_a_lock_is_freed(open_page, etcd, axe):
     expect(page.get_by_role("row").filter(has_text="other")).to_have_count(0)
 
 
+@pytest.mark.exhaustive
 def test_a_lease_with_more_keys_than_were_seen_is_not_ended(open_page, etcd):
     open_page.expects("409 (Conflict)")
     lease = etcd.leases.grant(600).id

@@ -25,6 +25,7 @@ def test_what_would_happen_if_members_stopped(open_page, console_cluster):
     expect(caption).to_contain_text("used")
 
 
+@pytest.mark.exhaustive
 def test_another_member_leads_and_the_past_shows_the_former_one(open_page, console_cluster):
     former = console_cluster.wait_for_leader().name
     page = open_page()
@@ -41,7 +42,8 @@ def test_another_member_leads_and_the_past_shows_the_former_one(open_page, conso
     expect(button).to_have_count(0)
 
 
-@pytest.mark.parametrize("theme", ["light", pytest.param("dark", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("theme", ["light", "dark"])
+@pytest.mark.exhaustive
 def test_axe_finds_nothing(open_page, axe, theme):
     page = open_page(theme=theme)
     expect(page.get_by_text("Checked")).to_be_visible()

@@ -41,6 +41,7 @@ def test_an_instance_comes_and_vanishes(open_page, etcd):
     expect(page.get_by_role("heading", level=1)).to_contain_text("has three instances")
 
 
+@pytest.mark.exhaustive
 def test_many_silent_instances_and_axe(open_page, etcd, axe):
     leases = [register(etcd, "search", f"10.0.4.{n}:80", zone="a") for n in range(3)]
     etcd.put("services/search/<img src=x>:80", '{"Op": 0, "Addr": "10.0.4.9:80"}')

@@ -109,6 +109,7 @@ def test_a_trial_is_pulled_over_more_instances(open_page, etcd):
     )
 
 
+@pytest.mark.exhaustive
 def test_a_long_text_is_typed_and_a_reload_asks_first(open_page, etcd):
     etcd.releases("long", env="prod").publish({"text": ""})
     page = open_page("settings/long/prod")
@@ -141,7 +142,8 @@ def test_a_former_release_is_restored_after_it_was_seen(open_page, etcd):
     assert releases.current().values == {"list": ["a", "b"], "gone": None}
 
 
-@pytest.mark.parametrize("theme", ["light", pytest.param("dark", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("theme", ["light", "dark"])
+@pytest.mark.exhaustive
 def test_axe_finds_nothing(open_page, etcd, axe, theme):
     releases = etcd.releases("axe", env="prod")
     releases.publish({"sale": {"banner": "<b>Boots</b>", "discount": 5}})

@@ -82,6 +82,7 @@ def test_every_screen(open_page, axe, width, theme, language):
         assert axe(page) == [], view
 
 
+@pytest.mark.exhaustive
 def test_every_screen_has_a_past(open_page):
     """The line is pulled to its beginning, when the shop had nothing."""
     page = open_page("keys")
