@@ -30,6 +30,7 @@ def test_mypy_sees_the_signatures() -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
+@pytest.mark.exhaustive
 def test_pyright_sees_the_signatures() -> None:
     done = subprocess.run(
         [sys.executable, "-m", "basedpyright", "--outputjson", str(CHECKED)],

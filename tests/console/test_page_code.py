@@ -23,6 +23,7 @@ def test_typescript_accepts_it(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.exhaustive
 def test_all_of_it_has_one_format(tmp_path):
     """``npx prettier`` with the same arguments, and ``--write``, formats it."""
     prettier = with_packages(tmp_path, "prettier@3.10.3") / "prettier" / "bin" / "prettier.cjs"

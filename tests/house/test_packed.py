@@ -46,6 +46,7 @@ def test_all_names_come_from_a_zip_file(archive: Path) -> None:
 
 
 @pytest.mark.process
+@pytest.mark.exhaustive
 def test_a_program_uses_a_zip_file(archive: Path) -> None:
     assert_it_works([sys.executable, PROGRAM], archive, PYTHONPATH=str(archive))
 

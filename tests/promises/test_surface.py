@@ -71,6 +71,7 @@ def test_corrections_are_needed() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_change_of_the_package_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(etcd_pinwheel.Client, "compact")
     monkeypatch.setattr(etcd_pinwheel.Lock, "release", etcd_pinwheel.Lock.open)
@@ -127,6 +128,7 @@ CORRECTED_TYPES = [("Instance", "weight")]
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
+@pytest.mark.exhaustive
 def test_type_checkers_accept_the_calls_of_each_release(tmp_path: Path) -> None:
     """They must know the types: a signature that has become Any is an error in the program."""
     for release, promised in copy.deepcopy(RELEASES).items():
