@@ -73,9 +73,10 @@ def test_corrections_are_needed() -> None:
 @pytest.mark.slow
 @pytest.mark.exhaustive
 def test_a_change_of_the_package_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    before = present()
     monkeypatch.delattr(etcd_pinwheel.Client, "compact")
     monkeypatch.setattr(etcd_pinwheel.Lock, "release", etcd_pinwheel.Lock.open)
-    assert list(breakage(present(), surface.read_modules())) == [
+    assert list(breakage(before, surface.read_modules())) == [
         "etcd_pinwheel.Client.compact is missing",
         "etcd_pinwheel.Lock.release: takes no timeout= now",
     ]
