@@ -38,6 +38,10 @@ class KeyRange:
         both = KeyRange(max(self.start, other.start), min(ends, default=FROM_KEY))
         return both if both.end == FROM_KEY or both.start < both.end else None
 
+    def is_within(self, ranges: Iterable[KeyRange]) -> bool:
+        """Whether one of some ranges has all of these keys."""
+        return any(each.part(self) == self for each in ranges)
+
 
 ALL_KEYS = KeyRange.prefix(b"")
 

@@ -46,7 +46,7 @@ async def message(
             told["since"] = round(since * 1000)
     present = await look.present_if_known()
     if present is not None and (keys := screen.keys):
-        told["partly"] = not any(each.part(keys) == keys for each in present.readable)
+        told["partly"] = not keys.is_within(present.readable)
     if present is not None and (latest := look.notes.latest):
         told["clock"] = {"first": present.first_revision, "revision": latest.revision}
         if with_notes:

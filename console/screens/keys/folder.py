@@ -43,7 +43,7 @@ async def folder_view(look: Look, folder: bytes) -> View:
         return told | await _parts_view(look, [each.part(keys) or keys for each in readable])
     part = readable[0].part(keys) or keys
     history = await look.use(History, part)
-    if any(each.part(part) == part for each in present.writable):
+    if part.is_within(present.writable):
         told["may"] = ["write"]
     count, rows = await _listed(look, part, history)
     told |= {"count": count, "keys": rows, "timeline": _timeline(history, folder)}

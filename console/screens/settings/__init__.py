@@ -90,7 +90,7 @@ async def view(look: Look, thing: str) -> View:
         "releases": listed[:MOST_LISTED],
         "earlier": listed[MOST_LISTED].number if len(listed) > MOST_LISTED else 0,
         "checked": description_of(look.models.get(layer.app)) is not None,
-        "may_write": _may_write(present.writable, layer),
+        "may_write": KeyRange.prefix(layer.prefix.encode()).is_within(present.writable),
         "timeline": await _timeline(look, now, layer, listed, pointer),
     }
 
@@ -159,11 +159,6 @@ async def _tried(
     count = tried_by(trial, users, layer)
     first, more = differ[:MOST_CHANGES], len(differ[MOST_CHANGES:])
     return Tried(trial.release, trial.labels, trial.percent, count, first, more)
-
-
-def _may_write(writable: Sequence[KeyRange], layer: Layer) -> bool:
-    keys = KeyRange.prefix(layer.prefix.encode())
-    return any(each.part(keys) == keys for each in writable)
 
 
 async def _timeline(
