@@ -12,6 +12,7 @@ import sys
 from contextlib import suppress
 from typing import Final
 
+from .apply.requests import UnknownRequest
 from .auth.signed_tokens import TokenKeyError
 from .cluster.standalone import NotAMember
 from .config import Settings
@@ -38,7 +39,7 @@ _OF_THE_DISK: Final = (
     *(DataDirError, WalCorrupt, WalFailed, EntryLost),
     *(BackendError, SnapshotFailed, LogLost),
 )
-_OF_THE_CLUSTER: Final = (JoinRefused, MemberRemoved, NotAMember, DataInconsistent)
+_OF_THE_CLUSTER: Final = (JoinRefused, MemberRemoved, NotAMember, DataInconsistent, UnknownRequest)
 _OF_THE_FLAGS: Final = (StartError, CannotListen, TlsError, TokenKeyError)
 _EXPECTED: Final = (*_OF_THE_FLAGS, *_OF_THE_DISK, *_OF_THE_CLUSTER)
 """Errors of the disk, the ports or the flags: logged in one line, without a traceback."""

@@ -28,6 +28,7 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.rpc import Rpc
 from ..auth.keys import FROM_KEY
+from ..auth.store import check_length
 from ..auth.user import ROOT_NAME
 from ..services.access import Access
 from ..services.passwords import Passwords
@@ -94,6 +95,8 @@ class Auth:
         return change
 
     async def _change(self, field: str, request: Any, call: Call) -> Any:
+        if field in ("auth_user_add", "auth_role_add"):
+            check_length(request.name)  # before it is in the log: an etcd would apply it
         entry = call.user.signed(InternalRaftRequest(**{field: request}))
         reply: Any = await self._proposals.propose(entry)
         self._headers.fill(reply.header)

@@ -16,6 +16,7 @@ from ...protos.etcdserverpb import (
     MemberUpdateResponse,
 )
 from ..apply.membership import Membership
+from ..services.access import token_in
 from ..services.learner_promotion import LearnerPromotion
 from ..services.reads import Reads
 from ..services.reconfiguration import Reconfiguration, checked_urls
@@ -98,7 +99,8 @@ class Cluster:
         self, request: MemberPromoteRequest, call: Call
     ) -> MemberPromoteResponse:
         """Make a learner a voter; the members in the reply are as the leader knows them."""
-        members = await self._promotion.promote(request.ID)
+        token = token_in(call.metadata) if call.user.name else None
+        members = await self._promotion.promote(request.ID, token or "")
         reply = MemberPromoteResponse(members=[member.to_proto() for member in members])
         self._fill_header(reply)
         return reply

@@ -11,6 +11,7 @@ from ..apply.alarms import name_of
 from ..latencies import DISK_BOUNDS_SECONDS, Latencies
 from ..member.member import Member
 from ..raft.messages import NO_MEMBER
+from ..version import versions_of
 from . import probes
 from .call import ClientBytes, HttpHandler, HttpRequest, HttpResponse, Method
 
@@ -90,8 +91,7 @@ class Http:
 
     async def version(self, request: HttpRequest) -> HttpResponse:
         """Answer the versions of server, cluster and storage."""
-        cluster = self._applier.membership.version or "not_decided"
-        versions = {"etcdserver": self._member.version, "etcdcluster": cluster, "storage": cluster}
+        versions = versions_of(self._member.version, self._applier.membership.version)
         return HttpResponse(200, _json(versions))
 
     async def metrics(self, request: HttpRequest) -> HttpResponse:

@@ -90,6 +90,8 @@ class Maintenance:
         """Get, raise or clear alarms."""
         if request.action not in AlarmRequest.AlarmAction.values():  # it would crash etcd
             raise Refused(UNKNOWN_METHOD)
+        if request.action != AlarmRequest.GET:  # before it is in the log: an etcd would apply it
+            self._applier.rights.check_root(call.user)
         entry = call.user.signed(InternalRaftRequest(alarm=request))
         reply = cast("AlarmResponse", await self._proposals.propose(entry))
         self._headers.fill(reply.header)

@@ -144,7 +144,7 @@ class Metrics:
             known.add(1, **ends)  # in etcd a member knows itself, too
             if other.id != member.id:
                 active.add(member.peers.connected_since(other.id) is not None, **ends)
-                lost.add(max(member.peers.traffic[other.id].connections - 1, 0), **ends)
+                lost.add(member.peers.traffic[other.id].disconnections, **ends)
         yield from (known, active, lost)
 
     def _of_the_cluster(self) -> Iterator[Family]:

@@ -24,8 +24,3 @@ class AppliedEntry:
     reply: Message | None = None
     refused: Refused | None = None
     """Why it was not carried out; every member refuses it alike."""
-
-
-def parse_request(data: bytes) -> InternalRaftRequest:
-    """Return the request in the data of an entry."""
-    return InternalRaftRequest.FromString(data)

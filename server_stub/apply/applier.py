@@ -20,7 +20,7 @@ from typing import Any, NamedTuple, TypeAlias, cast
 from google.protobuf.message import Message
 
 from ...protos import raftpb
-from ...protos.errors import CORRUPT, NO_SPACE, Code, Refusal, Refused
+from ...protos.errors import CORRUPT, NO_SPACE, Refused
 from ...protos.etcdserverpb import CORRUPT as CORRUPT_ALARM
 from ...protos.etcdserverpb import (
     NOSPACE,
@@ -51,6 +51,7 @@ from .alarms import Alarms
 from .leases import Leases, recover_leases
 from .membership import Membership
 from .quota import LEASE_COST_BYTES, Quota, put_cost, txn_cost
+from .requests import WITHOUT_EFFECT, unknown
 from .writes import Writes
 
 _Apply: TypeAlias = Callable[[Any, float], Work[Message]]
@@ -125,6 +126,7 @@ class Applier:
                 name: _Kind(self._dated(_short(_without_time(change))), changes_data=False)
                 for name, change in self.auth.changes.items()
             },
+            **dict.fromkeys(WITHOUT_EFFECT, _Kind(_short(_skip), changes_data=False)),
         }
 
     def reload(self, restored: Restored | None = None) -> None:
@@ -148,7 +150,8 @@ class Applier:
         """Apply an entry in one go; return its reply, or None if it has none.
 
         Raises ``Refused``: the entry counts as applied, and the refusal is its reply. `request` is
-        None for the empty entry with which a leader begins its term.
+        None for the empty entry with which a leader begins its term. Raises ``UnknownRequest``: the
+        entry is not applied, and no later one can be.
         """
         return run_to_end(self.apply_in_slices(index, term, request, now))
 
@@ -199,7 +202,8 @@ class Applier:
         cost = 0 if kind.cost is None else kind.cost(message)
         if cost and NOSPACE in self.alarms.active:
             raise Refused(NO_SPACE)
-        self.rights.check_entry(name, request, message)
+        if name not in WITHOUT_EFFECT:
+            self.rights.check_entry(name, request, message)
         if kind.cost is None:
             return (yield from kind.apply(message, now))
         has_room = self.quota.has_room_for(cost)
@@ -262,8 +266,7 @@ class Applier:
         for name, kind in self._kinds.items():
             if request.HasField(name):
                 return name, kind, getattr(request, name)
-        fields = [field.name for field, _ in request.ListFields() if field.name != "header"]
-        raise Refused(Refusal(Code.UNIMPLEMENTED, f"cannot apply {', '.join(fields) or 'nothing'}"))
+        raise unknown(request)
 
     def _dated(self, apply: _Apply) -> _Apply:
         """Wrap a change whose reply does not say yet at which revision it was applied."""
@@ -296,7 +299,7 @@ class Applier:
     def _authenticate(
         self, request: InternalAuthenticateRequest, now: float
     ) -> AuthenticateResponse:
-        return self.auth.authenticate(request, self.index + 1, now)
+        return self.auth.authenticate(request, self.index, now)
 
 
 def _without_time(apply: Callable[[Any], Message]) -> Callable[[Any, float], Message]:
@@ -312,6 +315,10 @@ def _short(apply: Callable[[Any, float], Message]) -> _Apply:
         yield  # makes it a generator
 
     return work
+
+
+def _skip(request: Message, now: float) -> EmptyResponse:
+    return EmptyResponse()
 
 
 def _lease_cost(_: LeaseGrantRequest) -> int:

@@ -24,13 +24,15 @@ from ..cluster.membership import (
     Cluster,
     ClusterMember,
     is_demotion,
+    is_known_to_all,
     is_promotion,
     load_members,
     remove_member,
     removed_members,
     save_member,
 )
-from ..mvcc.backend import CLUSTER_VERSION_KEY, DOWNGRADE_KEY, Backend, Bucket
+from ..mvcc.backend import BUNDLED_KEY, CLUSTER_VERSION_KEY, DOWNGRADE_KEY, Backend, Bucket
+from .requests import is_bundled
 
 log = logging.getLogger(__name__)
 
@@ -56,6 +58,9 @@ class Membership:
         self.cluster = Cluster(cluster_id, ())
         self.removed: frozenset[int] = frozenset()
         """Ids of removed members. They are never reused."""
+        self.bundled: frozenset[int] = frozenset()
+        """Ids of members that have published that they run this server. A state that an etcd has
+        sent may lack some, so nothing that is applied depends on it."""
         self.version: str = ""
         """The cluster version, such as 3.7.0; empty until the first leader has set it."""
         self.downgrade_target: str = ""
@@ -66,6 +71,9 @@ class Membership:
         """Load the cluster from the backend, on start and after a snapshot was installed."""
         self.cluster = Cluster(self.cluster.id, load_members(self._backend))
         self.removed = removed_members(self._backend)
+        self.bundled = frozenset(
+            json.loads(self._backend.get(Bucket.CLUSTER, BUNDLED_KEY) or b"[]")
+        )
         stored = self._backend.get(Bucket.CLUSTER, CLUSTER_VERSION_KEY)
         self._note_version(stored.decode() if stored else "")
         downgrade = json.loads(self._backend.get(Bucket.CLUSTER, DOWNGRADE_KEY) or b"{}")
@@ -86,6 +94,8 @@ class Membership:
         member = self.cluster.member(change.node_id)
         if member is None:
             raise Refused(MEMBER_NOT_FOUND)
+        if is_demotion(change) and not is_known_to_all(change, self.cluster.members):
+            raise Refused(MEMBER_EXISTS)  # as the etcd among them does
         if change.type == raftpb.ConfChangeRemoveNode:
             if self._is_last_voter(member):
                 raise Refused(NOT_ENOUGH_STARTED)
@@ -137,6 +147,10 @@ class Membership:
             self._store(
                 replace(member, name=published.name, client_urls=tuple(published.client_urls))
             )
+            if is_bundled(published):
+                self.bundled = (self.bundled | {member.id}) - self.removed
+                record = json.dumps(sorted(self.bundled)).encode()
+                self._backend.put(Bucket.CLUSTER, BUNDLED_KEY, record)
 
     def set_version(self, version: str) -> None:
         """Record the cluster version set by the leader."""

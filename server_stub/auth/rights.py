@@ -22,8 +22,10 @@ _OF_ANYBODY: Final = (
     "cluster_version_set",
     "cluster_member_attr_set",
     "downgrade_info_set",
+    "compaction",
 )
-"""Entries that need no right here: a login, or what members write by themselves."""
+"""Entries that need no right here: a login, or what members write by themselves, in etcd without a
+user. A client's compaction is checked before it is proposed."""
 
 
 class Leases(Protocol):
@@ -51,7 +53,6 @@ class Rights:
             "delete_range": self._check_delete,
             "txn": self.check_txn,
             "lease_revoke": lambda user, request: self.check_lease_writes(user, request.ID),
-            "compaction": self._only_root,
             "alarm": self._check_alarm,
         }
 
@@ -166,7 +167,7 @@ class Rights:
                     self.check_txn(user, op.request_txn)
 
     def _check_alarm(self, user: User, request: pb.AlarmRequest) -> None:
-        if request.action != pb.AlarmRequest.GET:
+        if request.action != pb.AlarmRequest.GET and user.name:  # etcd's own have no user
             self.check_root(user)
 
     def _only_root(self, user: User, request: Any) -> None:

@@ -171,8 +171,8 @@ class AuthStore:
     ) -> pb.AuthenticateResponse:
         """Log a user in, whose password was checked before this entry was proposed.
 
-        ``index`` is that of the entry: a member that has not applied it yet knows from the token
-        that it has to wait. Without a simple token, the caller makes another kind.
+        ``index`` is that of the entry before, as in etcd: a member that has applied no more knows
+        from the token that it has to wait. Without a simple token, the caller makes another kind.
         """
         if not self.is_enabled:
             raise Refused(refusals.AUTH_NOT_ENABLED)
@@ -308,6 +308,11 @@ class AuthStore:
 def _check_name(name: str, if_empty: Refusal) -> None:
     if not name:
         raise Refused(if_empty)
+    check_length(name)
+
+
+def check_length(name: str) -> None:
+    """Raise ``Refused`` for the name of a user or role that cannot be stored here."""
     if len(name.encode()) > MAX_NAME_BYTES:
         raise Refused(NAME_TOO_LONG)
 

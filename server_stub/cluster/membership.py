@@ -13,12 +13,13 @@ from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
 from ...protos import etcdserverpb, raftpb
-from ..mvcc.backend import Backend, Bucket
+from ..mvcc.backend import Backend, Bucket, Rows
 
 FOUNDING_TERM: Final = 1
 """The term of the first entries of a cluster; the first election increases it."""
 _REMOVED = b"removed"
 _IS_DEMOTION = "isDemotion"
+_BUNDLED = "bundledMembers"
 
 
 def member_id(peer_urls: Iterable[str], token: str, added_at_seconds: int | None = None) -> int:
@@ -95,6 +96,17 @@ class ClusterMember:
             client_urls=tuple(member.clientURLs),
             is_learner=member.isLearner,
         )
+
+
+def members_to_json(members: Iterable[ClusterMember]) -> bytes:
+    """Encode a list of members, as they tell each other."""
+    return b"[%b]" % b",".join(member.to_json() for member in members)
+
+
+def members_from_json(encoded: bytes) -> tuple[ClusterMember, ...]:
+    """Decode a list of members, and order it by id. Raises ValueError, TypeError."""
+    members = (ClusterMember.from_json(json.dumps(each).encode()) for each in json.loads(encoded))
+    return tuple(sorted(members, key=lambda member: member.id))
 
 
 class Founding(Protocol):
@@ -201,13 +213,16 @@ def promoting(learner: int) -> raftpb.ConfChange:
     return raftpb.ConfChange(type=raftpb.ConfChangeAddNode, node_id=learner, context=context)
 
 
-def demoting(voter: ClusterMember) -> raftpb.ConfChange:
-    """Return the change that makes a voter a learner. etcd has no such change, and would refuse it.
+def demoting(voter: ClusterMember, bundled: Iterable[int]) -> raftpb.ConfChange:
+    """Return the change that makes a voter a learner. etcd has no such change, and refuses it.
 
-    Its type is that of adding a learner, as the type of a promotion is that of adding a voter.
+    So it names the members that are known to be ``bundled``, and these refuse it as well if there
+    is another one by then. Its type is that of adding a learner, as the type of a promotion is that
+    of adding a voter.
     """
     learner = replace(voter, is_learner=True)
     fields = {**json.loads(learner.to_json()), "isPromote": False, _IS_DEMOTION: True}
+    fields[_BUNDLED] = sorted(bundled)
     return raftpb.ConfChange(
         type=raftpb.ConfChangeAddLearnerNode,
         node_id=voter.id,
@@ -241,6 +256,15 @@ def is_demotion(change: raftpb.ConfChange) -> bool:
     return json.loads(change.context).get(_IS_DEMOTION) is True
 
 
+def is_known_to_all(demotion: raftpb.ConfChange, members: Iterable[ClusterMember]) -> bool:
+    """Return whether a demotion names all members as bundled ones.
+
+    One without names is of an earlier version, whose clusters had no others.
+    """
+    bundled = json.loads(demotion.context).get(_BUNDLED)
+    return bundled is None or all(member.id in bundled for member in members)
+
+
 def _context(member: ClusterMember, is_promotion: bool) -> bytes:
     fields = {**json.loads(member.to_json()), "isPromote": is_promotion}
     return json.dumps(fields, separators=(",", ":")).encode()
@@ -249,14 +273,14 @@ def _context(member: ClusterMember, is_promotion: bool) -> bytes:
 # The members in the store: one key for each member, its id in hex.
 
 
-def load_members(backend: Backend) -> tuple[ClusterMember, ...]:
+def load_members(backend: Rows) -> tuple[ClusterMember, ...]:
     """Return the members in the store, ordered by id. Raises ValueError for anything else."""
     stored = backend.range(Bucket.MEMBERS, b"", None)
     members = (ClusterMember.from_json(value) for _, value in stored)
     return tuple(sorted(members, key=lambda member: member.id))
 
 
-def removed_members(backend: Backend) -> frozenset[int]:
+def removed_members(backend: Rows) -> frozenset[int]:
     """Return the ids of members that were removed; they never come back."""
     stored = backend.range(Bucket.MEMBERS_REMOVED, b"", None)
     return frozenset(int(key, 16) for key, _ in stored)

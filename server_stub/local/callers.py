@@ -8,11 +8,10 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from ..peers.greeting import GREETING_BYTES, NotAPeer, may_become_greeting, sender_and_target
-
 UNKNOWN: Final = 0
 """A caller that does not send its id, such as etcd's probes of its connections."""
 _HEAD_END: Final = b"\r\n\r\n"
+_LEAST_BYTES: Final = 16
 _MAX_HEAD_BYTES: Final = 1 << 14
 _SERVER_FROM: Final = re.compile(rb"\r\nX-Server-From: ([0-9a-fA-F]+)\r\n", re.IGNORECASE)
 _HTTP: Final = re.compile(rb"[A-Z]{3,7} /")
@@ -20,21 +19,12 @@ _TCP_TABLE: Final = Path("/proc/net/tcp")
 
 
 def caller_id(first: bytes) -> int | None:
-    """Return the caller's member id, as its first bytes say; None: more bytes are needed.
+    """Return the caller's member id, as the head of its first request says.
 
-    Our members begin with a greeting, etcd's send an HTTP header. ``UNKNOWN`` if neither is there.
+    ``UNKNOWN`` if it does not, as with TLS; None: more bytes are needed.
     """
-    if len(first) < GREETING_BYTES:
+    if len(first) < _LEAST_BYTES:
         return None
-    if not may_become_greeting(first):
-        return _caller_by_http(first)
-    try:
-        return sender_and_target(first[:GREETING_BYTES])[0]
-    except NotAPeer:
-        return UNKNOWN
-
-
-def _caller_by_http(first: bytes) -> int | None:
     if not _HTTP.match(first):
         return UNKNOWN
     if _HEAD_END not in first:

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from itertools import chain, permutations, repeat
 from pathlib import Path
+from types import EllipsisType
 from typing import TYPE_CHECKING, Final, Self
 
 from .any_member import READY_SECONDS, STATUS_SECONDS, AnyMember, Place
@@ -23,6 +24,7 @@ from .startable import Startable
 if TYPE_CHECKING:
     from .network import Link, Network
 
+DEFAULT_SIZE: Final = 3
 LEADER_SECONDS: Final = 20.0
 CHANGE_SECONDS: Final = 60.0
 REMOVED_SECONDS: Final = 5.0
@@ -38,9 +40,10 @@ class LocalCluster(Startable):
 
     ``flags`` are etcd's, for every member. By default all members run in one thread of this
     process, which starts fastest. With ``processes`` each has its own process, which can be paused.
-    With ``binary`` each is a process of that program, a real etcd. With ``own_groups`` these
-    processes do not get a terminal's Ctrl-C. ``client_ports`` are those of the first members; all
-    others are free ones.
+    With ``binary`` each is a process of that program, a real etcd. ``binaries`` makes a cluster of
+    several kinds, instead of ``size`` and ``binary``: a process for each program, where None is the
+    bundled server. With ``own_groups`` processes do not get a terminal's Ctrl-C. ``client_ports``
+    are those of the first members; all others are free ones.
 
     ``partitions`` puts proxies between the members, which ``partition``, ``isolate`` and ``cut``
     need; clients still connect directly. If members use TLS between each other (``peer_scheme``),
@@ -50,7 +53,7 @@ class LocalCluster(Startable):
     def __init__(
         self,
         *flags: str,
-        size: int = 3,
+        size: int = DEFAULT_SIZE,
         processes: bool = False,
         binary: Path | str | None = None,
         partitions: bool = False,
@@ -58,11 +61,13 @@ class LocalCluster(Startable):
         environment: Mapping[str, str] | None = None,
         own_groups: bool = False,
         client_ports: Sequence[int] = (),
+        binaries: Sequence[Path | str | None] | None = None,
     ) -> None:
+        _check_binaries(binaries, binary, size)
         self.flags = flags
         self._own_groups = own_groups
         self._binary = binary
-        self._processes = processes or binary is not None
+        self._processes = processes or binary is not None or binaries is not None
         self._peer_scheme = peer_scheme
         self._environment = environment
         self._login: Login | None = None
@@ -79,7 +84,7 @@ class LocalCluster(Startable):
         self.members: list[AnyMember] = []
         """All members that were not removed, in the order they were added."""
         try:
-            self._create(size, client_ports)
+            self._create(binaries or [binary] * size, client_ports)
         except BaseException:
             self.close()
             raise
@@ -183,20 +188,29 @@ class LocalCluster(Startable):
     # Membership
 
     def add_member(
-        self, *flags: str, start: bool = True, timeout_seconds: float = CHANGE_SECONDS
+        self,
+        *flags: str,
+        start: bool = True,
+        timeout_seconds: float = CHANGE_SECONDS,
+        binary: Path | str | EllipsisType | None = ...,
     ) -> AnyMember:
         """Add a voter to the running cluster, start it, and return it.
 
         Waits until the cluster accepts it: etcd requires all members to be connected for 5 s.
-        Without ``start`` it is only added, and counts for the quorum. Raises ``LocalMemberError``.
+        Without ``start`` it is only added, and counts for the quorum. ``binary`` is its program,
+        None the bundled server; by default the cluster's ``binary``. Raises ``LocalMemberError``.
         """
-        return self._add(flags, start, timeout_seconds, is_learner=False)
+        return self._add(flags, binary, start, timeout_seconds, is_learner=False)
 
     def add_learner(
-        self, *flags: str, start: bool = True, timeout_seconds: float = CHANGE_SECONDS
+        self,
+        *flags: str,
+        start: bool = True,
+        timeout_seconds: float = CHANGE_SECONDS,
+        binary: Path | str | EllipsisType | None = ...,
     ) -> AnyMember:
         """Like ``add_member``, but add a learner, which does not vote."""
-        return self._add(flags, start, timeout_seconds, is_learner=True)
+        return self._add(flags, binary, start, timeout_seconds, is_learner=True)
 
     def promote(self, learner: AnyMember, timeout_seconds: float = CHANGE_SECONDS) -> None:
         """Make a learner a voter as soon as it has caught up. Raises ``LocalMemberError``."""
@@ -269,18 +283,25 @@ class LocalCluster(Startable):
 
     # Creating members
 
-    def _create(self, size: int, client_ports: Sequence[int]) -> None:
+    def _create(self, binaries: Sequence[Path | str | None], client_ports: Sequence[int]) -> None:
+        size = len(binaries)
         if len(client_ports) > size:
             raise LocalMemberError(f"{len(client_ports)} client ports, but {size} member(s)")
         names = [self._new_name() for _ in range(size)]
         wanted = chain(client_ports, repeat(0))
         places = [self._new_place(name, port) for name, port in zip(names, wanted, strict=False)]
         cluster = ",".join(f"{name}={url}" for name, (_, url) in zip(names, places, strict=True))
-        for name, (ports, url) in zip(names, places, strict=True):
-            self.members.append(self._make(name, self.flags, ports, url, cluster, "new"))
+        for name, binary, (ports, url) in zip(names, binaries, places, strict=True):
+            self.members.append(self._make(name, binary, self.flags, ports, url, cluster, "new"))
 
     def _add(
-        self, flags: Sequence[str], start: bool, timeout_seconds: float, *, is_learner: bool
+        self,
+        flags: Sequence[str],
+        binary: Path | str | EllipsisType | None,
+        start: bool,
+        timeout_seconds: float,
+        *,
+        is_learner: bool,
     ) -> AnyMember:
         name = self._new_name()
         ports, url = self._new_place(name)
@@ -295,8 +316,9 @@ class LocalCluster(Startable):
         if is_learner:
             self._learners.add(name)
         cluster = ",".join(f"{each.name}={each.peer_url}" for each in self.members)
+        program = self._binary if isinstance(binary, EllipsisType) else binary
         member = self._make(
-            name, (*self.flags, *flags), ports, url, f"{cluster},{name}={url}", "existing"
+            name, program, (*self.flags, *flags), ports, url, f"{cluster},{name}={url}", "existing"
         )
         self.members.append(member)
         if start:
@@ -306,6 +328,7 @@ class LocalCluster(Startable):
     def _make(
         self,
         name: str,
+        binary: Path | str | None,
         flags: Sequence[str],
         ports: ReservedPorts,
         peer_url: str,
@@ -320,10 +343,10 @@ class LocalCluster(Startable):
             peer_scheme=self._peer_scheme,
             advertised_peer_url=peer_url,
         )
-        if self._processes:
+        if self._processes or binary is not None:
             return LocalMember(
                 *flags,
-                binary=self._binary,
+                binary=binary,
                 environment=self._environment,
                 own_group=self._own_groups,
                 **place,
@@ -372,3 +395,14 @@ class LocalCluster(Startable):
             for member in self.members
             if isinstance(member, LocalMember) and member.is_alive
         }
+
+
+def _check_binaries(
+    binaries: Sequence[Path | str | None] | None, binary: Path | str | None, size: int
+) -> None:
+    if binaries is None:
+        return
+    if isinstance(binaries, str | Path) or not binaries:
+        raise LocalMemberError(f"binaries is a list with a program for each member: {binaries!r}")
+    if binary is not None or size not in (DEFAULT_SIZE, len(binaries)):
+        raise LocalMemberError("binaries says how many members run what: leave out size and binary")

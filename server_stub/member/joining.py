@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
@@ -20,7 +21,8 @@ from urllib.parse import urlsplit
 from ..accepting import socket_path
 from ..cluster.membership import Cluster, ClusterMember
 from ..config import Settings
-from ..peers.receiver import ClusterInfo, PeerUnreachable
+from ..peers import ClusterInfo, FormerProtocol, PeerUnreachable
+from ..version import OLDEST_PEER_VERSION, SERVER_VERSION, UNDECIDED_VERSION, release_of
 
 log = logging.getLogger(__name__)
 
@@ -67,6 +69,8 @@ async def _found(settings: Settings, fetch: Fetch) -> FirstStart:
     others = [member.peer_urls for member in cluster.members if member != own]
     for info in await _ask(others, fetch, FOUNDING_FETCH_SECONDS):
         refuse_founding_twice(cluster, own, info)
+        if info.cluster_id == cluster.id:
+            check_versions(info)
     return FirstStart(own.id, cluster, is_founding=True)
 
 
@@ -81,6 +85,8 @@ async def _join(settings: Settings, fetch: Fetch) -> FirstStart:
             "cannot fetch cluster info from peer urls: could not retrieve cluster information from"
             " the URLs given by --initial-cluster"
         )
+    for info in infos:
+        check_versions(info)
     members = [*wanted.members, *(member for info in infos for member in info.members)]
     resolved = await resolve(url for member in members for url in member.peer_urls)
     return take_identity(wanted, own, infos, resolved)
@@ -142,7 +148,10 @@ async def _ask_until_in(
     """
     pause_seconds, newest = ASK_AGAIN_SECONDS / 32, None
     while newest != cluster.id:
-        for info in await _ask([member.peer_urls], fetch, FOUNDING_FETCH_SECONDS):
+        infos = []
+        with suppress(JoinRefused):  # of an earlier version: the transport logs that
+            infos = await _ask([member.peer_urls], fetch, FOUNDING_FETCH_SECONDS)
+        for info in infos:
             if info.cluster_id != newest:
                 newest = info.cluster_id
                 answers.put_nowait(info)
@@ -171,18 +180,40 @@ def _log_other_cluster(cluster: Cluster, member: ClusterMember, other: int) -> N
 async def _ask(members: Sequence[Sequence[str]], fetch: Fetch, seconds: float) -> list[ClusterInfo]:
     """Ask all members at the same time; return the answers.
 
-    A member that has joined and does not know its cluster yet does not count.
+    A member that has joined and does not know its cluster yet does not count. Raises
+    ``JoinRefused`` for one that speaks the protocol of earlier versions.
     """
 
     async def ask(urls: Sequence[str]) -> ClusterInfo | None:
         try:
             return await fetch(urls, seconds)
+        except FormerProtocol as error:
+            raise JoinRefused(f"cannot join the member at {error}") from None
         except PeerUnreachable as error:
             log.debug("no answer from a peer", extra={"urls": urls, "reason": str(error)})
             return None
 
-    answers = await asyncio.gather(*map(ask, members))
-    return [info for info in answers if info is not None and info.members]
+    answers = await asyncio.gather(*map(ask, members), return_exceptions=True)
+    for answer in answers:
+        if isinstance(answer, BaseException):
+            raise answer
+    return [info for info in answers if isinstance(info, ClusterInfo) and info.members]
+
+
+def check_versions(info: ClusterInfo) -> None:
+    """Raise ``JoinRefused`` if this server must not be in the cluster that a member describes."""
+    if info.etcd_version:
+        decided = [info.version] if info.version not in ("", UNDECIDED_VERSION) else []
+        oldest = min([info.etcd_version, *decided], key=release_of)
+        if release_of(oldest) < release_of(OLDEST_PEER_VERSION):
+            raise JoinRefused(
+                f"the cluster has etcd {oldest}, whose members would die of the first entry of this"
+                f" one: upgrade all of them to {OLDEST_PEER_VERSION} or later first"
+            )
+    if info.version and release_of(info.version) > release_of(SERVER_VERSION):
+        raise JoinRefused(
+            f"the cluster's version is {info.version}, and this server implements {SERVER_VERSION}"
+        )
 
 
 # Founding

@@ -22,8 +22,7 @@ from .compactor import Compactor
 from .early_election import elect_early
 from .joining import Fetch, FirstStart, confirm_founding, find_cluster, first_start
 from .member import Member
-from .publishing import keep_cluster_version, publish, set_cluster_version
-from .versions import keep_versions
+from .publishing import publish
 
 log = logging.getLogger(__name__)
 
@@ -48,7 +47,7 @@ async def start(settings: Settings) -> Member:
     Returns when requests can be served. That takes a quorum, however long it takes; to give up
     waiting for it, cancel the call. Raises ``DataDirError``, ``BackendError``, ``WalCorrupt``,
     ``WalFailed``, ``LogLost``, ``JoinRefused``, ``MemberRemoved``, ``CannotListen``,
-    ``TlsError``, ``DataInconsistent``; nothing stays open then.
+    ``TlsError``, ``DataInconsistent``, ``UnknownRequest``; nothing stays open then.
     """
     tls = peer_tls(settings.peer_tls, [url.host for url in settings.listen_peer_urls])
     compactor = Compactor(settings.compaction_sleep_interval_seconds)
@@ -157,31 +156,21 @@ def _start_background_tasks(member: Member, tls: PeerTls, *, is_founding: bool) 
     start(member.watcher_sync.retry_victims())
     start(member.snapshots.run())
     start(member.compactor.run(member.backend))
-    start(keep_cluster_version(raft, membership, member.proposals))
-    start(
-        keep_versions(
-            member.version,
-            raft,
-            membership,
-            member.peers,
-            member.proposals,
-            settings.downgrade_check_seconds,
-        )
-    )
+    start(member.versions.run(settings.downgrade_check_seconds))
     _start_corruption_checks(member)
     if retention is not None:
         start(compact_automatically(retention, member.store, raft, member.proposals, member.clock))
 
 
 def _start_corruption_checks(member: Member) -> None:
-    settings, store, run = member.settings, member.store, member.corruption_checks.run
+    settings, store, checks = member.settings, member.store, member.corruption_checks
     if settings.corrupt_check_seconds:
-        member.background.start(run(settings.corrupt_check_seconds, lambda: 0))
+        member.background.start(checks.run(settings.corrupt_check_seconds, checks.check_now))
     if settings.compact_hash_check:
         member.background.start(
-            run(
+            checks.run(
                 settings.compact_hash_check_seconds,
-                lambda: store.compacted_revision if store.compacted_revision > 0 else None,
+                lambda: checks.check_compactions(store.compacted_revision),
             )
         )
 
@@ -189,7 +178,7 @@ def _start_corruption_checks(member: Member) -> None:
 async def _publish(member: Member) -> None:
     """Write to the log who this is; the first leader also sets the cluster's version."""
     await publish(member.id, member.settings, member.proposals)
-    await set_cluster_version(member.raft, member.membership, member.proposals)
+    await member.versions.review()
 
 
 async def stop(member: Member) -> None:

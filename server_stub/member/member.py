@@ -41,6 +41,7 @@ from .background_tasks import BackgroundTasks
 from .boot import Booted
 from .compactor import Compactor
 from .peer_messages import PeerMessages
+from .versions import Versions
 
 
 class Member:
@@ -158,7 +159,7 @@ class Member:
             wake=wake,
         )
         self.watcher_sync = WatcherSync(self.store, clock)
-        self.hashing = Hashing(self.id, self.store)
+        self.hashing = Hashing(self.store)
         self.passwords = Passwords(self.settings.bcrypt_cost)
         tls = self.settings.tls
         self.access = Access(
@@ -225,6 +226,7 @@ class Member:
             clock,
             timeout_seconds=settings.request_timeout_seconds,
         )
+        self.versions = Versions(self.version, raft, self.applier, peers, self.proposals)
         self.automatic_promotion = AutomaticPromotion(
             raft, membership, self.promotion, settings, clock
         )
@@ -253,6 +255,8 @@ class Member:
             self.promotion,
             self.hashing,
             self.removal,
+            self.reads,
+            self.access,
         )
 
     async def failed(self) -> None:

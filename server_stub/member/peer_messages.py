@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
-from ...protos.errors import UNKNOWN_METHOD, Refused
+from ...protos.etcdserverpb import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
 from ..apply.membership import Membership
+from ..cluster.membership import ClusterMember
+from ..mvcc.hashing import KVHash
 from ..peers import ClusterInfo
 from ..raft.core import Raft
 from ..raft.messages import Message
 from ..replication.consensus import Consensus
 from ..replication.state_transfer import StateTransfer
-from ..services.hashing import HASH_KV, Hashing
-from ..services.learner_promotion import PROMOTE, LearnerPromotion
-from ..services.lease_renewal import RENEW, TIME_TO_LIVE, LeaseRenewal
+from ..services.access import Access
+from ..services.hashing import Hashing
+from ..services.learner_promotion import LearnerPromotion
+from ..services.lease_renewal import LeaseRenewal
+from ..services.reads import Reads
 from ..services.removal import Removal
 
 
@@ -30,6 +35,8 @@ class PeerMessages:
         promotion: LearnerPromotion,
         hashing: Hashing,
         removal: Removal,
+        reads: Reads,
+        access: Access,
     ) -> None:
         self._raft = raft
         self._consensus = consensus
@@ -39,6 +46,8 @@ class PeerMessages:
         self._promotion = promotion
         self._hashing = hashing
         self._removal = removal
+        self._reads = reads
+        self._access = access
 
     def step(self, message: Message) -> None:
         """Give Raft a message."""
@@ -52,18 +61,6 @@ class PeerMessages:
         """Report to Raft whether a snapshot has arrived at a member."""
         self._raft.report_snapshot(member_id, ok)
         self._consensus.wake()
-
-    async def answer(self, sender: int, kind: str, payload: bytes) -> bytes:
-        """Answer a question of another member. Raises ``Refused``, which travels back to it."""
-        if kind == RENEW:
-            return await self._lease_renewal.answer_renew(payload)
-        if kind == TIME_TO_LIVE:
-            return await self._lease_renewal.answer_time_to_live(payload)
-        if kind == PROMOTE:
-            return await self._promotion.answer(payload)
-        if kind == HASH_KV:
-            return await self._hashing.answer(payload)
-        raise Refused(UNKNOWN_METHOD)
 
     def needs_snapshot(self, message: Message) -> bool:
         """Return whether Raft may need the state that a member offers."""
@@ -84,4 +81,32 @@ class PeerMessages:
     def cluster_info(self) -> ClusterInfo:
         """Describe the cluster as far as this member has applied the log."""
         cluster = self._membership.cluster
-        return ClusterInfo(cluster.id, cluster.members)
+        return ClusterInfo(cluster.id, cluster.members, self._membership.version)
+
+    # Questions; each raises ``Refused``
+
+    async def renew_lease(self, lease_id: int) -> int:
+        """Renew a lease as the leader."""
+        return await self._lease_renewal.renew_here(lease_id)
+
+    async def time_to_live(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
+        """Return, as the leader, how long a lease has left."""
+        return await self._lease_renewal.time_to_live_here(request)
+
+    async def hash_kv(self, revision: int, *, anew: bool) -> KVHash:
+        """Return the hash at a revision; unless ``anew``, that of a compaction to it."""
+        return await (self._hashing.at if anew else self._hashing.known_or_at)(revision)
+
+    async def check_root(self, token: str) -> None:
+        """Refuse a client without the role root, while authentication is on."""
+        if self._access.is_on:
+            self._access.rights.check_root(await self._access.user_of({"token": token}, ""))
+
+    async def promote(self, learner: int) -> Sequence[ClusterMember]:
+        """Make a learner a voter as the leader."""
+        return await self._promotion.promote_as_leader(learner)
+
+    async def is_downgrading(self) -> bool:
+        """Return whether a downgrade is in progress."""
+        await self._reads.barrier()
+        return bool(self._membership.downgrade_target)

@@ -25,7 +25,7 @@ from ..cluster.membership import (
     save_members,
 )
 from ..config.restore_command import RestoreRequest
-from ..mvcc.backend import CLUSTER_VERSION_KEY, DOWNGRADE_KEY, Backend, Bucket
+from ..mvcc.backend import CLUSTER_KEYS, Backend, Bucket
 from ..mvcc.restoring import bump_revision
 from ..storage.backend import BackendError, LmdbBackend, map_size_for
 from ..storage.data_dir import DataDirError, is_bbolt, locked_directory
@@ -240,7 +240,7 @@ def refound(backend: Backend, cluster: Cluster) -> None:
     for bucket in (Bucket.MEMBERS, Bucket.MEMBERS_REMOVED):
         for key, _ in backend.range(bucket, b"", None):
             backend.delete(bucket, key)
-    for key in (CLUSTER_VERSION_KEY, DOWNGRADE_KEY):
+    for key in CLUSTER_KEYS:
         backend.delete(Bucket.CLUSTER, key)
     save_members(backend, cluster.members)
     index = len(cluster.members)

@@ -30,6 +30,10 @@ CLUSTER_VERSION_KEY: Final = b"clusterVersion"
 """In CLUSTER: the version that all members speak, such as 3.7.0."""
 DOWNGRADE_KEY: Final = b"downgrade"
 """In CLUSTER: whether a downgrade is in progress, and to which version, as JSON."""
+BUNDLED_KEY: Final = b"bundledMembers"
+"""In CLUSTER: the ids of the members that have said that they run this server, as JSON."""
+CLUSTER_KEYS: Final = (CLUSTER_VERSION_KEY, DOWNGRADE_KEY, BUNDLED_KEY)
+"""They mean nothing in a cluster that is restored from a snapshot."""
 
 PAGE_ROWS: Final = 2_000
 PAGE_BYTES: Final = 2 * 2**20

@@ -277,6 +277,10 @@ class Store:
         found = self._compaction_hashes.get(revision)
         return None if found is None else found._replace(current_revision=self.revision)
 
+    def hashes_of_compactions(self) -> list[KVHash]:
+        """Return what the last ten compactions have found, the newest first."""
+        return [found for _, found in sorted(self._compaction_hashes.items(), reverse=True)]
+
     def _keep_hash(self, found: KVHash) -> None:
         """Keep what a compaction has found, and drop the oldest of too many."""
         self._compaction_hashes[found.hash_revision] = found

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import ssl
 from collections import defaultdict
 from collections.abc import Coroutine
-from dataclasses import dataclass, field
 from typing import Any
 
 from ..rate_limited_log import RateLimitedLog
+from . import former_protocol
 from .connection import Connection
-from .greeting import Version
+from .dialing import Dialer
+from .headers import Identity, Program
 from .limits import PeerLimits
 from .receiver import Receiver
 from .traffic import Traffic
@@ -21,39 +23,55 @@ from .wire import Encoder
 log = logging.getLogger(__package__)
 
 
-@dataclass(slots=True)
 class TransportContext:
-    """A member's identity, limits and TLS, with its open connections, tasks and counters."""
+    """A member's identity and limits, with its open connections, tasks and counters."""
 
-    own_id: int
-    cluster_id: int
-    limits: PeerLimits
-    server_version: Version
-    tls_server: ssl.SSLContext | None = None
-    tls_client: ssl.SSLContext | None = None
-    receiver: Receiver = field(init=False)
-    """Set by :meth:`.peers.Peers.start`, before anything can arrive."""
-    encoder: Encoder = field(default_factory=Encoder)
-    traffic: dict[int, Traffic] = field(default_factory=lambda: defaultdict(Traffic))
-    versions: dict[int, Version] = field(default_factory=dict)
-    """The server version that each peer last reported."""
-    connections: set[Connection] = field(default_factory=set)
-    """All open connections; ``Peers.close`` closes them."""
-    connections_changed: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set for a moment when ``connected_since`` of a member becomes or stops being None."""
-    tasks: set[asyncio.Task[None]] = field(default_factory=set)
-    closing: bool = False
-    """From now on the receiver is not called."""
-    limited_log: RateLimitedLog = field(init=False)
-    _unreachable: set[int] = field(default_factory=set)
-    _removed: bool = False
-
-    def __post_init__(self) -> None:
+    def __init__(
+        self,
+        identity: Identity,
+        limits: PeerLimits,
+        tick_seconds: float,
+        tls_client: ssl.SSLContext | None,
+    ) -> None:
+        self.identity = identity
+        self.limits = limits
+        self.tick_seconds = tick_seconds
+        greeting = former_protocol.greeting(identity.cluster_id, identity.id)
+        self.dialer = Dialer(tls_client, limits, self.track, greeting)
+        self.receiver: Receiver
+        """Set by :meth:`.peers.Peers.start`, before anything can arrive."""
+        self.encoder = Encoder()
+        self.traffic: dict[int, Traffic] = defaultdict(Traffic)
+        self.connections: set[Connection] = set()
+        self.connections_changed = asyncio.Event()
+        """Set for a moment when ``connected_since`` of a member becomes or stops being None."""
+        self.tasks: set[asyncio.Task[None]] = set()
+        self.closing = False
+        """From now on the receiver is not called."""
         now = asyncio.get_running_loop().time
-        self.limited_log = RateLimitedLog(log, self.limits.log_interval_seconds, now)
+        self.limited_log = RateLimitedLog(log, limits.log_interval_seconds, now)
+        self._unreachable: set[int] = set()
+        self._removed = False
+
+    def patience_ticks(self, program: Program) -> int:
+        """Return for how many ticks a member may be silent."""
+        limits = self.limits
+        if program.is_bundled:
+            return limits.silent_ticks
+        return max(limits.silent_ticks, math.ceil(limits.etcd_silent_seconds / self.tick_seconds))
+
+    async def close(self) -> None:
+        """End all tasks and connections."""
+        for task in self.tasks:
+            task.cancel()
+        await asyncio.gather(*self.tasks, return_exceptions=True)
+        for connection in self.connections:
+            connection.close()
+        for connection in list(self.connections):
+            await connection.wait_closed()
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Start a task, which ``Peers.close`` cancels."""
+        """Start a task, which :meth:`close` cancels."""
         task = asyncio.create_task(work)
         self.tasks.add(task)
         task.add_done_callback(self._ended)
@@ -65,7 +83,7 @@ class TransportContext:
             log.error("a task of the peer transport has failed", exc_info=task.exception())
 
     def track(self, connection: Connection) -> None:
-        """Have ``Peers.close`` close this new connection too."""
+        """Have :meth:`close` close this new connection too."""
         if self.closing:
             connection.abort()
         self.connections.add(connection)

@@ -1,17 +1,22 @@
-"""Gets the list of members from a cluster, for a server that is not a member yet."""
+"""Asks a member about its cluster, for a server that is not a member yet."""
 
 from __future__ import annotations
 
 import asyncio
+import json
 import ssl
 from collections.abc import Sequence
+from dataclasses import replace
+from http import HTTPStatus
 
-from .connection import Connection, FrameQueue
-from .context import TransportContext
-from .dialing import DialFailed, dial
-from .frames import BadFrame, Kind, framed
-from .greeting import Channel, Hello
+from ..cluster.membership import members_from_json
+from ..version import release_of
+from .connection import Connection, Request, Response
+from .dialing import Dialer
+from .former_protocol import FormerProtocol
+from .headers import CLUSTER_ID, OF_A_STRANGER, is_bundled
 from .limits import PeerLimits
+from .questions import MEMBERS, VERSION
 from .receiver import ClusterInfo, PeerUnreachable
 
 
@@ -23,41 +28,49 @@ async def fetch_cluster(
 ) -> ClusterInfo:
     """Return the cluster as the first of ``urls`` that answers describes it.
 
-    Raises ``PeerUnreachable`` with each URL's reason if none answers in time.
+    Raises ``PeerUnreachable`` with each URL's reason if none answers in time; ``FormerProtocol``.
     """
-    limits = limits or PeerLimits()
+    dialer = Dialer(tls, limits or PeerLimits())
     failures = []
     try:
         async with asyncio.timeout(timeout_seconds):
             for url in urls:
                 try:
-                    return await _fetch(url, tls, limits)
-                except TimeoutError:
-                    failures.append(f"{url}: no answer in time")
-                except DialFailed as error:
+                    return await _fetch(dialer, url)
+                except FormerProtocol:
+                    raise
+                except PeerUnreachable as error:
                     failures.append(str(error))
-                except (OSError, BadFrame, ValueError) as error:
-                    failures.append(f"{url}: {error}")
     except TimeoutError:
         failures.append(f"no answer within {timeout_seconds:g} s")
     raise PeerUnreachable("cannot get the list of members: " + ("; ".join(failures) or "no URL"))
 
 
-async def _fetch(url: str, tls: ssl.SSLContext | None, limits: PeerLimits) -> ClusterInfo:
-    hello = Hello(Channel.INQUIRY, 0, 0, 0)
-    connection, _, _ = await dial([url], hello, tls=tls, limits=limits)
+async def _fetch(dialer: Dialer, url: str) -> ClusterInfo:
+    members, versions = await _get(dialer, url, MEMBERS), await _get(dialer, url, VERSION)
     try:
-        frames = FrameQueue(connection, limits.chunk_bytes)
-        kind, payload = await frames.next(limits.connect_seconds)
-        if kind != Kind.CLUSTER:
-            raise BadFrame(f"a frame of kind {kind} instead of the list of members")
-        return ClusterInfo.from_json(payload)
-    finally:
-        connection.close()
-        await connection.wait_closed()
+        said = json.loads(versions.body)
+        server, cluster = said["etcdserver"], said["etcdcluster"].replace("not_decided", "")
+        for version in filter(None, (server, cluster)):
+            release_of(version)
+        return ClusterInfo(
+            int(members.headers[CLUSTER_ID], 16),
+            members_from_json(members.body),
+            version=cluster,
+            etcd_version="" if is_bundled(versions.headers) else server,
+        )
+    except (ValueError, KeyError, TypeError, AttributeError):
+        raise PeerUnreachable(f"{url}: it does not answer as a member does") from None
 
 
-def answer_inquiry(context: TransportContext, connection: Connection) -> None:
-    """Send the list of members, and close the connection."""
-    connection.write(framed(Kind.CLUSTER, context.receiver.cluster_info().to_json()))
+async def _get(dialer: Dialer, url: str, request: Request) -> Response:
+    async def ask(connection: Connection) -> Response:
+        asked = replace(request, headers=OF_A_STRANGER)
+        return await connection.call(asked, b"", dialer.limits.max_answer_bytes)
+
+    connection, response = await dialer.dial_and(url, ask)
     connection.close()
+    await connection.wait_closed()
+    if response.status != HTTPStatus.OK:
+        raise PeerUnreachable(f"{url}: it answers {response}")
+    return response

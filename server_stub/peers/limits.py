@@ -17,36 +17,49 @@ class PeerLimits:
     """Of own connections; empty: what the system chooses."""
 
     max_frame_bytes: int = 64 << 20
-    """The largest frame accepted; must exceed the largest proposal by a kilobyte."""
+    """The largest message accepted; must exceed the largest proposal by a kilobyte."""
     max_queued_messages: int = 4096
     """Per peer and stream; further messages are dropped, and Raft is notified."""
     max_queued_bytes: int = 64 << 20
+    max_posted_messages: int = 64
+    """The same for a peer without a stream."""
     max_write_bytes: int = 1 << 20
-    """Size of one write to the socket, and of its write buffer."""
+    """With more in a socket's write buffer, messages are queued."""
     max_pending: int = 64
-    """Accepted connections without a greeting yet; a further one replaces the oldest."""
+    """Accepted connections without a request yet; a further one replaces the oldest."""
+    max_callers: int = 256
+    """Accepted connections with questions; further ones are refused. Raft has as many again."""
     max_unknown_members: int = 16
     """Callers of this cluster that are not in the member list yet, served at the same time."""
-    max_requests: int = 256
-    """Requests of one connection that are answered at the same time."""
-    max_request_bytes: int = 1 << 20
+    max_calls: int = 32
+    """Requests to one peer at the same time; further ones wait."""
+    max_request_bytes: int = 64 << 10
+    """Of a question, as in etcd."""
+    max_answer_bytes: int = 100 << 20
+    """It may have all keys of a lease."""
     max_snapshots: int = 16
     """Concurrent transfers, counted separately for sending and receiving. As in etcd."""
     chunk_bytes: int = 256 << 10
 
     handshake_seconds: float = 5.0
-    """For TLS and greeting together."""
+    """For TLS and the head of the first request together."""
     connect_seconds: float = 2.0
-    """For one URL: connection, TLS and greeting."""
+    """For one URL: connection and TLS, and for a stream its beginning."""
     first_pause_seconds: float = 0.01
     longest_pause_seconds: float = 0.5
-    """The pause between attempts to connect doubles from the first up to this."""
+    """The pause between attempts to open a stream doubles from the first up to this."""
     silent_ticks: int = 6
-    """A connection that receives nothing for more ticks than this is closed."""
+    """A stream that carries nothing for more ticks than this is closed."""
+    etcd_silent_seconds: float = 5.0
+    """A stream of etcd gets no less: its signs of life come every 5/3 s."""
+    reuse_seconds: float = 3.0
+    """How long a connection is kept for another request; etcd closes it after 5 s."""
+    idle_seconds: float = 10.0
+    """How long an accepted connection waits for another request."""
     stalled_seconds: float = 10.0
-    """A snapshot transfer that makes no progress for so long is aborted."""
-    working_seconds: float = 1.0
-    """How often the receiver of a snapshot tells the sender that it is still working."""
+    """A request or a snapshot that makes no progress for so long is aborted."""
+    refusal_seconds: float = 2.0
+    """How long the refusal of a snapshot is held back."""
     close_seconds: float = 1.0
     """How long closing a connection may take to send what is buffered."""
     log_interval_seconds: float = 30.0

@@ -1,45 +1,55 @@
-"""Accepts connections at the peer port, and refuses callers that are not members."""
+"""Accepts connections at the peer port, reads their requests, and refuses what is none."""
 
 from __future__ import annotations
 
 import asyncio
 import socket
 import ssl
+from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
+from http import HTTPStatus
 from typing import Any, Final, cast
 from urllib.parse import urlsplit
 
 from ..accepting import Acceptor, bind, bind_path, bound_to, socket_path
 from ..caller_certificates import CallerRules
-from .connection import Connection
+from . import former_protocol
+from .connection import BadHttp, Connection, Request, Response
 from .context import TransportContext
-from .greeting import PROTOCOL_VERSION, Channel, Hello, NotAPeer, Verdict, Welcome
+from .headers import Rejected
 
-Serve = Callable[[Connection, Hello], Awaitable[None]]
-"""Takes over the connection of an accepted caller."""
+Serve = Callable[[Connection, Request], Awaitable[Response | None]]
+"""Returns the answer to a request, or None if it keeps the connection. Raises ``Rejected``."""
+
+_LAST: Final = {"connection": "close"}
+_OTHER_PROTOCOLS: Final[Mapping[bytes, str]] = {
+    former_protocol.BEGINNING: former_protocol.ADVICE,
+    b"\x16\x03": "TLS on a port without TLS",
+    b"PRI * HTTP/2": "HTTP/2, or gRPC: this is not the port for clients",
+}
 
 
 class Listener:
-    """The listening sockets, and the connections that have not sent a greeting yet."""
+    """The listening sockets, and the accepted connections that are not streams."""
 
     def __init__(
         self,
         context: TransportContext,
-        admit: Callable[[Hello], Verdict],
         serve: Serve,
+        tls: ssl.SSLContext | None,
         callers: CallerRules,
     ) -> None:
-        """``admit`` decides whether there is room for a member; ``serve`` serves it.
-
-        ``callers``: which certificates a caller may have, with TLS.
-        """
+        """``callers``: which certificates a caller may have, with ``tls``."""
         self._context = context
-        self._admit = admit
         self._serve = serve
+        self._tls = tls
         self._callers = callers
         self._acceptor = Acceptor(self._receive)
-        self._pending: dict[asyncio.Task[None], str] = {}
+        self._pending: dict[asyncio.Task[Any], str] = {}
+        """The addresses of callers that have not sent a request yet, the oldest first."""
+        self._served: Counter[bool] = Counter()
+        """The other connections, by whether they began with a request of Raft."""
 
     async def listen(self, url: str) -> tuple[str, int]:
         """Listen at a URL; return the host and port bound.
@@ -51,27 +61,24 @@ class Listener:
         if not path and (parts.scheme not in {"http", "https"} or parts.port is None):
             raise ValueError(f"not the URL of a member: {url}")
         is_secure = parts.scheme in {"https", "unixs"}
-        tls = self._context.tls_server if is_secure else None
-        if is_secure and tls is None:
+        if is_secure and self._tls is None:
             raise ValueError(f"cannot listen on TLS for {url}: TLS is not configured")
         listener = bind_path(path) if path else await bind(parts.hostname or "", parts.port or 0)
-        self._acceptor.add(listener, tls)
+        self._acceptor.add(listener, self._tls if is_secure else None)
         return bound_to(listener)
 
     def close(self) -> None:
         """Stop accepting. ``Peers.close`` closes the accepted connections."""
         self._acceptor.close()
 
-    # Callers that are not identified yet
-
     def _receive(self, accepted: socket.socket, address: str, tls: ssl.SSLContext | None) -> None:
-        """Wait for a caller's greeting; if too many callers wait, drop the oldest."""
+        """Wait for a caller's first request; if too many callers wait, drop the oldest."""
         if len(self._pending) >= self._context.limits.max_pending:
             oldest = next(iter(self._pending))
-            self._warn(self._pending.pop(oldest), "too many connections without a greeting", "many")
+            self._warn(self._pending.pop(oldest), "too many connections without a request")
             oldest.cancel()
         pending = _PendingConnection(accepted, tls)
-        task = self._context.spawn(self._identify(pending, address))
+        task = self._context.spawn(self._converse(pending, address))
         self._pending[task] = address
 
         def ended(task: asyncio.Task[None]) -> None:
@@ -80,87 +87,81 @@ class Listener:
 
         task.add_done_callback(ended)
 
-    async def _identify(self, pending: _PendingConnection, address: str) -> None:
-        """Read the greeting; then serve the connection or refuse it."""
-        context = self._context
+    async def _converse(self, pending: _PendingConnection, address: str) -> None:
         try:
-            async with asyncio.timeout(context.limits.handshake_seconds):
-                connection = await pending.connect(context)
-                hello = await self._answer_greeting(connection)
+            async with asyncio.timeout(self._context.limits.handshake_seconds):
+                connection = await pending.connect(self._context)
+                request = await self._first_request(connection)
         except TimeoutError:
-            self._warn(address, "no greeting in time", "late")
+            self._warn(address, "no request in time")
             return
-        except (OSError, NotAPeer, CallerRejected) as error:
-            text = str(error) or type(error).__name__
-            self._warn(address, text, getattr(error, "verdict", type(error)))
+        except OSError as error:
+            self._warn(address, str(error) or type(error).__name__)
             return
-        task = asyncio.current_task()
-        assert task is not None
-        self._pending.pop(task, None)
-        if hello is not None:
-            pending.keep()
-            await self._serve(connection, hello)
+        self._pending.pop(cast("asyncio.Task[Any]", asyncio.current_task()), None)
+        if request is None:  # as after a check whether the port is open
+            return
+        is_of_raft = request.path.startswith("/raft")  # questions must not keep these out
+        self._served[is_of_raft] += 1
+        try:
+            is_too_many = self._served[is_of_raft] > self._context.limits.max_callers
+            if await self._serve_all(connection, request, address, is_too_many=is_too_many):
+                pending.keep()
+        except BadHttp as error:
+            self._warn(address, str(error))
+        except OSError:  # the caller is gone, or has no further request
+            pass
+        finally:
+            self._served[is_of_raft] -= 1
 
-    async def _answer_greeting(self, connection: Connection) -> Hello | None:
-        """Return the greeting of an accepted caller; raises ``CallerRejected`` for others.
-
-        None: the caller closed the connection, as a check does whether the port is open.
-        """
-        first_bytes = await connection.greeting()
-        if not first_bytes:
+    async def _first_request(self, connection: Connection) -> Request | None:
+        beginning = await connection.beginning()
+        if beginning.startswith(former_protocol.BEGINNING):
+            connection.write(self._context.dialer.greeting)
+        elif beginning.startswith(former_protocol.MAGIC):  # it only wants to know what this is
             return None
-        hello = Hello.decode(first_bytes)
-        verdict, reason = self._judge(connection, hello)
-        context = self._context
-        welcome = Welcome(verdict, context.cluster_id, context.own_id, context.server_version)
-        connection.write([welcome.encode()])
-        if verdict != Verdict.WELCOME:
-            connection.close()
-            raise CallerRejected(reason, verdict)
-        return hello
+        for known, reason in _OTHER_PROTOCOLS.items():
+            if beginning.startswith(known):
+                raise BadHttp(reason)
+        return await connection.request()
 
-    def _judge(self, connection: Connection, hello: Hello) -> tuple[Verdict, str]:
+    async def _serve_all(
+        self, connection: Connection, request: Request | None, address: str, *, is_too_many: bool
+    ) -> bool:
+        """Answer one request after the other; return whether the last has become a stream."""
         context = self._context
-        caller = f"member {hello.sender:x}"
-        if hello.protocol_version != PROTOCOL_VERSION:
-            return Verdict.WRONG_VERSION, f"{caller} uses protocol version {hello.protocol_version}"
-        certificate = cast("Mapping[str, Any] | None", connection.extra("peercert"))
+        while request is not None:
+            try:
+                self._check(connection, is_too_many=is_too_many)
+                response = await self._serve(connection, request)
+            except Rejected as rejected:
+                self._warn(address, str(rejected), rejected.event)
+                refusal = Response.saying(rejected.status, rejected.text)
+                connection.respond(refusal, {**context.identity.of_response(), **_LAST})
+                return False
+            if response is None:
+                return True
+            connection.respond(response, context.identity.of_response())
+            if not connection.reuse():
+                return False
+            async with asyncio.timeout(context.limits.idle_seconds):
+                await connection.drained()
+                request = await connection.request()
+        return False
+
+    def _check(self, connection: Connection, *, is_too_many: bool) -> None:
+        certificate = cast("Mapping[str, Any] | None", connection.certificate)
         if problem := self._callers.problem(certificate):
-            return Verdict.BAD_CALLER, problem
-        if hello.channel == Channel.INQUIRY:
-            return self._admit(hello), "busy"
-        if hello.cluster_id != context.cluster_id:
-            return Verdict.FOREIGN_CLUSTER, f"{caller} is in another cluster, {hello.cluster_id:x}"
-        if hello.target != context.own_id:
-            return Verdict.WRONG_MEMBER, f"{caller} calls member {hello.target:x}, not this one"
-        if hello.sender in (0, context.own_id):
-            return Verdict.BAD_CALLER, f"the caller says that it is {caller}"
-        if context.receiver.is_removed(hello.sender):
-            return Verdict.REMOVED, f"{caller} was removed from the cluster"
-        return self._admit(hello), f"{caller} exceeds a limit on connections"
+            raise Rejected(HTTPStatus.UNAUTHORIZED, "the certificate is not accepted", problem)
+        if is_too_many:
+            raise Rejected(HTTPStatus.SERVICE_UNAVAILABLE, "too many connections")
 
-    def _warn(self, address: str, reason: str, kind: object) -> None:
-        """Log a refused connection, rate-limited by host and kind of reason."""
-        host = address.rpartition(":")[0]
-        text = _IN_ETCDS_WORDS.get(kind, "rejected connection on peer endpoint")
+    def _warn(self, address: str, reason: str, event: str = "") -> None:
+        """Log a refusal, rate-limited by host and by how the reason begins."""
+        key = address.rpartition(":")[0], reason[:12]
         said = {"remote-addr": address, "error": reason}
-        self._context.limited_log.log((host, kind), text, extra=lambda: said)
-
-
-_IN_ETCDS_WORDS: Final[Mapping[object, str]] = {
-    Verdict.FOREIGN_CLUSTER: "request cluster ID mismatch",
-    Verdict.REMOVED: "rejected stream from remote peer because it was removed",
-    Verdict.WRONG_MEMBER: "ignored streaming request; ID mismatch",
-    Verdict.WRONG_VERSION: "failed version compatibility check",
-}
-
-
-class CallerRejected(Exception):
-    """The caller's greeting was readable, and its connection was refused."""
-
-    def __init__(self, text: str, verdict: Verdict) -> None:
-        super().__init__(text)
-        self.verdict = verdict
+        text = event or "rejected connection on peer endpoint"
+        self._context.limited_log.log(key, text, extra=lambda: said)
 
 
 class _PendingConnection:
@@ -189,7 +190,7 @@ class _PendingConnection:
         return connection
 
     def keep(self) -> None:
-        """Leave the connection open: it has another owner now."""
+        """Leave the connection open: it has become a stream."""
         self._is_kept = True
 
     def release(self) -> None:
@@ -200,5 +201,5 @@ class _PendingConnection:
             # Cancelled before its TLS handshake begins, asyncio would still make the connection.
             with suppress(OSError):  # usually closed already
                 self._accepted.shutdown(socket.SHUT_RDWR)
-        elif not self._is_kept and self._connection.is_open:
-            self._connection.abort()
+        elif not self._is_kept:
+            self._connection.close()

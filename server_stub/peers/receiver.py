@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-import json
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol, Self
+from typing import Protocol
 
+from ...protos.etcdserverpb import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
 from ..cluster.membership import ClusterMember
+from ..mvcc.hashing import KVHash
 from ..raft.messages import Message
 
 
@@ -18,33 +20,27 @@ class PeerUnreachable(Exception):
     """
 
 
+class UnusableSnapshot(Exception):
+    """A snapshot that cannot be accepted; the text says why."""
+
+
 @dataclass(frozen=True, slots=True)
 class ClusterInfo:
-    """A cluster's id and members, for a server that is about to join it."""
+    """A cluster as one member describes it, for a server that is about to join."""
 
     cluster_id: int
     members: tuple[ClusterMember, ...]
-
-    def to_json(self) -> bytes:
-        """Encode."""
-        members = [json.loads(each.to_json()) for each in self.members]
-        return json.dumps({"clusterID": self.cluster_id, "members": members}).encode()
-
-    @classmethod
-    def from_json(cls, encoded: bytes) -> Self:
-        """Decode; raises ValueError."""
-        try:
-            fields = json.loads(encoded)
-            members = [ClusterMember.from_json(json.dumps(m).encode()) for m in fields["members"]]
-            return cls(int(fields["clusterID"]), tuple(members))
-        except (KeyError, TypeError) as error:
-            raise ValueError(f"not a description of a cluster: {encoded[:100]!r}") from error
+    version: str = ""
+    """The cluster's; empty: it has none yet."""
+    etcd_version: str = ""
+    """Of the member that describes it; empty: it is a bundled one."""
 
 
 class Receiver(Protocol):
     """The member, as its transport calls it, on the loop's thread.
 
-    Methods that are not coroutines must not block or raise.
+    Methods that are not coroutines must not block or raise. Those that answer questions raise
+    ``Refused``, which travels back.
     """
 
     def step(self, message: Message) -> None:
@@ -59,10 +55,6 @@ class Receiver(Protocol):
         """Sending a snapshot to a member has ended; ``ok``: the member has accepted it."""
         ...
 
-    async def answer(self, sender: int, kind: str, payload: bytes) -> bytes:
-        """Answer a request of another member, which also receives a ``Refused`` raised here."""
-        ...
-
     def needs_snapshot(self, message: Message) -> bool:
         """Return whether the file of this snapshot is needed.
 
@@ -72,10 +64,10 @@ class Receiver(Protocol):
         ...
 
     async def snapshot_arrived(self, message: Message, path: Path) -> None:
-        """Take over a received snapshot: the file at ``path`` is complete, verified and synced.
+        """Take over a received snapshot: ``path`` is a whole bbolt file.
 
-        Returning reports success to the sender. If this raises, the file is deleted; otherwise it
-        belongs to the receiver.
+        Its directory is deleted afterwards, with all that is in it. Returning reports success to
+        the sender. Raises ``UnusableSnapshot``, ``OSError``.
         """
         ...
 
@@ -89,4 +81,30 @@ class Receiver(Protocol):
 
     def cluster_info(self) -> ClusterInfo:
         """Return the cluster's id and members, for a server that is about to join."""
+        ...
+
+    # Questions
+
+    async def renew_lease(self, lease_id: int) -> int:
+        """Renew a lease as the leader; return its TTL in seconds."""
+        ...
+
+    async def time_to_live(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
+        """Return, as the leader, how long a lease has left."""
+        ...
+
+    async def hash_kv(self, revision: int, *, anew: bool) -> KVHash:
+        """Return the hash at a revision; unless ``anew``, that of a compaction to it."""
+        ...
+
+    async def check_root(self, token: str) -> None:
+        """Refuse a client that may not change the members."""
+        ...
+
+    async def promote(self, learner: int) -> Sequence[ClusterMember]:
+        """Make a learner a voter as the leader; return the members after that."""
+        ...
+
+    async def is_downgrading(self) -> bool:
+        """Return whether a downgrade is in progress, as a linearizable read."""
         ...

@@ -15,26 +15,21 @@ ROUND_TRIP_BUCKETS_SECONDS: Final = tuple(0.0001 * 2**n for n in range(16))
 
 @dataclass(slots=True)
 class Traffic:
-    """Counters of one peer. All but ``round_trip_seconds`` and what is running only grow."""
+    """Counters of one peer. All but those of what is running only grow."""
 
     sent_bytes: int = 0
-    """Messages, requests and snapshots with their framing, without greetings and TLS."""
+    """Messages, questions and snapshots with their framing, without HTTP's heads and TLS."""
     received_bytes: int = 0
-    sent_messages: int = 0
-    received_messages: int = 0
     receive_failures: int = 0
-    """Connections that ended because the peer sent what cannot be read."""
+    """How often the peer sent what cannot be read."""
     dropped_messages: int = 0
     """Messages not sent: there was no connection, or the queue was full."""
-    connections: int = 0
-    """How often a connection to the peer was opened."""
+    disconnections: int = 0
     connection_failures: int = 0
     sent_snapshots: int = 0
     received_snapshots: int = 0
     snapshot_send_failures: int = 0
     snapshot_receive_failures: int = 0
-    round_trip_seconds: float | None = None
-    """Of the last ping that was answered; None: none yet."""
     round_trips: Latencies = field(default_factory=lambda: Latencies(ROUND_TRIP_BUCKETS_SECONDS))
     sending_snapshots: int = 0
     """How many are being sent now."""
@@ -46,11 +41,6 @@ class Traffic:
     snapshot_receipts: Latencies = field(
         default_factory=lambda: Latencies(PEER_SNAPSHOT_BOUNDS_SECONDS)
     )
-
-    def count_round_trip(self, seconds: float) -> None:
-        """Record the round trip of a ping."""
-        self.round_trip_seconds = seconds
-        self.round_trips.observe(seconds)
 
     @contextmanager
     def sending_snapshot(self) -> Iterator[None]:

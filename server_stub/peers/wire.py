@@ -13,7 +13,10 @@ from google.protobuf.message import DecodeError
 from ...protos import raftpb
 from ..raft.messages import Message
 
-MSG_SNAP: Final = int(raftpb.MsgSnap)
+_OF_READS: Final = frozenset({raftpb.MsgReadIndex, raftpb.MsgReadIndexResp})
+"""Their context travels as the data of one entry; etcd's leader dies of a request without one."""
+_FORWARDED: Final = frozenset({raftpb.MsgProp, raftpb.MsgReadIndex, raftpb.MsgTransferLeader})
+"""A follower of etcd may pass them on in the name of another member."""
 
 
 class BadMessage(Exception):
@@ -40,9 +43,12 @@ class Encoder:
             "vote": message.vote,
             "reject": message.reject,
             "rejectHint": message.reject_hint,
-            "context": message.context,
             "snapshot": message.snapshot,
         }
+        if message.type in _OF_READS:
+            fields["entries"] = [raftpb.Entry(Data=message.context)]
+        elif message.context:
+            fields["context"] = message.context
         head = raftpb.Message(**fields).SerializeToString()
         return head, self._encode_entries(message) if message.entries else b""
 
@@ -60,28 +66,37 @@ def decode(data: bytes) -> Message:
         read = raftpb.Message.FromString(data)
     except DecodeError:
         raise BadMessage("not a raft message") from None
+    kind, entries, context = read.type, list(read.entries), read.context
+    if entries and kind in _OF_READS:
+        entries, context = [], entries[0].Data
     return Message(
-        type=read.type,
+        type=kind,
         to=read.to,
         sender=getattr(read, "from"),
         term=read.term,
         log_term=read.logTerm,
         index=read.index,
-        entries=list(read.entries) or (),
+        entries=entries or (),
         commit=read.commit,
         vote=read.vote,
         reject=read.reject,
         reject_hint=read.rejectHint,
-        context=read.context,
-        snapshot=read.snapshot if read.HasField("snapshot") else None,
+        context=context,
+        # etcd 3.5 writes an empty snapshot into every message
+        snapshot=read.snapshot if kind == raftpb.MsgSnap and read.HasField("snapshot") else None,
     )
 
 
-def decode_from(data: bytes, sender: int, target: int) -> Message:
-    """Decode a message from ``sender`` to ``target``; raises ``BadMessage`` for any other."""
-    message = decode(data)
-    if message.sender != sender:
-        raise BadMessage(f"a message in the name of member {message.sender:x}")
+def check_ends(message: Message, sender: int, target: int) -> None:
+    """Raise ``BadMessage`` unless member ``sender`` may send this message to ``target``."""
     if message.to != target:
         raise BadMessage(f"a message to member {message.to:x}")
-    return message
+    if message.sender != sender and message.type not in _FORWARDED:
+        raise BadMessage(f"a message in the name of member {message.sender:x}")
+
+
+def check_plain(message: Message, sender: int, target: int) -> None:
+    """Raise as :func:`check_ends` does, and for a snapshot, which has to come with its file."""
+    check_ends(message, sender, target)
+    if message.type == raftpb.MsgSnap:
+        raise BadMessage("a snapshot without its database")

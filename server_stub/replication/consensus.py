@@ -26,6 +26,7 @@ from typing import Final
 
 from ...protos import raftpb
 from ..apply.applied_entry import AppliedEntry
+from ..apply.requests import UnknownRequest
 from ..lease.clock import LeaseClock
 from ..peers import Peers
 from ..raft.core import LogLost, Raft, Ready, Role
@@ -46,7 +47,7 @@ _APPLIED_AT_ONCE: Final = 4
 """Entries between two looks at the clock."""
 GATHERING_SECONDS: Final = 0.01
 """How long a leader lets proposals gather, so that a stalled disk or member holds up no other."""
-_OF_THE_DISK: Final = (BackendError, LogLost, WalFailed)
+_EXPECTED: Final = (BackendError, LogLost, WalFailed, UnknownRequest)
 MAX_WAITING: Final = 1024
 """How many messages with proposals of other members may wait here; Raft may drop further ones."""
 MAX_WAITING_SECONDS: Final = 2.0
@@ -128,6 +129,8 @@ class Consensus:
         if message.type == raftpb.MsgProp and self._must_wait():
             self._waiting.append((self._clock(), message))
             return
+        if message.reject and self.raft.is_leader and not self._peers.is_bundled(message.sender):
+            self.replica.forget_beginning()
         try:
             self.raft.step(message)
         except Exception as error:  # the log was lost, or a bug: the state is in doubt
@@ -179,7 +182,7 @@ class Consensus:
             return
         self._end()
         self._events.failed()
-        if isinstance(error, _OF_THE_DISK):  # its text says all
+        if isinstance(error, _EXPECTED):  # its text says all
             log.error("the member stops: %s", error)
         else:
             log.critical("the member stops: %s", error, exc_info=error)

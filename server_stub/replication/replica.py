@@ -17,8 +17,9 @@ from typing import Final
 from ...protos import raftpb
 from ...protos.errors import Refused
 from ...protos.etcdserverpb import InternalRaftRequest
-from ..apply.applied_entry import AppliedEntry, parse_request
+from ..apply.applied_entry import AppliedEntry
 from ..apply.applier import Applier
+from ..apply.requests import parse_request
 from ..mvcc.restoring import Restored
 from ..mvcc.slices import Work
 from ..raft.core import Raft
@@ -59,7 +60,8 @@ class Replica:
     def apply(self, limit: int, now: float) -> list[AppliedEntry]:
         """Apply up to `limit` entries that are committed and saved; return their results.
 
-        Raises what the backend raises. That leaves the state in doubt: the replica cannot go on.
+        Raises what the backend raises, and ``UnknownRequest``.
+        That leaves the state in doubt: the replica cannot go on.
         """
         done = self.apply_slice(limit, now)
         while self.is_applying:
@@ -185,6 +187,15 @@ class Replica:
         compactable = max(index - self._catch_up_entries, log.start_within(index, CATCH_UP_BYTES))
         if not self._transfers and compactable >= log.first_index:
             log.compact(compactable)
+
+    def forget_beginning(self) -> None:
+        """Drop the first entry, so that a member with an empty log gets the state, not the log.
+
+        For an etcd: the log may have entries that it would die of, or apply in another way, such as
+        a version from before a downgrade, or a demotion.
+        """
+        if self.raft.log.applied:
+            self.raft.log.compact(1)
 
     def begin_transfer(self) -> None:
         """Keep the log from now on: a copy of the state is being sent to another member."""

@@ -1,10 +1,11 @@
 """Sending the whole state to a member that needs more than the log still has, and receiving it.
 
-Sending copies the backend as it is now; the copy itself says up to which entry it goes.
+It travels in etcd's format. Sending converts the backend as it is now; the copy itself says up to
+which entry it goes. Both conversions run in threads, while requests are served.
 
 Receiving is safe against a crash at every step:
 
-1. the transport has written the file ``member/snap/<index>.snap.db``, whole and durable;
+1. what the transport has received is converted to ``member/snap/<index>.snap.db``, durably;
 2. Raft accepts the snapshot and asks to have it installed;
 3. the log starts over with the snapshot, in one atomic step: from then on this member has that
    state;
@@ -18,6 +19,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Executor
@@ -29,15 +31,17 @@ from typing import BinaryIO, Final, TypeVar
 
 from ...protos import raftpb
 from ...protos.errors import Code, Refusal, Refused
+from ..bbolt.reader import BboltDamaged
+from ..blocking import in_thread
 from ..latencies import COPY_BOUNDS_SECONDS, HASH_BOUNDS_SECONDS, Latencies
 from ..mvcc.backend import Rows
 from ..mvcc.restoring import Restored, restore
-from ..peers import Peers
+from ..peers import Peers, UnusableSnapshot
 from ..raft.core import Ready
 from ..raft.messages import Message
 from ..storage.backend import BackendError, LmdbBackend
-from ..storage.exchange import export
-from ..storage.position import position_of
+from ..storage.directories import sync_directory
+from ..storage.exchange import NameTooLong, export, export_state, import_state
 from ..storage.read_only import ReadOnlyBackend
 from ..storage.snapshot import SnapshotFiles
 from ..storage.wal import Wal
@@ -48,6 +52,9 @@ log = logging.getLogger(__name__)
 T = TypeVar("T")
 
 RECEIVED_SUFFIX: Final = ".snap.db"
+CATCH_UP_SECONDS: Final = 30.0
+"""How long the log is kept at most for a member that has got the state, as in etcd."""
+_LOOK_SECONDS: Final = 0.1
 
 
 def received_path(directory: Path, index: int) -> Path:
@@ -104,25 +111,40 @@ class StateTransfer:
 
     async def _send(self, message: Message) -> None:
         self._replica.begin_transfer()
-        copy: Path | None = None
         try:
-            copy = await self.copy()
-            metadata = await asyncio.to_thread(position_of, copy)
-            named = replace(message, snapshot=raftpb.Snapshot(metadata=metadata))
-            log.info(
-                "sending the state to a member",
-                extra={"to": f"{message.to:x}", "index": metadata.index},
-            )
-            await self._peers.send_snapshot(named, partial(_open, copy))
+            if await self._send_copy(message):
+                await self._until_caught_up(message.to)
         except Exception as error:  # above all a full disk: Raft must know of it
             log.error("cannot send the state to a member: %s", error)
             self._replica.raft.report_snapshot(message.to, ok=False)
         finally:
             self._replica.end_transfer()
-            if copy is not None:
-                copy.unlink(missing_ok=True)
 
-    # Copies, for members and for clients
+    async def _send_copy(self, message: Message) -> bool:
+        snapshot = raftpb.Snapshot()
+
+        def write(store: Rows, file: BinaryIO) -> None:
+            snapshot.CopyFrom(export_state(store, file))
+
+        copy = await self._copied(partial(self._backend.write_to, write=write))
+        try:
+            said = {"to": f"{message.to:x}", "index": snapshot.metadata.index}
+            log.info("sending the state to a member", extra=said)
+            return await self._peers.send_snapshot(replace(message, snapshot=snapshot), copy)
+        finally:
+            copy.unlink(missing_ok=True)
+
+    async def _until_caught_up(self, member_id: int) -> None:
+        """Wait until a member has what was written during the transfer, but not for long."""
+        raft = self._replica.raft
+        wanted = raft.log.last_index
+        for _ in range(round(CATCH_UP_SECONDS / _LOOK_SECONDS)):
+            progress = raft.progress.get(member_id) if raft.is_leader else None
+            if progress is None or progress.match >= wanted:
+                return
+            await asyncio.sleep(_LOOK_SECONDS)
+
+    # Copies
 
     async def copy(self) -> Path:
         """Copy everything that is applied by now to a file, which the caller deletes.
@@ -179,19 +201,24 @@ class StateTransfer:
         return index > self._replica.raft.commit_index
 
     async def arrived(self, message: Message, path: Path, step: Callable[[Message], None]) -> None:
-        """Offer Raft a state that is on the disk, and delete it if Raft does not take it.
+        """Convert a state that is on the disk, and offer it to Raft; delete it if that declines.
 
         ``step`` gives Raft a message. Only for a state that was needed when it began to arrive.
-        Raises ``BackendError`` if the file is not that state.
+        Raises ``UnusableSnapshot`` if the file is not that state, ``OSError``.
         """
         assert message.snapshot is not None
-        wanted = message.snapshot.metadata
-        found = await asyncio.to_thread(position_of, path)
-        if (found.index, found.term) != (wanted.index, wanted.term):
-            raise BackendError(path, f"ends with entry {found.index}, not {wanted.index}")
-        step(message)
-        if self._replica.raft.log.snapshot is not message.snapshot:
-            await asyncio.to_thread(path.unlink, missing_ok=True)
+        metadata, stop = message.snapshot.metadata, threading.Event()
+        received = received_path(self._directory, metadata.index)
+        try:
+            await in_thread(partial(_convert, path, received, metadata, stop), cancelled=stop)
+            step(message)
+        except (BackendError, BboltDamaged, ValueError) as error:
+            raise UnusableSnapshot(f"its database cannot be used: {error}") from error
+        except NameTooLong as error:
+            raise UnusableSnapshot(f"it has {error}: delete that user or role") from error
+        finally:
+            if self._replica.raft.log.snapshot is not message.snapshot:
+                await in_thread(partial(received.unlink, missing_ok=True))
 
     async def install(self, ready: Ready) -> None:
         """Replace this member's state by a received one: log, backend, and what is read from it.
@@ -239,8 +266,14 @@ def _read(path: Path, read: Callable[[Rows], T]) -> T:
         return read(copy)
 
 
-def _open(path: Path) -> BinaryIO:
-    return path.open("rb")
+def _convert(
+    source: Path, target: Path, metadata: raftpb.SnapshotMetadata, stop: threading.Event
+) -> None:
+    """Make the store ``target`` of a bbolt file, which is in a directory of its own."""
+    beside = source.with_name(target.name)
+    import_state(source, beside, metadata, lambda: not stop.is_set())
+    beside.replace(target)
+    sync_directory(target.parent)
 
 
 def remove_received(directory: Path, up_to: int) -> None:

@@ -35,6 +35,12 @@ CANNOT_SIGN: Final = Refusal(
 _BEARER: Final = "Bearer "
 
 
+def token_in(metadata: Mapping[str, str | bytes]) -> str | None:
+    """Return the token that a client has sent, if any."""
+    token = metadata.get("token") or metadata.get("authorization")
+    return token if isinstance(token, str) else None
+
+
 class Access:
     """Identifies the callers of this member."""
 
@@ -74,8 +80,8 @@ class Access:
         Raises ``Refused(INVALID_AUTH_TOKEN)``, and for a token that this member may not know yet
         what :meth:`.Reads.barrier` raises.
         """
-        token = metadata.get("token") or metadata.get("authorization")
-        if not isinstance(token, str):
+        token = token_in(metadata)
+        if token is None:
             if self._by_certificate and common_name:
                 return User(common_name, self.store.revision)
             return ANYBODY
@@ -96,7 +102,7 @@ class Access:
     def _may_be_new(self, token: str) -> bool:
         """Whether a token comes from a login that this member has not applied yet."""
         index = token.rpartition(".")[2]
-        return index.isdecimal() and len(index) < 20 and int(index) > self._applier.index
+        return index.isdecimal() and len(index) < 20 and int(index) >= self._applier.index
 
     async def log_in(self, name: str, password: str) -> AuthenticateResponse:
         """Check a password, and return a token.

@@ -24,6 +24,7 @@ from .learner_promotion import LearnerPromotion
 log = logging.getLogger(__name__)
 
 _RETRY_SECONDS: Final = 1.0
+_OFF: Final = "off: a member is an etcd, or has not started yet"
 
 
 def policy_of(settings: Settings) -> PromotionPolicy:
@@ -52,6 +53,7 @@ class AutomaticPromotion:
         self._promotion = promotion
         self._clock = clock
         self._policy = policy_of(settings)
+        self._had_standby = True
         self._monitor = LearnerMonitor(self._policy, settings.election_timeout_ms / 1000)
 
     async def run(self) -> None:
@@ -73,7 +75,12 @@ class AutomaticPromotion:
             MemberStatus(member, member in learners, progress.match, raft.has_heard_from(member))
             for member, progress in raft.progress.items()
         ]
-        return self._monitor.look(raft.id, members, raft.log.last_index, self._clock())
+        may_demote = self._promotion.may_demote
+        if self._policy.standby_seconds and may_demote != self._had_standby:
+            self._had_standby = may_demote
+            log.warning("--standby-failover is %s", "on again" if may_demote else _OFF)
+        last_index, now = raft.log.last_index, self._clock()
+        return self._monitor.look(raft.id, members, last_index, now, may_demote=may_demote)
 
     async def _carry_out(self, step: Promotion | Demotion) -> None:
         what = {"member": f"{step.id:x}", "reason": step.why}

@@ -10,22 +10,21 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
 from ...protos.errors import Refused
 from ...protos.etcdserverpb import (
     CORRUPT,
     AlarmRequest,
-    HashKVRequest,
-    HashKVResponse,
     InternalRaftRequest,
 )
 from ..apply.membership import Membership
 from ..auth.user import MEMBER
+from ..mvcc.hashing import KVHash
 from ..peers import Peers, PeerUnreachable
 from ..raft.core import Raft
-from .hashing import HASH_KV, Hashing, reply_of
+from .hashing import Hashing
 from .proposals import Proposals
 from .reads import Reads
 
@@ -39,7 +38,7 @@ class DataInconsistent(Exception):
     """This member's store differs from another one's, so it must not serve."""
 
 
-def differing(own_id: int, answers: Mapping[int, HashKVResponse]) -> frozenset[int]:
+def differing(own_id: int, answers: Mapping[int, KVHash]) -> frozenset[int]:
     """Return the members whose hash differs from that of most members.
 
     Without a majority nobody can say who is wrong: then all are returned that do not agree with
@@ -58,7 +57,7 @@ def differing(own_id: int, answers: Mapping[int, HashKVResponse]) -> frozenset[i
     return frozenset(member for member, value in comparable.items() if value != common)
 
 
-def _comparable(own_id: int, answers: Mapping[int, HashKVResponse]) -> dict[int, int]:
+def _comparable(own_id: int, answers: Mapping[int, KVHash]) -> dict[int, int]:
     """Return the hashes of the members that have compacted to the same revision as ``own_id``."""
     compacted = answers[own_id].compact_revision
     return {
@@ -89,6 +88,8 @@ class CorruptionChecks:
         self._reads = reads
         self._proposals = proposals
         self._timeout_seconds = timeout_seconds
+        self._agreed_revision = 0
+        """Of the newest compaction for which all members have the same hash."""
 
     async def check_start(self) -> None:
         """Compare the store with those of the members that answer. Raises ``DataInconsistent``."""
@@ -112,47 +113,62 @@ class CorruptionChecks:
             )
         log.info("initial corruption checking passed; no corruption", extra=own_id)
 
-    async def run(self, interval_seconds: float, revision: Callable[[], int | None]) -> None:
-        """Compare all stores at ``revision()`` again and again while this member leads.
-
-        None: there is nothing to compare yet.
-        """
+    async def run(self, interval_seconds: float, check: Callable[[], Awaitable[None]]) -> None:
+        """Do one of the checks below again and again, while this member leads."""
         while True:
             await asyncio.sleep(interval_seconds)
-            compared = revision()
-            if not self._raft.is_leader:
-                continue
-            if compared is None:
-                log.info("finished compaction hash check", extra={"number-of-hashes-checked": 0})
-            else:
-                try:
-                    await self.check(compared)
-                except Refused as refused:  # compacted meanwhile, or no leader any more
-                    log.warning("cannot compare the stores now: %s", refused)
+            try:
+                if self._raft.is_leader:
+                    await check()
+            except Refused as refused:  # compacted meanwhile, or no leader any more
+                log.warning("cannot compare the stores now: %s", refused)
 
-    async def check(self, revision: int) -> None:
-        """Compare all stores at a revision, 0 for the current one; raise alarms. As the leader."""
+    async def check_now(self) -> None:
+        """Compare all stores at the current revision; raise alarms. As the leader."""
         await self._reads.barrier()
-        answers = await self._answers(revision)
+        answers = await self._answers(await self._hashing.at(0), anew=True)
+        await self._raise_alarms(answers, "found hash mismatch")
+        peers = {"number-of-peers-checked": len(answers) - 1}
+        log.info("finished peer corruption check", extra=peers)
+
+    async def check_compactions(self, revision: int) -> None:
+        """Compare all stores at the compacted ``revision``, if there is one; raise alarms.
+
+        What is stored there today can only be compared between bundled members. etcd answers with
+        what its compaction has found, so the last ten of those are compared too, back to one that
+        all members have. As the leader.
+        """
+        await self._reads.barrier()
+        text, checked, is_wrong = "Detected compaction hash mismatch", set[int](), False
+        for found in self._hashing.of_compactions():
+            if is_wrong or found.hash_revision <= self._agreed_revision:
+                break
+            answers = await self._answers(found, anew=False)
+            is_wrong = await self._raise_alarms(answers, text)
+            checked.add(found.hash_revision)
+            if not is_wrong and len(_comparable(self._raft.id, answers)) > len(self._others()):
+                self._agreed_revision = found.hash_revision
+        if revision > 0 and not is_wrong:
+            answers = await self._answers(await self._hashing.at(revision), anew=True)
+            await self._raise_alarms(answers, text)
+            checked.add(revision)
+        log.info("finished compaction hash check", extra={"number-of-hashes-checked": len(checked)})
+
+    async def _raise_alarms(self, answers: Mapping[int, KVHash], text: str) -> bool:
+        """Raise an alarm for each member that differs; return whether there is one."""
         wrong = differing(self._raft.id, answers)
         for member in sorted(wrong):
-            log.error(
-                "Detected compaction hash mismatch" if revision else "found hash mismatch",
-                extra={"peer-id": f"{member:x}", "revision": answers[member].hash_revision},
-            )
+            said = {"peer-id": f"{member:x}", "revision": answers[member].hash_revision}
+            log.error(text, extra=said)
             alarm = AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=member, alarm=CORRUPT)
             await self._proposals.propose(MEMBER.signed(InternalRaftRequest(alarm=alarm)))
-        if revision:
-            log.info("finished compaction hash check", extra={"number-of-hashes-checked": 1})
-        else:
-            peers = {"number-of-peers-checked": len(answers) - 1}
-            log.info("finished peer corruption check", extra=peers)
+        return bool(wrong)
 
     def _others(self) -> list[int]:
         members = self._membership.cluster.members
         return [member.id for member in members if member.id != self._raft.id]
 
-    async def _answers_now(self) -> Mapping[int, HashKVResponse]:
+    async def _answers_now(self) -> Mapping[int, KVHash]:
         """Return the hashes at the current revision.
 
         While this member catches up, that one may be compacted before it is hashed. Then it begins
@@ -160,23 +176,20 @@ class CorruptionChecks:
         """
         while True:
             try:
-                return await self._answers(0)
+                return await self._answers(await self._hashing.at(0), anew=True)
             except Refused as refused:
                 log.info("comparing the stores once more: %s", refused)
 
-    async def _answers(self, revision: int) -> Mapping[int, HashKVResponse]:
-        """Return the hash of each member that answers, all at the same revision."""
-        found = await self._hashing.at(revision)
-        question = HashKVRequest(revision=found.hash_revision).SerializeToString()
+    async def _answers(self, own: KVHash, *, anew: bool) -> Mapping[int, KVHash]:
+        """Return this member's hash, and that of each other one that answers, at its revision."""
 
-        async def ask(member: int) -> tuple[int, HashKVResponse] | None:
+        async def ask(member: int) -> tuple[int, KVHash] | None:
+            revision, seconds = own.hash_revision, self._timeout_seconds
             try:
-                payload = await self._peers.ask(member, HASH_KV, question, self._timeout_seconds)
+                return member, await self._peers.ask(member).hash_kv(revision, seconds, anew=anew)
             except (PeerUnreachable, Refused) as error:  # it is away, or behind
                 log.warning("member %x has no hash of its store: %s", member, error)
                 return None
-            return member, HashKVResponse.FromString(payload)
 
-        asked: Iterable[tuple[int, HashKVResponse] | None]
         asked = await asyncio.gather(*map(ask, self._others()))
-        return {self._raft.id: reply_of(found), **dict(filter(None, asked))}
+        return {self._raft.id: own, **dict(filter(None, asked))}

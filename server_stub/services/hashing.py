@@ -3,21 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 
-from ...protos.etcdserverpb import HashKVRequest, HashKVResponse
+from ...protos.etcdserverpb import HashKVResponse
 from ..latencies import HASH_BOUNDS_SECONDS, Latencies
 from ..mvcc.hashing import KVHash
 from ..mvcc.store import Store
-
-HASH_KV = "hash-kv"
-"""The kind of question between members; it carries the messages of the public API."""
 
 
 class Hashing:
     """Hashes the keys of a store in small steps, so that other work goes on."""
 
-    def __init__(self, own_id: int, store: Store) -> None:
-        self._own_id = own_id
+    def __init__(self, store: Store) -> None:
         self._store = store
         self.durations = Latencies(HASH_BOUNDS_SECONDS)
 
@@ -35,18 +32,17 @@ class Hashing:
     async def known_or_at(self, revision: int) -> KVHash:
         """Return what the compaction to `revision` has found, or else hash the keys at `revision`.
 
-        That is what clients get, as from etcd. It says nothing about the data of today, so members
-        do not compare their stores by it. Raises as :meth:`at` does.
+        That is what clients get, as from etcd. It says nothing about the data of today.
+        Raises as :meth:`at` does.
         """
         return self._store.hash_of_compaction(revision) or await self.at(revision)
 
-    async def answer(self, payload: bytes) -> bytes:
-        """Answer another member's question of the kind ``HASH_KV``. Raises ``Refused``."""
-        found = await self.at(HashKVRequest.FromString(payload).revision)
-        return reply_of(found, self._own_id).SerializeToString()
+    def of_compactions(self) -> Sequence[KVHash]:
+        """Return what the last ten compactions have found, the newest first."""
+        return self._store.hashes_of_compactions()
 
 
-def reply_of(found: KVHash, member_id: int = 0) -> HashKVResponse:
+def reply_of(found: KVHash) -> HashKVResponse:
     """Return a hash as a reply; its header has the revision at the time."""
     reply = HashKVResponse(
         hash=found.hash,
@@ -54,5 +50,4 @@ def reply_of(found: KVHash, member_id: int = 0) -> HashKVResponse:
         hash_revision=found.hash_revision,
     )
     reply.header.revision = found.current_revision
-    reply.header.member_id = member_id
     return reply

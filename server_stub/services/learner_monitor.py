@@ -10,7 +10,8 @@ time becomes a voter. It keeps up while the leader hears it and it lacks at most
 not heard a voter for a set time, it promotes the learner, then demotes the dead voter to a learner.
 Both steps are needed: four voters with a dead one can lose no other, just as three with a dead one.
 The voter is demoted, not removed, because the id of a removed member never comes back, but its
-machine may. If it does, it catches up and is the next standby.
+machine may. If it does, it catches up and is the next standby. etcd has no demotion, so this rule
+is off while a member may be one.
 
 Each step changes one voter, so that quorums overlap, and no step relies on the next: a new leader
 decides by the members that there are.
@@ -101,11 +102,18 @@ class LearnerMonitor:
         self._looked_at = None
 
     def look(
-        self, own_id: int, members: Collection[MemberStatus], last_index: int, now: float
+        self,
+        own_id: int,
+        members: Collection[MemberStatus],
+        last_index: int,
+        now: float,
+        *,
+        may_demote: bool = True,
     ) -> Promotion | Demotion | None:
         """Record how the members are; return what to do now, if anything.
 
-        ``members`` includes this one; ``last_index`` is the end of its log.
+        ``members`` includes this one; ``last_index`` is the end of its log. Unless the cluster
+        ``may_demote``, there is no standby.
         """
         self._remember(own_id, members, last_index, now)
         voters = [member for member in members if not member.is_learner]
@@ -113,7 +121,11 @@ class LearnerMonitor:
         if len(alive) < quorum(len(voters)):
             return None  # no proposal would be committed
         ready = self._readiest(members, now)
-        if self._policy.standby_seconds and (step := self._replace(voters, ready, now)):
+        if (
+            may_demote
+            and self._policy.standby_seconds
+            and (step := self._replace(voters, ready, now))
+        ):
             return step
         if self._policy.auto_promote and ready is not None:
             return Promotion(ready.id, "it keeps up with the leader")

@@ -12,7 +12,6 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from ...protos.errors import MEMBER_NOT_FOUND, NO_LEADER, NOT_LEADER, TIMEOUT, Refused
-from ...protos.etcdserverpb import MemberPromoteResponse
 from ..apply.membership import Membership
 from ..cluster.membership import ClusterMember, demoting, promoting
 from ..peers import Peers, PeerUnreachable
@@ -20,8 +19,6 @@ from ..raft.core import Raft
 from .admission import check_promotion, check_readiness
 from .reconfiguration import Reconfiguration
 
-PROMOTE: Final = "promote"
-"""The kind of question that forwards a promotion to the leader."""
 _ASK_AGAIN_SECONDS: Final = 0.05
 
 
@@ -49,11 +46,11 @@ class LearnerPromotion:
         self.refused: Counter[str] = Counter()
         """Promotions that it refused as the leader, by the text of the refusal."""
 
-    async def promote(self, learner: int) -> Sequence[ClusterMember]:
+    async def promote(self, learner: int, token: str = "") -> Sequence[ClusterMember]:
         """Make a learner a voter, here or at the leader; return the members after that.
 
-        Raises ``Refused``: LEARNER_NOT_READY, NOT_ENOUGH_STARTED, NO_LEADER, TIMEOUT, and
-        what applying raises.
+        ``token`` is the client's, which an etcd that leads checks again. Raises ``Refused``:
+        LEARNER_NOT_READY, NOT_ENOUGH_STARTED, NO_LEADER, TIMEOUT, and what applying raises.
         """
         deadline = self._clock() + self._timeout_seconds
         while (left_seconds := deadline - self._clock()) > 0:
@@ -61,7 +58,8 @@ class LearnerPromotion:
                 if self._leads:
                     return await self.promote_as_leader(learner)
                 if self._raft.leader:
-                    return await self._ask_leader(learner, left_seconds)
+                    leader = self._peers.ask(self._raft.leader)
+                    return await leader.promote(learner, token, left_seconds)
             except PeerUnreachable:
                 pass
             except Refused as refused:
@@ -90,19 +88,18 @@ class LearnerPromotion:
             raise Refused(NOT_LEADER)
         if member is None:
             raise Refused(MEMBER_NOT_FOUND)
-        await self._reconfiguration.propose(demoting(member))
+        await self._reconfiguration.propose(demoting(member, self._bundled()))
 
-    async def answer(self, payload: bytes) -> bytes:
-        """Answer another member's question of the kind ``PROMOTE``. Raises ``Refused``."""
-        members = await self.promote_as_leader(int.from_bytes(payload, "big"))
-        reply = MemberPromoteResponse(members=[member.to_proto() for member in members])
-        return reply.SerializeToString()
+    @property
+    def may_demote(self) -> bool:
+        """Whether all members are known to be bundled ones: etcd has no demotion."""
+        return len(self._bundled()) == len(self._membership.cluster.members)
 
-    async def _ask_leader(self, learner: int, timeout_seconds: float) -> Sequence[ClusterMember]:
-        payload = learner.to_bytes(8, "big")
-        answer = await self._peers.ask(self._raft.leader, PROMOTE, payload, timeout_seconds)
-        reply = MemberPromoteResponse.FromString(answer)
-        return [ClusterMember.from_proto(each) for each in reply.members]
+    def _bundled(self) -> list[int]:
+        """Return the members that have said so, in the log or to this one."""
+        published, is_bundled = self._membership.bundled | {self._raft.id}, self._peers.is_bundled
+        ids = (member.id for member in self._membership.cluster.members)
+        return [each for each in ids if each in published or is_bundled(each)]
 
     def _check_log_of(self, learner: int) -> None:
         """Raise ``Refused(LEARNER_NOT_READY)`` if its log is far behind the leader's."""

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
-from typing import Final
+from collections.abc import Awaitable, Callable
+from typing import Final, TypeVar
 
 from ...protos.errors import (
     LEASE_NOT_FOUND,
@@ -24,23 +24,20 @@ from ...protos.etcdserverpb import (
     InternalRaftRequest,
     LeaseCheckpoint,
     LeaseCheckpointRequest,
-    LeaseKeepAliveRequest,
-    LeaseKeepAliveResponse,
     LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
 )
 from ..apply.applier import Applier
 from ..lease.lessor import Lessor
-from ..peers import Peers, PeerUnreachable
+from ..peers import Peers, PeerUnreachable, Questions
 from .leadership import Leadership
 from .proposals import Proposals
 from .reads import Reads
 
 log = logging.getLogger(__name__)
 
-RENEW: Final = "lease-renew"
-TIME_TO_LIVE: Final = "lease-time-to-live"
-"""Kinds of questions between members; they carry the messages of the public API."""
+T = TypeVar("T")
+
 CATCH_UP_SECONDS: Final = 1.0
 """How long a leader waits for its applier before it says that a lease does not exist."""
 _ASK_AGAIN_SECONDS: Final = 0.05
@@ -102,16 +99,10 @@ class LeaseRenewal:
         TIMEOUT_APPLIED_INDEX; for a lease with a checkpoint also what
         :meth:`.proposals.Proposals.propose_as_leader` raises.
         """
-        if self._leader_state.is_primary:
-            return await self._renew_here(lease_id)
-        request = LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
-        payload = await self._ask_leader(RENEW, request)
-        if payload is None:
-            return await self._renew_here(lease_id)
-        ttl_seconds: int = LeaseKeepAliveResponse.FromString(payload).TTL
-        if ttl_seconds <= 0:
-            raise Refused(LEASE_NOT_FOUND)
-        return ttl_seconds
+        return await self._at_leader(
+            lambda: self.renew_here(lease_id),
+            lambda leader, seconds: leader.renew_lease(lease_id, seconds),
+        )
 
     async def time_to_live(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
         """Return how long a lease has left, as the leader sees it; -1 if it does not exist.
@@ -119,15 +110,22 @@ class LeaseRenewal:
         The header of the reply has only the revision at which it was read. Raises ``Refused``:
         LEADER_CHANGED, NO_LEADER, TIMEOUT, TIMEOUT_APPLIED_INDEX.
         """
-        if self._leader_state.is_primary:
-            return await self._time_to_live_here(request)
-        payload = await self._ask_leader(TIME_TO_LIVE, request.SerializeToString())
-        if payload is None:
-            return await self._time_to_live_here(request)
-        return LeaseTimeToLiveResponse.FromString(payload)
+        try:
+            return await self._at_leader(
+                lambda: self.time_to_live_here(request),
+                lambda leader, seconds: leader.time_to_live(request, seconds),
+            )
+        except Refused as refused:
+            if refused.refusal is not LEASE_NOT_FOUND:
+                raise
+        reply = LeaseTimeToLiveResponse(ID=request.ID, TTL=EXPIRED_OR_REVOKED)
+        reply.header.revision = self._applier.revision
+        return reply
 
-    async def _ask_leader(self, kind: str, payload: bytes) -> bytes | None:
-        """Return the leader's answer; None if this member has become the one to answer."""
+    async def _at_leader(
+        self, here: Callable[[], Awaitable[T]], ask: Callable[[Questions, float], Awaitable[T]]
+    ) -> T:
+        """Return the leader's answer; ``ask`` gets the seconds that are left for it."""
         deadline = self._clock() + self._timeout_seconds
         while not self._leader_state.is_primary:
             leader = await self._leadership.some_leader(deadline)
@@ -136,18 +134,18 @@ class LeaseRenewal:
                 raise Refused(TIMEOUT)
             if not self._leader_state.leads:
                 try:
-                    return await self._peers.ask(leader, kind, payload, left_seconds)
+                    return await ask(self._peers.ask(leader), left_seconds)
                 except (PeerUnreachable, Refused) as error:  # retried until the deadline
-                    log.debug(
-                        "the leader did not answer", extra={"kind": kind, "reason": str(error)}
-                    )
+                    if isinstance(error, Refused) and error.refusal is LEASE_NOT_FOUND:
+                        raise
+                    log.debug("the leader did not answer", extra={"reason": str(error)})
             await asyncio.sleep(_ASK_AGAIN_SECONDS)
-        return None
+        return await here()
 
     # What the leader answers
 
-    async def _renew_here(self, lease_id: int) -> int:
-        """Renew a lease.
+    async def renew_here(self, lease_id: int) -> int:
+        """Renew a lease, also for another member. Raises ``Refused``.
 
         The answer for an expired lease waits until the lease is revoked, so that a client that
         learns of its end finds its keys deleted. A lease with a checkpoint is renewed once the log
@@ -169,36 +167,20 @@ class LeaseRenewal:
             await self._leadership.prove()  # much may have happened meanwhile
         return lessor.renew(lease_id, self._lease_clock())
 
-    async def _time_to_live_here(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
+    async def time_to_live_here(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
+        """Return how long a lease has left. Raises ``Refused``, also LEASE_NOT_FOUND."""
         await self._leadership.prove()
         await self._catch_up(wants_keys=request.keys)
         lessor, reply = self._lessor, LeaseTimeToLiveResponse(ID=request.ID)
         reply.header.revision = self._applier.revision
         if not lessor.exists(request.ID):
-            reply.TTL = EXPIRED_OR_REVOKED
-            return reply
+            raise Refused(LEASE_NOT_FOUND)
         lease = lessor.lease(request.ID)
         reply.TTL = lessor.time_to_live(request.ID, self._lease_clock())
         reply.grantedTTL = lease.ttl_seconds
         if request.keys:
             reply.keys.extend(sorted(lease.keys))
         return reply
-
-    async def answer_renew(self, payload: bytes) -> bytes:
-        """Answer another member's question of the kind ``RENEW``. Raises ``Refused``."""
-        request = LeaseKeepAliveRequest.FromString(payload)
-        reply = LeaseKeepAliveResponse(ID=request.ID)
-        try:
-            reply.TTL = await self._renew_here(request.ID)
-        except Refused as refused:
-            if refused.refusal is not LEASE_NOT_FOUND:
-                raise
-        return reply.SerializeToString()
-
-    async def answer_time_to_live(self, payload: bytes) -> bytes:
-        """Answer another member's question of the kind ``TIME_TO_LIVE``. Raises ``Refused``."""
-        reply = await self._time_to_live_here(LeaseTimeToLiveRequest.FromString(payload))
-        return reply.SerializeToString()
 
     async def _catch_up(self, *, wants_keys: bool = False) -> None:
         """Wait until everything is applied that a client may know of, such as a lease just granted.

@@ -34,8 +34,9 @@ from ...protos.errors import (
     Refused,
 )
 from ...protos.etcdserverpb import NOSPACE, AlarmRequest, InternalRaftRequest
-from ..apply.applied_entry import AppliedEntry, parse_request
+from ..apply.applied_entry import AppliedEntry
 from ..apply.applier import Applier
+from ..apply.requests import parse_request
 from ..auth.user import MEMBER
 from ..latencies import DISK_BOUNDS_SECONDS, LatenciesByKind
 from ..raft.core import ProposalDropped, Raft, Role

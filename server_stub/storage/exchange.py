@@ -1,14 +1,15 @@
-"""The store in etcd's own format, for its tools: a bbolt file instead of an LMDB file.
+"""The store in etcd's own format, for its tools and for members: bbolt instead of LMDB.
 
 Buckets, keys and values are the same, with these exceptions. etcd writes the configuration of Raft
-as JSON, and says which release its format is of. The cluster's version stays behind: an etcd does
-not start in a cluster that is newer, and one that is new finds out its version on its own.
+as JSON, and says which release its format is of. In a client's snapshot the cluster's version stays
+behind: an etcd does not start in a cluster that is newer, and a new one finds out its own.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -16,14 +17,15 @@ from typing import BinaryIO, Final
 from ...protos import raftpb
 from ..bbolt.reader import BboltReader
 from ..bbolt.writer import BboltWriter
-from ..mvcc.backend import CLUSTER_VERSION_KEY, DOWNGRADE_KEY, Bucket, Rows, pages
-from .backend import MAX_KEY_BYTES, LmdbBackend
-from .position import CONF_STATE_KEY
+from ..cluster.membership import load_members, removed_members, save_member
+from ..mvcc.backend import CLUSTER_KEYS, CLUSTER_VERSION_KEY, Bucket, Rows, pages
+from .backend import MAX_KEY_BYTES, BackendError, LmdbBackend, map_size_for
+from .position import CONF_STATE_KEY, CONSISTENT_INDEX_KEY, TERM_KEY, position_in
+from .v2_store import v2_store
 
 STORAGE_VERSION: Final = (b"storageVersion", b"3.6.0")
 """In META: the oldest release with this format that says so. Older ones do not look, and newer ones
 begin with it."""
-_OF_THE_CLUSTER: Final = frozenset({CLUSTER_VERSION_KEY, DOWNGRADE_KEY})
 _KNOWN = {bucket.encode(): bucket for bucket in Bucket}
 
 
@@ -32,15 +34,23 @@ class NameTooLong(Exception):
 
 
 def export(store: Rows, file: BinaryIO) -> None:
-    """Write a store to a new file, as bbolt. Raises ``OSError``."""
-    writer = BboltWriter(file)
-    for bucket in Bucket:
-        writer.add_bucket(bucket.encode(), _rows_for_etcd(store, bucket))
-    writer.finish()
+    """Write a store to a new file, as bbolt, for a client. Raises ``OSError``."""
+    _write(store, file, CLUSTER_KEYS)
 
 
-def load(source: Path, backend: LmdbBackend) -> None:
-    """Put everything that a bbolt file has into an empty backend.
+def export_state(store: Rows, file: BinaryIO) -> raftpb.Snapshot:
+    """Write a store to a new file for a member; return the snapshot to send with it.
+
+    Raises ``OSError``; ValueError for a store without any entry.
+    """
+    version = (store.get(Bucket.CLUSTER, CLUSTER_VERSION_KEY) or b"").decode()
+    data = v2_store(load_members(store), removed_members(store), version)
+    _write(store, file, ())
+    return raftpb.Snapshot(metadata=position_in(store), data=data)
+
+
+def load(source: Path, backend: LmdbBackend, go_on: Callable[[], bool] = lambda: True) -> None:
+    """Put everything that a bbolt file has into an empty backend, as long as ``go_on()``.
 
     Raises ``BboltDamaged``, ``NameTooLong``, ``OSError``, ``BackendError``.
     """
@@ -50,6 +60,8 @@ def load(source: Path, backend: LmdbBackend) -> None:
             if bucket is None:  # of an etcd that is newer than this server
                 continue
             for key, value in file.rows(name):
+                if not go_on():
+                    raise InterruptedError("the conversion was stopped")
                 if len(key) > MAX_KEY_BYTES:
                     text = f"a name of {len(key)} bytes in {bucket}; the most is {MAX_KEY_BYTES}"
                     raise NameTooLong(text)
@@ -58,13 +70,57 @@ def load(source: Path, backend: LmdbBackend) -> None:
                     backend.start_commit_if_full()
 
 
-def _rows_for_etcd(store: Rows, bucket: Bucket) -> Iterator[tuple[bytes, bytes]]:
+def import_state(
+    source: Path, target: Path, metadata: raftpb.SnapshotMetadata, go_on: Callable[[], bool]
+) -> None:
+    """Make a store of the file that a member has sent with ``metadata``; durable on return.
+
+    No other store may be open in the directory of ``target``. Raises as :func:`load` does.
+    """
+    backend = LmdbBackend(target, map_size_bytes=map_size_for(source.stat().st_size))
+    try:
+        load(source, backend, go_on)
+        found = int.from_bytes(backend.get(Bucket.META, CONSISTENT_INDEX_KEY) or b"", "big")
+        if found != metadata.index:
+            raise BackendError(source, f"ends with entry {found}, not {metadata.index}")
+        backend.put(Bucket.META, TERM_KEY, metadata.term.to_bytes(8, "big"))
+        backend.put(Bucket.META, CONF_STATE_KEY, metadata.conf_state.SerializeToString())
+        _follow(backend, metadata.conf_state)
+    except BaseException:
+        backend.abandon()
+        raise
+    finally:
+        backend.close()
+
+
+def _follow(backend: LmdbBackend, conf_state: raftpb.ConfState) -> None:
+    """Make the members those of Raft. etcd 3.5 goes by its v2 store, and may leave these stale."""
+    for member in load_members(backend):
+        if member.id in (*conf_state.voters, *conf_state.learners):
+            is_learner = member.id in conf_state.learners
+            if is_learner != member.is_learner:
+                save_member(backend, replace(member, is_learner=is_learner))
+        else:
+            backend.delete(Bucket.MEMBERS, b"%x" % member.id)
+
+
+def _write(store: Rows, file: BinaryIO, left_out: Collection[bytes]) -> None:
+    """``left_out``: keys of the bucket CLUSTER."""
+    writer = BboltWriter(file)
+    for bucket in Bucket:
+        writer.add_bucket(bucket.encode(), _rows_for_etcd(store, bucket, left_out))
+    writer.finish()
+
+
+def _rows_for_etcd(
+    store: Rows, bucket: Bucket, left_out: Collection[bytes]
+) -> Iterator[tuple[bytes, bytes]]:
     rows = chain.from_iterable(pages(store, bucket))
     match bucket:
         case Bucket.META:  # a few rows
             yield from sorted(_meta_for_etcd(dict(rows)).items())
         case Bucket.CLUSTER:
-            yield from (row for row in rows if row[0] not in _OF_THE_CLUSTER)
+            yield from (row for row in rows if row[0] not in left_out)
         case _:
             yield from rows
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from ...protos import raftpb
-from ..mvcc.backend import Bucket
+from ..mvcc.backend import Bucket, Rows
 from .lmdb_file import BackendError
 from .read_only import ReadOnlyBackend
 
@@ -18,18 +18,29 @@ CONF_STATE_KEY: Final = b"confState"
 """The ``raftpb.ConfState`` after that entry."""
 
 
-def position_of(path: Path) -> raftpb.SnapshotMetadata:
-    """Return the last entry applied to a copy of a backend, and the configuration after it.
+def position_in(store: Rows) -> raftpb.SnapshotMetadata:
+    """Return the last entry applied to a store, and the configuration after it.
 
-    Blocks; may run in any thread. Raises ``BackendError``.
+    Raises ValueError if it does not say.
     """
     keys = (CONSISTENT_INDEX_KEY, TERM_KEY, CONF_STATE_KEY)
-    with ReadOnlyBackend(path) as copy:
-        index, term, conf_state = (copy.get(Bucket.META, key) for key in keys)
+    index, term, conf_state = (store.get(Bucket.META, key) for key in keys)
     if index is None or term is None or conf_state is None:
-        raise BackendError(path, "does not say which entry it ends with")
+        raise ValueError("does not say which entry it ends with")
     return raftpb.SnapshotMetadata(
         index=int.from_bytes(index, "big"),
         term=int.from_bytes(term, "big"),
         conf_state=raftpb.ConfState.FromString(conf_state),
     )
+
+
+def position_of(path: Path) -> raftpb.SnapshotMetadata:
+    """Return the position of a copy of a backend.
+
+    Blocks; may run in any thread. Raises ``BackendError``.
+    """
+    with ReadOnlyBackend(path) as copy:
+        try:
+            return position_in(copy)
+        except ValueError as error:
+            raise BackendError(path, str(error)) from None

@@ -10,7 +10,7 @@ from inprocess.served import Served
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.config import parse
 from etcd_pinwheel.server_stub.peers import PeerLimits
-from etcd_pinwheel.server_stub.peers.frames import Kind, framed
+from etcd_pinwheel.server_stub.peers.frames import AppendFormat
 from etcd_pinwheel.server_stub.peers.wire import Encoder
 from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.server import limits_of
@@ -46,7 +46,7 @@ def test_every_accepted_request_can_be_sent_to_peers(request_mib: int) -> None:
     limits = PeerLimits.for_requests(request_mib * MIB)
     largest = raftpb.Entry(Term=2**64 - 1, Index=2**64 - 1, Data=bytes(request_mib * MIB))
     message = Message(raftpb.MsgApp, 2**64 - 1, 2**64 - 1, 2**64 - 1, entries=[largest])
-    size = sum(map(len, framed(Kind.MESSAGE, *Encoder().encode(message))))
+    size = sum(map(len, AppendFormat(Encoder(), 1, 2, 0).write(message)))
     assert size <= limits.max_frame_bytes <= limits.max_queued_bytes
 
 

@@ -66,7 +66,7 @@ class AccessModel:
         now, user = self.now, request.header.username
         if not now.is_on:
             return False
-        if request.HasField("compaction") or any(_changes(request)):
+        if any(_changes(request)):
             return not now.is_root(user)
         used = _keys_used(request, {} if now.is_root(user) else leases)
         is_old = request.header.auth_revision < now.revision

@@ -37,7 +37,7 @@ from etcd_pinwheel.server_stub.api.checks import (
     is_read_only,
     is_serializable,
 )
-from etcd_pinwheel.server_stub.apply.applied_entry import parse_request
+from etcd_pinwheel.server_stub.apply.requests import parse_request
 from etcd_pinwheel.server_stub.apply.writes import Writes
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.slices import run_to_end

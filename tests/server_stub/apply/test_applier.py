@@ -23,6 +23,7 @@ from etcd_pinwheel.server_stub.apply.applier import Applier
 from etcd_pinwheel.server_stub.apply.leases import recover_leases
 from etcd_pinwheel.server_stub.apply.membership import Membership
 from etcd_pinwheel.server_stub.apply.quota import Quota, txn_cost
+from etcd_pinwheel.server_stub.apply.requests import WITHOUT_EFFECT, UnknownRequest
 from etcd_pinwheel.server_stub.cluster.membership import ClusterMember
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
@@ -320,12 +321,29 @@ def test_members_join_and_publish_their_attributes() -> None:
     assert membership.version == "3.7.0"
 
 
-def test_an_unknown_request_is_refused_and_counted() -> None:
+def test_an_unknown_request_is_not_skipped() -> None:
     machine = Machine()
-    refusal = machine.refusal(range={})
-    assert refusal.text == "cannot apply range"
-    assert machine.refusal().text == "cannot apply nothing"
-    assert machine.applier.index == 2
+    newer = InternalRaftRequest.FromString(b"\xba\x09\x00")
+    with pytest.raises(UnknownRequest, match=r"a request with the fields \[151\]"):
+        machine.applier.apply(1, 2, newer, 0.0)
+    assert machine.applier.index == 0
+
+
+@pytest.mark.parametrize("field", sorted(WITHOUT_EFFECT))
+def test_reads_that_etcd_logs_change_nothing(field: str) -> None:
+    machine = Machine()
+    machine.applier.auth.is_enabled = True
+    machine(**{field: {}})
+    assert (machine.applier.index, machine.store.revision) == (1, 1)
+
+
+def test_what_etcd_writes_by_itself_needs_no_user() -> None:
+    machine = Machine()
+    machine(**put(b"a"))
+    machine.applier.auth.is_enabled = True
+    machine(compaction={"revision": 2})
+    machine(alarm={"action": AlarmRequest.ACTIVATE, "alarm": NOSPACE})
+    assert (machine.store.compacted_revision, machine.applier.alarms.active) == (2, {NOSPACE})
 
 
 def test_the_empty_entry_of_a_term_is_recorded() -> None:

@@ -79,10 +79,11 @@ def learner(own_id: int, *peer_urls: str) -> raftpb.ConfChange:
         (promoting(4), MEMBER_NOT_FOUND),
         (promoting(REMOVED), MEMBER_NOT_FOUND),
         (promoting(1), NOT_A_LEARNER),
-        (demoting(VOTER), None),
-        (demoting(LEARNER), NOT_A_VOTER),
-        (demoting(ClusterMember(4, ())), MEMBER_NOT_FOUND),
-        (demoting(ClusterMember(REMOVED, ())), MEMBER_NOT_FOUND),
+        (demoting(VOTER, range(10)), None),
+        (demoting(VOTER, {VOTER.id}), MEMBER_EXISTS),  # another member may be an etcd
+        (demoting(LEARNER, range(10)), NOT_A_VOTER),
+        (demoting(ClusterMember(4, ()), range(10)), MEMBER_NOT_FOUND),
+        (demoting(ClusterMember(REMOVED, ()), range(10)), MEMBER_NOT_FOUND),
         (removing(1), None),
         (removing(3), None),
         (removing(4), MEMBER_NOT_FOUND),
@@ -124,7 +125,7 @@ def test_a_sequence_of_changes(membership: Membership) -> None:
     membership.change(promoting(3))
     assert now() == (moved, ClusterMember(3, ("http://y:1",)), ClusterMember(5, ("http://e:1",)))
     assert membership.removed == {2, REMOVED}
-    membership.change(demoting(moved))
+    membership.change(demoting(moved, range(10)))
     assert now()[0] == replace(moved, is_learner=True)
     membership.change(promoting(1))
     assert now()[0] == moved
@@ -134,7 +135,7 @@ def test_the_last_voter_cannot_be_removed() -> None:
     backend = MemoryBackend()
     save_members(backend, [VOTER, LEARNER])
     membership = Membership(backend, 7)
-    assert refusal(membership, demoting(VOTER)) is NOT_A_VOTER
+    assert refusal(membership, demoting(VOTER, range(10))) is NOT_A_VOTER
     assert refusal(membership, removing(1)) is NOT_ENOUGH_STARTED
     assert refusal(membership, removing(3)) is None
 
@@ -151,7 +152,7 @@ def test_valid_changes_are_accepted_by_raft(seed: int) -> None:
         lambda each: voter(each, f"http://{each}:1"),
         lambda each: learner(each, f"http://{each}:1"),
         promoting,
-        lambda each: demoting(ClusterMember(each, ())),
+        lambda each: demoting(ClusterMember(each, ()), range(10)),
         removing,
         removing,
         lambda each: updating(ClusterMember(each, (f"http://{each}:2",))),
@@ -180,7 +181,7 @@ def test_changes_are_etcds_json() -> None:
         raftpb.ConfChangeAddNode,
         raftpb.ConfChangeUpdateNode,
     ]
-    assert is_demotion(demoting(VOTER))
+    assert is_demotion(demoting(VOTER, range(10)))
     assert not any(is_demotion(each) for each in (learner(4), promoting(4), removing(4)))
     assert is_promotion(promoting(4))
     assert not is_promotion(voter(4))

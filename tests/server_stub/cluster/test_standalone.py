@@ -75,7 +75,7 @@ def test_changes_on_the_way_are_followed() -> None:
         change(5, adding(member(8))),
         change(6, adding(member(9, is_learner=True))),
         change(7, promoting(LEARNER)),
-        change(8, demoting(member(OWN))),
+        change(8, demoting(member(OWN), ())),
         change(9, adding(member(10))),  # not committed
     ]
     log = alone([*normal(3), *entries], commit=8, applied=3)
@@ -95,7 +95,7 @@ def test_the_founders_are_in_the_log_alone() -> None:
 
 def test_the_last_voter_cannot_be_removed() -> None:
     """A change that would leave no voter may be in the log; it is refused when it is applied."""
-    for last in (removing(OWN), demoting(member(OWN))):
+    for last in (removing(OWN), demoting(member(OWN), ())):
         entries = [change(2, removing(VOTER)), change(3, last), *normal(4)]
         log = alone(entries, commit=2)
         assert log.kept == entries

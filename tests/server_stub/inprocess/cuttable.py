@@ -68,10 +68,10 @@ class CuttableCluster:
         def cut_send(messages: Any) -> None:
             send([each for each in messages if not self._is_cut(member.id, each.to)])
 
-        async def cut_ask(peer_id: int, *question: Any) -> bytes:
+        def cut_ask(peer_id: int) -> Any:
             if self._is_cut(member.id, peer_id):
                 raise PeerUnreachable
-            return await ask(peer_id, *question)
+            return ask(peer_id)
 
         member.consensus.step = cut_step  # type: ignore[method-assign]
         member.peers.send = cut_send  # type: ignore[method-assign]

@@ -14,7 +14,6 @@ import pytest
 from etcd_pinwheel.server_stub.local.callers import UNKNOWN, caller_id, owner_of_port
 from etcd_pinwheel.server_stub.local.loop_thread import LoopThread
 from etcd_pinwheel.server_stub.local.network import Network
-from etcd_pinwheel.server_stub.peers.greeting import Channel, Hello
 
 A, B, C = 0xA, 0xB, 0xC
 PATIENCE_SECONDS = 20.0
@@ -22,7 +21,8 @@ SILENCE_SECONDS = 0.1
 
 
 def hello(sender: int) -> bytes:
-    return Hello(Channel.CONTROL, 1, sender, B).encode()
+    """As a bundled member begins."""
+    return b"POST /raft HTTP/1.1\r\nhost: h\r\nx-server-from: %x\r\n\r\n" % sender
 
 
 def stream(sender: int) -> bytes:
@@ -49,7 +49,6 @@ class TestCallers:
             PROBE,
             b"\x16\x03\x01" + bytes(100),
             b"GET /" + b"x" * 20_000,
-            hello(A)[:-1] + b"\0",
         ],
     )
     def test_may_be_unknown(self, first: bytes) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import closing
+from contextlib import closing, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -238,6 +238,27 @@ GROWN = TWO.with_member(ADDED)
 async def test_a_joining_member_takes_the_id_it_was_given() -> None:
     start = await first_start(joining(), Others(a=info(GROWN, "a", "b")))
     assert start == FirstStart(77, Cluster(GROWN.id, info(GROWN, "a", "b").members), False)
+
+
+@pytest.mark.parametrize(
+    ("etcd_version", "version", "text"),
+    [
+        ("3.4.23", "3.4.0", "the cluster has etcd 3.4.23, .* upgrade all of them to 3.5.0"),
+        ("3.4.23", "", "the cluster has etcd 3.4.23"),
+        ("3.5.21", "3.4.0", "the cluster has etcd 3.4.0"),
+        ("3.10.0", "3.10.0", "the cluster's version is 3.10.0, and this server implements 3.7"),
+        ("3.5.1", "3.5.0", None),
+        ("3.8.0", "3.7.0", None),
+        ("3.6.17", "3.0.0", None),
+        ("", "3.4.0", None),
+    ],
+)
+@pytest.mark.parametrize("is_founding", [False, True])
+async def test_versions_are_checked_first(etcd_version, version, text, is_founding) -> None:
+    own, cluster = (settings("c", C), FOUNDED) if is_founding else (joining(), GROWN)
+    others = Others(a=replace(info(cluster), etcd_version=etcd_version, version=version))
+    with pytest.raises(JoinRefused, match=text) if text else nullcontext():
+        await first_start(own, others)
 
 
 async def test_an_answer_from_before_it_was_added_is_no_obstacle() -> None:

@@ -6,16 +6,19 @@ import asyncio
 import gc
 import os
 import threading
-from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import AsyncExitStack
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from etcd_pinwheel.protos import raftpb
+from etcd_pinwheel.protos.etcdserverpb import LeaseTimeToLiveResponse
+from etcd_pinwheel.server_stub.accepting import ProtocolServer, bind
 from etcd_pinwheel.server_stub.cluster.membership import ClusterMember
-from etcd_pinwheel.server_stub.local import ReservedPorts
+from etcd_pinwheel.server_stub.local import FaultProxy, ReservedPorts
+from etcd_pinwheel.server_stub.mvcc.hashing import KVHash
 from etcd_pinwheel.server_stub.peers import ClusterInfo, PeerLimits, Peers
 from etcd_pinwheel.server_stub.raft.messages import Message
 
@@ -56,10 +59,10 @@ class FakeReceiver(Until):
         self.lost: list[int] = []
         self.statuses: list[tuple[int, bool]] = []
         self.snapshots: list[tuple[Message, Path, bytes]] = []
-        self.requests: list[tuple[int, str, bytes]] = []
+        self.questions: list[tuple[Any, ...]] = []
         self.removed_ids: set[int] = set()
         self.removed_calls = 0
-        self.answering: Callable[[str, bytes], Any] | None = None
+        self.answering: Callable[[], Any] | None = None
         self.taking: Callable[[Message, Path], Any] | None = None
         self.needed = True
 
@@ -75,12 +78,33 @@ class FakeReceiver(Until):
         self.statuses.append((member_id, ok))
         self.change()
 
-    async def answer(self, sender: int, kind: str, payload: bytes) -> bytes:
-        self.requests.append((sender, kind, payload))
+    async def _answer(self, *question: Any) -> None:
+        self.questions.append(question)
         self.change()
         if self.answering is not None:
-            return bytes(await self.answering(kind, payload))
-        return payload[::-1]
+            await self.answering()
+
+    async def renew_lease(self, lease_id: int) -> int:
+        await self._answer("renew", lease_id)
+        return lease_id + 1
+
+    async def time_to_live(self, request: Any) -> LeaseTimeToLiveResponse:
+        await self._answer("look", request.ID)
+        return LeaseTimeToLiveResponse(ID=request.ID, TTL=5, keys=[bytes(1 << 20)] * request.keys)
+
+    async def hash_kv(self, revision: int, *, anew: bool) -> KVHash:
+        await self._answer("hash", revision, anew)
+        return KVHash(77, -1, revision, 12)
+
+    async def check_root(self, token: str) -> None:
+        await self._answer("root", token)
+
+    async def promote(self, learner: int) -> Sequence[ClusterMember]:
+        await self._answer("promote", learner)
+        return self.cluster_info().members
+
+    async def is_downgrading(self) -> bool:
+        return True
 
     def needs_snapshot(self, message: Message) -> bool:
         return self.needed
@@ -100,7 +124,7 @@ class FakeReceiver(Until):
 
     def cluster_info(self) -> ClusterInfo:
         members = (ClusterMember(A, ("http://a:1",), "a"), ClusterMember(B, ("http://b:1",)))
-        return ClusterInfo(CLUSTER, members)
+        return ClusterInfo(CLUSTER, members, "3.6.0")
 
 
 class Member:
@@ -110,7 +134,7 @@ class Member:
         self.id = own_id
         self.receiver = FakeReceiver()
         self.directory = directory
-        options.setdefault("limits", PeerLimits(connect_seconds=10))
+        options.setdefault("limits", PeerLimits(connect_seconds=10, refusal_seconds=0))
         self.peers = Peers(
             own_id,
             options.pop("cluster_id", CLUSTER),
@@ -133,6 +157,13 @@ class Member:
     def know(self, *others: Member) -> None:
         self.peers.set_members({each.id: [each.url] for each in others} | {self.id: [self.url]})
 
+    def writers(self, other: int) -> dict[str, Any]:
+        return self.peers._peers[other]._writers
+
+    def readers(self, other: int) -> dict[str, Any]:
+        """Return the connection of each stream that it reads; None for one that is not open."""
+        return {kind: each.connection for kind, each in self.peers._peers[other]._readers.items()}
+
     async def connected(self, other: int) -> None:
         """Wait until the stream to another member is connected."""
         async with asyncio.timeout(PATIENCE_SECONDS):
@@ -150,7 +181,7 @@ def heartbeat(sender: int, to: int, commit: int = 0) -> Message:
 
 def append(sender: int, to: int, entries: Sequence[raftpb.Entry] = (), index: int = 0) -> Message:
     return Message(
-        type=raftpb.MsgApp, to=to, sender=sender, term=1, index=index, entries=list(entries)
+        type=raftpb.MsgApp, to=to, sender=sender, term=1, index=index, entries=list(entries) or ()
     )
 
 
@@ -172,7 +203,7 @@ def open_sockets() -> set[str]:
             target = os.readlink(f"/proc/self/fd/{each}")
         except OSError:
             continue
-        if target.startswith("socket:") or target.endswith((".snap.db", ".partial")):
+        if target.startswith("socket:") or ".partial" in target:
             found.add(target)
     return found
 
@@ -210,9 +241,101 @@ async def make(tmp_path: Path) -> AsyncIterator[Make]:
 @pytest.fixture
 async def pair(make: Make) -> tuple[Member, Member]:
     """Two members that are connected both ways."""
-    a, b = await make(A), await make(B)
+    return await joined(await make(A), await make(B))
+
+
+async def joined(a: Member, b: Member) -> tuple[Member, Member]:
+    """Return two members once they have all four streams."""
     a.know(b)
     b.know(a)
-    await a.connected(B)
-    await b.connected(A)
+    await soon(lambda: len(a.writers(b.id)) == len(b.writers(a.id)) == 2)
+    await soon(lambda: all(a.readers(b.id).values()) and all(b.readers(a.id).values()))
     return a, b
+
+
+@pytest.fixture
+def proxy() -> Iterator[Callable[[Member], FaultProxy]]:
+    """Put a proxy before a member; who learns its URL from now on goes through it."""
+    with ExitStack() as proxies:
+
+        def before(member: Member) -> FaultProxy:
+            made = proxies.enter_context(FaultProxy(f"127.0.0.1:{member.port}"))
+            member.url = f"http://{made.endpoint}"
+            return made
+
+        yield before
+
+
+def of_etcd(sender: int = B, **changes: str) -> dict[str, str]:
+    """Return the headers that an etcd sends."""
+    return {
+        "X-Server-From": f"{sender:x}",
+        "X-Server-Version": "3.5.21",
+        "X-Min-Cluster-Version": "3.0.0",
+        "X-Etcd-Cluster-ID": f"{CLUSTER:x}",
+        "X-Raft-To": f"{A:x}",
+        **{name.replace("_", "-"): value for name, value in changes.items()},
+    }
+
+
+def request(line: str, headers: dict[str, str] | None = None, body: bytes = b"") -> bytes:
+    fields = {"Host": "h", "Connection": "close", "Content-Length": len(body), **(headers or {})}
+    head = "".join(f"{name}: {value}\r\n" for name, value in fields.items() if value != "")
+    return f"{line} HTTP/1.1\r\n{head}\r\n".encode() + body
+
+
+@asynccontextmanager
+async def calling(member: Member) -> AsyncIterator[tuple[asyncio.StreamReader, Any]]:
+    reader, writer = await asyncio.open_connection(member.host, member.port)
+    try:
+        async with asyncio.timeout(PATIENCE_SECONDS):
+            yield reader, writer
+    finally:
+        writer.transport.abort()
+
+
+async def ended(reader: asyncio.StreamReader) -> bytes:
+    """Return what arrives until the connection is closed."""
+    with suppress(ConnectionResetError):
+        return await reader.read()
+    return b""
+
+
+async def by_hand(member: Member, data: bytes) -> tuple[int, str]:
+    """Send a request; return the status and the text of the answer."""
+    async with calling(member) as (reader, writer):
+        writer.write(data)
+        head, _, body = (await ended(reader)).partition(b"\r\n\r\n")
+    return int(head[9:12] or 0), body.decode("latin-1").strip()
+
+
+@asynccontextmanager
+async def answering(answer: Callable[[bytes], bytes], *, stays: bool = False) -> AsyncIterator[str]:
+    """Run a server that answers the first bytes of each connection; yield its URL."""
+    transports = []
+
+    class Answering(asyncio.Protocol):
+        def connection_made(self, transport: Any) -> None:
+            self.transport = transport
+            transports.append(transport)
+
+        def data_received(self, data: bytes) -> None:
+            self.transport.write(answer(data))
+            if not stays:
+                self.transport.close()
+
+    server = ProtocolServer(Answering)
+    listener = await bind("127.0.0.1", 0)
+    server.serve(listener)
+    try:
+        yield f"http://127.0.0.1:{listener.getsockname()[1]}"
+    finally:
+        await server.close()
+        for transport in transports:
+            transport.abort()
+
+
+def warnings(caplog: pytest.LogCaptureFixture) -> list[str]:
+    """Return each message with its reason."""
+    found = [each for each in caplog.records if each.levelname == "WARNING"]
+    return [f"{each.getMessage()}: {vars(each).get('error', '')}" for each in found]

@@ -8,18 +8,14 @@ from socket import create_server
 from typing import Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
-from etcd_pinwheel.server_stub.cluster.membership import ClusterMember
 from etcd_pinwheel.server_stub.peers import (
-    ClusterInfo,
     PeerLimits,
     PeerUnreachable,
     fetch_cluster,
 )
 
-from .conftest import CLUSTER, A, B
+from .conftest import CLUSTER, A, B, answering
 
 
 async def test_the_members_are_returned(make: Any) -> None:
@@ -65,31 +61,32 @@ async def test_connections_come_from_the_chosen_address() -> None:
         assert await callers.get() == "127.0.0.9"
 
 
-uint64 = st.integers(0, 2**64 - 1)
+def of_etcd(versions: bytes, members: bytes = b'[{"id":2},{"id":1,"name":"a"}]') -> Any:
+    def answer(asked: bytes) -> bytes:
+        body = versions if asked.startswith(b"GET /version") else members
+        return b"HTTP/1.1 200 OK\r\nX-Etcd-Cluster-ID: c1\r\n\r\n" + body
+
+    return answering(answer)
 
 
-@given(
-    st.builds(
-        ClusterInfo,
-        uint64,
-        st.lists(
-            st.builds(
-                ClusterMember,
-                uint64,
-                st.lists(st.text(max_size=5), max_size=2).map(tuple),
-                st.text(max_size=5),
-                st.lists(st.text(max_size=5), max_size=2).map(tuple),
-                st.booleans(),
-            ),
-            max_size=3,
-        ).map(tuple),
-    )
+@pytest.mark.parametrize(("said", "version"), [(b"3.5.0", "3.5.0"), (b"not_decided", "")])
+async def test_an_etcd_says_its_versions(said: bytes, version: str) -> None:
+    async with of_etcd(b'{"etcdserver":"3.6.1","etcdcluster":"%b"}' % said) as url:
+        info = await fetch_cluster([url], None, 20)
+    assert (info.etcd_version, info.version) == ("3.6.1", version)
+    assert [member.id for member in info.members] == [1, 2]
+
+
+@pytest.mark.parametrize(
+    "answers",
+    [
+        (b"<html>",),
+        (b"[]",),
+        (b'{"etcdserver":"three","etcdcluster":"3.5.0"}',),
+        (b'{"etcdserver":"3.5.0","etcdcluster":"3.5.0"}', b"[{}]"),
+    ],
 )
-def test_encoding_round_trip(info: ClusterInfo) -> None:
-    assert ClusterInfo.from_json(info.to_json()) == info
-
-
-@pytest.mark.parametrize("data", [b"", b"[]", b"{}", b'{"clusterID":1,"members":[{}]}', b"\xff"])
-def test_invalid_descriptions(data: bytes) -> None:
-    with pytest.raises(ValueError):
-        ClusterInfo.from_json(data)
+async def test_what_is_no_member_is_named(answers: tuple[bytes, ...]) -> None:
+    async with of_etcd(*answers) as url:
+        with pytest.raises(PeerUnreachable, match=f"{url}: it does not answer as a member does"):
+            await fetch_cluster([url], None, 20)

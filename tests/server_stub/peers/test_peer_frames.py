@@ -1,77 +1,94 @@
-"""Frames and the send queue, without a socket."""
+"""The two formats of streams, as bytes."""
 
 from __future__ import annotations
 
 from contextlib import suppress
+from itertools import pairwise
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.server_stub.peers.frames import BadFrame, FrameReader, Kind, framed
-from etcd_pinwheel.server_stub.peers.send_queue import SendQueue
+from etcd_pinwheel.protos import raftpb
+from etcd_pinwheel.server_stub.peers.frames import FORMATS, NUMBER, AppendFormat, MessageFormat
+from etcd_pinwheel.server_stub.peers.wire import BadMessage, Encoder
+from etcd_pinwheel.server_stub.raft.messages import Message
 
-frames = st.lists(st.tuples(st.sampled_from(Kind), st.binary(max_size=40)), max_size=8)
-
-
-@given(frames, st.lists(st.integers(1, 30), min_size=1))
-def test_frames_survive_any_split(sent: list[tuple[Kind, bytes]], steps: list[int]) -> None:
-    data = b"".join(part for kind, payload in sent for part in framed(kind, payload))
-    reader = FrameReader(40)
-    arrived: list[tuple[int, bytes]] = []
-    start = 0
-    for turn in range(len(data) + 1):
-        step = steps[turn % len(steps)]
-        arrived += reader.feed(data[start : start + step])
-        start += step
-    assert arrived == sent
+from .conftest import A, B, C, heartbeat, snapshot
 
 
-def test_parts_of_a_frame_count_together() -> None:
-    assert b"".join(framed(Kind.CHUNK, b"ab", b"", b"c")) == b"\0\0\0\3\x09abc"
+def format_of(kind, max_frame_bytes=1 << 20):
+    return kind(Encoder(), A, B, max_frame_bytes)
 
 
-@given(st.binary(max_size=200))
-def test_random_bytes_are_frames_or_refused(data: bytes) -> None:
-    reader = FrameReader(64)
-    with suppress(BadFrame):
-        assert all(len(payload) <= 64 for _, payload in reader.feed(data))
-    assert len(reader._rest) < 64 + 5
+def append(index, count, term=1, log_term=1, kind=raftpb.MsgApp):
+    entries = [raftpb.Entry(Term=term, Index=index + 1 + n, Data=b"x" * n) for n in range(count)]
+    return Message(kind, B, A, term, log_term, index, entries or (), commit=index)
 
 
-def test_a_large_frame_is_refused_by_its_header() -> None:
-    assert FrameReader(10).feed(b"\0\0\0\x0a\1" + bytes(10)) == [(1, bytes(10))]
-    with pytest.raises(BadFrame, match="a frame of 11 bytes, above 10"):
-        FrameReader(10).feed(b"\0\0\0\x0b\1")
-
-
-@given(
-    st.lists(st.integers(0, 12) | st.none()),
-    st.integers(1, 5),
-    st.integers(1, 20),
-    st.integers(1, 20),
+small = st.integers(0, 2)
+appends = st.builds(
+    append,
+    st.integers(0, 8),
+    st.integers(0, 8),
+    small,
+    small,
+    st.sampled_from([raftpb.MsgApp, raftpb.MsgProp]),
 )
-def test_the_queue_keeps_its_bounds_and_its_order(
-    steps: list[int | None], max_frames: int, max_bytes: int, at_once: int
-) -> None:
-    """Steps: a number offers a frame of that size, None takes frames."""
-    queue = SendQueue(max_frames, max_bytes)
-    waiting: list[bytes] = []
-    for number, step in enumerate(steps):
-        if step is None:
-            taken = queue.take(at_once)
-            assert taken == waiting[: len(taken)]
-            assert bool(taken) == bool(waiting)
-            assert len(taken) == 1 or sum(map(len, taken)) <= at_once
-            del waiting[: len(taken)]
-        else:
-            frame = bytes([number % 256]) * step
-            fits = len(waiting) < max_frames and sum(map(len, waiting)) + step <= max_bytes
-            accepted = queue.offer([frame])
-            assert accepted == (fits or not waiting)
-            waiting += [frame] * accepted
-        assert queue.bytes == sum(map(len, waiting))
-        assert len(queue) == len(waiting)
-    assert queue.clear() == len(waiting)
-    assert not queue
-    assert queue.bytes == 0
+
+
+@pytest.mark.parametrize("kind", FORMATS.values())
+@given(sent=st.lists(appends | st.none(), max_size=12), cuts=st.lists(st.integers(0, 900)))
+def test_messages_are_read_wherever_the_bytes_are_split(kind, sent, cuts):
+    writer, reader = format_of(kind), format_of(kind)
+    data = b"".join(b"".join(writer.write(each)) if each else kind.SIGN_OF_LIFE for each in sent)
+    pieces = (data[i:j] for i, j in pairwise([0, *sorted(cuts), None]))
+    assert [each for piece in pieces for each in reader.read(piece)] == list(filter(None, sent))
+
+
+def test_an_append_that_continues_is_short():
+    writer = format_of(AppendFormat)
+    sent = [append(4, 2), append(6, 1), append(7, 0), append(7, 7), append(14, 1, 2), append(9, 1)]
+    frames = [b"".join(writer.write(each)) for each in sent]
+    assert [frame[0] for frame in frames] == [2, 1, 1, 2, 2, 2]
+    entry = sent[1].entries[0].SerializeToString()
+    assert frames[1] == b"\1" + NUMBER.pack(1) + NUMBER.pack(len(entry)) + entry + NUMBER.pack(6)
+    assert frames[2] == b"\1" + NUMBER.pack(0) + NUMBER.pack(7)
+
+
+def test_the_sign_of_life_of_etcd_3_5_is_no_message():
+    zeros = bytes.fromhex("0808100018002000280030004000" + "4a0a12080a02280010001800" + "50005800")
+    assert format_of(MessageFormat).read(NUMBER.pack(len(zeros)) + zeros) == []
+
+
+def framed(message):
+    return b"".join(format_of(MessageFormat).write(message))
+
+
+@pytest.mark.parametrize(
+    ("kind", "data", "text"),
+    [
+        (MessageFormat, framed(heartbeat(C, B)), "in the name of member c"),
+        (AppendFormat, b"\2" + framed(heartbeat(A, C)), "a message to member c"),
+        (MessageFormat, framed(snapshot(A, B)), "a snapshot without its database"),
+        (MessageFormat, NUMBER.pack(1) + b"\xff", "not a raft message"),
+        (MessageFormat, NUMBER.pack(1 << 20), "above 1048576: .* same --max-request-bytes"),
+        (AppendFormat, b"\1" + NUMBER.pack(1 << 60), "above 1048576"),
+        (AppendFormat, b"\1" + NUMBER.pack(1) + NUMBER.pack(1 << 30), "above 1048576"),
+        (AppendFormat, b"\1" + NUMBER.pack(1) * 2 + b"\xff" + bytes(8), "what is no entry"),
+        (AppendFormat, b"\3", "unknown kind 3"),
+    ],
+)
+def test_wrong_frames_are_refused(kind, data, text):
+    with pytest.raises(BadMessage, match=text):
+        format_of(kind).read(data)
+
+
+@pytest.mark.parametrize("kind", FORMATS.values())
+@given(pieces=st.lists(st.binary(max_size=12) | st.integers(0, 9).map(NUMBER.pack), max_size=30))
+def test_random_bytes_are_refused_or_kept_within_the_limit(kind, pieces):
+    reader = format_of(kind, 40)
+    with suppress(BadMessage):
+        for piece in pieces:
+            reader.read(piece)
+            assert len(reader._rest) <= 40

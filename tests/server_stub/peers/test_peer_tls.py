@@ -16,7 +16,7 @@ from etcd_pinwheel.server_stub.peers import PeerLimits, PeerUnreachable, fetch_c
 from etcd_pinwheel.server_stub.tls import PeerTls, TlsError, peer_tls
 from tests.certificates import Signed, sign
 
-from .conftest import A, B, C, append, heartbeat, snapshot
+from .conftest import A, B, C, append, heartbeat, snapshot, soon
 
 
 def reasons(caplog: pytest.LogCaptureFixture) -> str:
@@ -75,10 +75,10 @@ async def test_everything_works_over_tls(make: Any, secure: Any, tmp_path: Path)
     await b.connected(A)
     a.peers.send([heartbeat(A, B), append(A, B)])
     await b.receiver.until(lambda: len(b.receiver.messages) == 2)
-    assert await b.peers.ask(A, "kind", b"abc", 20) == b"cba"
+    assert await b.peers.ask(A).renew_lease(7, 20) == 8
     path = tmp_path / "copy"
     path.write_bytes(bytes(3 << 20))
-    assert await a.peers.send_snapshot(snapshot(A, B), lambda: path.open("rb"))
+    assert await a.peers.send_snapshot(snapshot(A, B), path)
     info = await fetch_cluster([a.url], secure["tls_client"], 20)
     assert [each.id for each in info.members] == [A, B]
     await b.peers.close()
@@ -97,7 +97,7 @@ async def test_a_caller_needs_a_certificate(
         caplog.clear()
         with pytest.raises(PeerUnreachable):
             await fetch_cluster([a.url], tls, 20)
-        assert "rejected connection on peer endpoint" in caplog.text
+        await soon(lambda: "rejected connection on peer endpoint" in caplog.text)
         a.peers._context.limited_log._logged.clear()
     assert not a.peers._context.connections
 
@@ -108,11 +108,15 @@ async def test_the_name_on_the_certificate(
     a = await make(A, scheme="https", callers=CallerRules(frozenset({"another name"})), **secure)
     b = await make(B, scheme="https", callers=CallerRules(frozenset({"member", "other"})), **secure)
     a.know(b)
-    await a.connected(B)
     b.know(a)
-    await b.receiver.until(lambda: b.receiver.lost)
-    assert all(stream.is_down for stream in b.peers._outgoing[A].values())
+    await a.connected(B)
+    await soon(lambda: "it answers 401 the certificate is not accepted" in caplog.text)
     assert "the certificate is for a name that is not allowed" in reasons(caplog)
+    assert a.writers(B) == {}
+    with pytest.raises(PeerUnreachable, match="401"):
+        await b.peers.ask(A).renew_lease(7, 20)
+    with pytest.raises(PeerUnreachable, match="401"):
+        await fetch_cluster([a.url], secure["tls_client"], 20)
 
 
 async def test_a_member_that_is_not_at_its_address(
@@ -122,8 +126,7 @@ async def test_a_member_that_is_not_at_its_address(
     a = await make(A, scheme="https", **secure)
     b = await make(B, scheme="https", **contexts(elsewhere, authority))
     a.know(b)
-    await a.receiver.until(lambda: a.receiver.lost)
-    assert "IP address mismatch" in caplog.text
+    await soon(lambda: "IP address mismatch" in caplog.text)
     assert a.peers.connected_since(B) is None
 
 
@@ -134,16 +137,12 @@ async def test_plain_and_tls_do_not_mix(
     a = await make(A, scheme="https", limits=limits, **secure)
     b = await make(B, limits=limits, **secure)
     b.peers.set_members({A: [a.url.replace("https", "http")]})
-    await b.receiver.until(lambda: b.receiver.lost)
-    assert "rejected connection on peer endpoint" in caplog.text
-    caplog.clear()
+    await soon(lambda: "rejected connection on peer endpoint" in caplog.text)
     a.peers.set_members({B: [b.url.replace("http", "https")]})
-    await a.receiver.until(lambda: a.receiver.lost)
-    assert "TLS on a port without TLS" in reasons(caplog)
+    await soon(lambda: "TLS on a port without TLS" in reasons(caplog))
     c = await make(C, limits=limits)
     c.peers.set_members({A: [a.url]})
-    await c.receiver.until(lambda: c.receiver.lost)
-    assert "the URL needs TLS, which is not configured" in caplog.text
+    await soon(lambda: "the URL needs TLS, which is not configured" in caplog.text)
     with pytest.raises(ValueError, match="TLS is not configured"):
         await c.peers.listen(["https://127.0.0.1:0"])
 

@@ -10,9 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel.protos import raftpb
-from etcd_pinwheel.server_stub.peers.wire import BadMessage, Encoder, decode, decode_from
+from etcd_pinwheel.server_stub.peers.wire import BadMessage, Encoder, check_ends, decode
 from etcd_pinwheel.server_stub.raft.messages import Message
 
+OF_READS = (raftpb.MsgReadIndex, raftpb.MsgReadIndexResp)
 uint64 = st.integers(0, 2**64 - 1)
 entries = st.lists(
     st.builds(
@@ -33,7 +34,7 @@ snapshots = st.builds(
 )
 messages = st.builds(
     Message,
-    type=st.sampled_from(sorted(raftpb.MessageType.values())),
+    type=st.sampled_from(sorted(set(raftpb.MessageType.values()) - {*OF_READS, raftpb.MsgSnap})),
     to=uint64,
     sender=uint64,
     term=uint64,
@@ -45,8 +46,7 @@ messages = st.builds(
     reject_hint=uint64,
     vote=uint64,
     context=st.binary(max_size=20),
-    snapshot=st.none() | snapshots,
-)
+) | st.builds(Message, st.just(raftpb.MsgSnap), uint64, uint64, snapshot=snapshots)
 
 
 @given(st.lists(messages, min_size=1, max_size=4))
@@ -98,10 +98,20 @@ def test_random_bytes_are_a_message_or_refused(data: bytes) -> None:
         decode(data)
 
 
-def test_a_message_of_another_sender_is_refused() -> None:
-    data = b"".join(Encoder().encode(Message(type=raftpb.MsgHeartbeat, to=2, sender=1)))
-    assert decode_from(data, sender=1, target=2).sender == 1
+@pytest.mark.parametrize("kind", OF_READS)
+@pytest.mark.parametrize("context", [b"", b"12345678"])
+def test_the_context_of_a_read_travels_as_an_entry(kind: int, context: bytes) -> None:
+    message = Message(kind, 2, 1, context=context)
+    data = b"".join(Encoder().encode(message))
+    assert list(raftpb.Message.FromString(data).entries) == [raftpb.Entry(Data=context)]
+    assert decode(data) == message
+
+
+def test_only_forwarded_messages_may_be_of_another_sender() -> None:
+    heartbeat = Message(raftpb.MsgHeartbeat, to=2, sender=1)
+    check_ends(heartbeat, sender=1, target=2)
+    check_ends(Message(raftpb.MsgReadIndex, to=2, sender=1), sender=3, target=2)
     with pytest.raises(BadMessage, match="in the name of member 1"):
-        decode_from(data, sender=3, target=2)
+        check_ends(heartbeat, sender=3, target=2)
     with pytest.raises(BadMessage, match="to member 2"):
-        decode_from(data, sender=1, target=3)
+        check_ends(heartbeat, sender=1, target=3)

@@ -15,10 +15,11 @@ from inprocess.served import PATIENCE_SECONDS, until
 
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, PutRequest
-from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry, parse_request
+from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry
 from etcd_pinwheel.server_stub.apply.applier import Applier
 from etcd_pinwheel.server_stub.apply.membership import Membership
 from etcd_pinwheel.server_stub.apply.quota import Quota
+from etcd_pinwheel.server_stub.apply.requests import parse_request
 from etcd_pinwheel.server_stub.cluster.membership import Cluster, ClusterMember
 from etcd_pinwheel.server_stub.lease.clock import LeaseClock
 from etcd_pinwheel.server_stub.lease.lessor import Lessor

@@ -14,10 +14,11 @@ from etcd_pinwheel.protos.errors import (
     Refused,
 )
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest
-from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry, parse_request
+from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry
 from etcd_pinwheel.server_stub.apply.applier import Applier
 from etcd_pinwheel.server_stub.apply.membership import Membership
 from etcd_pinwheel.server_stub.apply.quota import Quota
+from etcd_pinwheel.server_stub.apply.requests import parse_request
 from etcd_pinwheel.server_stub.cluster.membership import Cluster, ClusterMember
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore

@@ -5,20 +5,23 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
+import tempfile
 import threading
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any
 
 import pytest
 from inprocess.served import PATIENCE_SECONDS, until
 from inprocess.trio import NAMES, Trio
 
 from etcd_pinwheel.protos import raftpb
+from etcd_pinwheel.server_stub.bbolt.writer import BboltWriter
+from etcd_pinwheel.server_stub.peers import UnusableSnapshot
 from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.replication import state_transfer
-from etcd_pinwheel.server_stub.replication.state_transfer import StateTransfer, received_path
+from etcd_pinwheel.server_stub.replication.state_transfer import StateTransfer
 from etcd_pinwheel.server_stub.storage.backend import BackendError
 
 SHORT_LOG: dict[str, Any] = {"snapshot_count": 20, "snapshot_catchup_entries": 5}
@@ -48,10 +51,19 @@ class Core:
             self.commit_index = message.snapshot.metadata.index
 
 
+def write_store(path: Path, index: int, user: bytes, length: int) -> None:
+    with path.open("wb") as file:
+        writer = BboltWriter(file)
+        writer.add_bucket(b"meta", [(b"consistent_index", index.to_bytes(8))])
+        writer.add_bucket(b"authUsers", [(user, b"")])
+        writer.finish()
+        file.truncate(length)
+
+
 class Offered:
     """A member that gets states; the test decides which entry their files end with."""
 
-    def __init__(self, directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def __init__(self, directory: Path) -> None:
         self.core = Core()
         self.raft = self.core
         self._directory = directory
@@ -65,18 +77,17 @@ class Offered:
             nothing,
             directory,
         )
-        monkeypatch.setattr(state_transfer, "position_of", self._position_of)
 
-    def _position_of(self, path: Path) -> raftpb.SnapshotMetadata:
-        return raftpb.SnapshotMetadata(index=int(path.read_text()), term=2)
-
-    async def arrives(self, index: int, says: int | None = None) -> Message:
+    async def arrives(
+        self, index: int, says: int | None = None, user: bytes = b"ann", length: int = 1 << 16
+    ) -> Message:
         metadata = raftpb.SnapshotMetadata(index=index, term=2)
         snapshot = raftpb.Snapshot(metadata=metadata)
         message = Message(raftpb.MsgSnap, 1, 2, 2, snapshot=snapshot)
-        path = received_path(self._directory, index)
-        path.write_text(str(says or index))
-        await self.transfer.arrived(message, path, self.core.step)
+        with tempfile.TemporaryDirectory(dir=self._directory) as own:
+            path = Path(own, "bbolt")
+            write_store(path, says or index, user, length)
+            await self.transfer.arrived(message, path, self.core.step)
         return message
 
     @property
@@ -85,8 +96,8 @@ class Offered:
 
 
 @pytest.fixture
-def offered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Offered:
-    return Offered(tmp_path, monkeypatch)
+def offered(tmp_path: Path) -> Offered:
+    return Offered(tmp_path)
 
 
 async def test_a_state_that_raft_takes_is_kept(offered: Offered) -> None:
@@ -109,10 +120,18 @@ async def test_a_state_that_raft_does_not_take_is_deleted(
     assert offered.files == [20]
 
 
-async def test_a_state_that_ends_with_another_entry_is_refused(offered: Offered) -> None:
-    with pytest.raises(BackendError, match="ends with entry 19, not 20"):
-        await offered.arrives(20, says=19)
-    assert offered.core.stepped == []
+@pytest.mark.parametrize(
+    ("wrong", "text"),
+    [
+        ({"says": 19}, "ends with entry 19, not 20"),
+        ({"length": 9000}, "is outside the file"),
+        ({"user": b"x" * 512}, "a name of 512 bytes in authUsers.*delete that user or role"),
+    ],
+)
+async def test_a_state_that_cannot_be_used_is_refused(offered: Offered, wrong, text) -> None:
+    with pytest.raises(UnusableSnapshot, match=text):
+        await offered.arrives(20, **wrong)
+    assert offered.core.stepped == offered.files == []
 
 
 # While one is being installed
@@ -145,35 +164,16 @@ class Sent:
         self._send = self._peers.send_snapshot
         self._peers.send_snapshot = self._sending  # type: ignore[method-assign]
 
-    async def _sending(self, message: Message, open_copy: Any) -> bool:
-        with open_copy() as copy, self._kept.open("wb") as kept:
-            shutil.copyfileobj(copy, kept)
+    async def _sending(self, message: Message, database: Path) -> bool:
+        shutil.copy(database, self._kept)
         self.message = message
-        return await self._send(message, open_copy)
+        return await self._send(message, database)
 
     async def again(self, *, is_cut_short: bool) -> bool:
         assert self.message is not None
-        opened: Any = CutShort if is_cut_short else open
-        return await self._send(self.message, lambda: opened(self._kept, "rb"))
-
-
-class CutShort:
-    """A file that cannot be read to its end."""
-
-    def __init__(self, path: Path, mode: str) -> None:
-        self._file: BinaryIO = open(path, mode)  # type: ignore[assignment]  # noqa: SIM115
-        self._left = os.fstat(self._file.fileno()).st_size // 2
-
-    def read(self, size: int) -> bytes:
-        found = self._file.read(min(size, self._left))
-        self._left -= len(found)
-        return found
-
-    def fileno(self) -> int:
-        return self._file.fileno()
-
-    def close(self) -> None:
-        self._file.close()
+        if is_cut_short:
+            os.truncate(self._kept, 9000)
+        return await self._send(self.message, self._kept)
 
 
 @pytest.fixture
@@ -202,7 +202,7 @@ async def test_a_state_that_comes_again_while_it_is_installed(
     sent, slow = Sent(trio, leader, tmp_path / "sent"), Slow(monkeypatch)
     starting = asyncio.create_task(trio.start(away))
     await until(slow.is_reading.is_set)
-    assert await sent.again(is_cut_short=is_cut_short) is not is_cut_short
+    assert await sent.again(is_cut_short=is_cut_short), "it is not needed, so not looked at"
     slow.go_on()
     await starting
     await trio.alike()

@@ -42,6 +42,8 @@ class Core:
 class Asked:
     """Records the promotions that it is asked for, and refuses the first ones."""
 
+    may_demote = True
+
     def __init__(self, refusals: int) -> None:
         self.refusals = refusals
         self.promoted: list[int] = []

@@ -11,7 +11,6 @@ from inprocess.served import Served
 from etcd_pinwheel import AlarmType, Client
 from etcd_pinwheel import Refused as RefusedCall
 from etcd_pinwheel.protos.errors import COMPACTED, Refused
-from etcd_pinwheel.protos.etcdserverpb import HashKVResponse
 from etcd_pinwheel.protos.mvccpb import KeyValue
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMemberError
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
@@ -39,7 +38,7 @@ PATIENCE_SECONDS = 30.0
 def test_the_one_that_differs_from_most_is_wrong(hashes: dict[int, str], found: set[int]) -> None:
     """Without a majority it may be any of those that do not agree with member 1, or that one."""
     answers = {
-        member: HashKVResponse(hash=ord(text[0]), compact_revision=9 if "later" in text else 1)
+        member: KVHash(ord(text[0]), 9 if "later" in text else 1, 10, 10)
         for member, text in hashes.items()
     }
     assert differing(1, answers) == found

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -71,9 +72,9 @@ class Late:
             raftpb.ConfState(voters=self.voters, learners=self.learners),
             lambda n: 0,
         )
-        nobody: Any = None
+        promoting: Any = SimpleNamespace(may_demote=True)
         self.promotion = AutomaticPromotion(
-            self.core, Membership(backend, 7), nobody, settings, lambda: self.now / 1000
+            self.core, Membership(backend, 7), promoting, settings, lambda: self.now / 1000
         )
         self.core.campaign()
 

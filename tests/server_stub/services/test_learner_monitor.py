@@ -36,6 +36,7 @@ class Watched:
     def __init__(self, policy: PromotionPolicy, voters: int, learners: int = 1) -> None:
         self.monitor = LearnerMonitor(policy, ELECTION_SECONDS)
         self.now = 1000.0
+        self.may_demote = True
         self.voters = set(range(1, voters + 1))
         self.learners = set(range(voters + 1, voters + learners + 1))
         self.dead: set[int] = set()
@@ -59,7 +60,7 @@ class Watched:
             for each in sorted(self.voters | self.learners)
         ]
         self.alive_at |= {each.id: self.now for each in members if each.is_heard}
-        step = self.monitor.look(1, members, LAST_INDEX, self.now)
+        step = self.monitor.look(1, members, LAST_INDEX, self.now, may_demote=self.may_demote)
         if self.spare < 0 and step is not None:
             lately = [v for v in self.voters if self.now - self.alive_at[v] <= SILENCE_SECONDS]
             assert len(lately) >= quorum(len(self.voters)), "decided without a quorum, knowingly"
@@ -193,6 +194,15 @@ def test_a_dead_voter_is_replaced() -> None:
     assert ids(watched.run(2)) == [(Promotion, 4), (Demotion, 2)]
     assert (watched.voters, watched.learners, watched.spare) == ({1, 3, 4}, {2}, 1)
     assert watched.run(120) == []
+
+
+def test_there_is_no_standby_while_an_etcd_is_a_member() -> None:
+    watched = Watched(STANDBY, voters=3)
+    watched.may_demote = False
+    watched.dead.add(2)
+    assert watched.run(120) == []
+    watched.may_demote = True
+    assert ids(watched.run(2)) == [(Promotion, 4), (Demotion, 2)]
 
 
 def test_a_standby_is_not_promoted_without_a_dead_voter() -> None:

@@ -164,7 +164,7 @@ class World:
     def _look_at_client(self) -> None:
         if self._renewing is None:
             if self.members[FIRST].leadership.state.is_primary:
-                self._renewing = asyncio.create_task(self.members[FIRST].renewal._renew_here(LEASE))
+                self._renewing = asyncio.create_task(self.members[FIRST].renewal.renew_here(LEASE))
         elif self._renewing.done():
             if self._renewing.exception() is None:
                 self.promised = self.now + self._renewing.result()

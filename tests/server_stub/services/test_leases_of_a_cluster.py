@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -14,13 +15,11 @@ from etcd_pinwheel.protos.errors import (
     NO_LEADER,
     TIMEOUT,
     TIMEOUT_APPLIED_INDEX,
-    UNKNOWN_METHOD,
     Refusal,
     Refused,
 )
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, LeaseTimeToLiveRequest
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
-from etcd_pinwheel.server_stub.member.peer_messages import PeerMessages
 from etcd_pinwheel.server_stub.peers.receiver import PeerUnreachable
 from etcd_pinwheel.server_stub.services import lease_expiry, lease_renewal
 from etcd_pinwheel.server_stub.services.leadership import Leadership
@@ -68,7 +67,6 @@ class Member:
         self.expiry = LeaseExpiry(
             self.lessor, self.leadership, self.renewal, fake, lease_clock=self.clock
         )
-        self.messages = PeerMessages(fake, fake, fake, fake, self.renewal, fake, fake, fake)
         self.confirmations = 0
         self.refusal: Refusal | None = None
         self.refusal_of_proposals: Refusal | None = None
@@ -93,12 +91,15 @@ class Member:
     def term_began(self) -> None:
         pass
 
-    async def ask(self, member: int, kind: str, payload: bytes, timeout_seconds: float) -> bytes:
+    def ask(self, member: int) -> Any:
         self.asked.append(member)
-        assert timeout_seconds > 0
         if member in self.cluster.unreachable:
             raise PeerUnreachable
-        return await self.cluster.members[member].messages.answer(self.id, kind, payload)
+        leader = self.cluster.members[member].renewal
+        return SimpleNamespace(
+            renew_lease=lambda lease_id, _seconds: leader.renew_here(lease_id),
+            time_to_live=lambda request, _seconds: leader.time_to_live_here(request),
+        )
 
     async def propose_as_leader(self, request: InternalRaftRequest) -> None:
         if self.refusal_of_proposals is not None:
@@ -508,7 +509,3 @@ async def test_a_checkpoint_that_failed_is_due_again(cluster: Cluster) -> None:
     assert leader.lessor.due_checkpoints(cluster.now) == []
     cluster.pass_time(TIMEOUT_SECONDS + 0.1)
     assert leader.lessor.due_checkpoints(cluster.now) == [(9, 692)]
-
-
-async def test_questions_of_an_unknown_kind_are_refused(cluster: Cluster) -> None:
-    assert await refusal_of(cluster[1].messages.answer(2, "nonsense", b"")) is UNKNOWN_METHOD

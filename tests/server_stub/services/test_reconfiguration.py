@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.protos.errors import (
     BAD_MEMBER_URLS,
     LEARNER_NOT_READY,
+    MEMBER_EXISTS,
     MEMBER_NOT_FOUND,
     NO_LEADER,
     NOT_A_LEARNER,
@@ -25,15 +27,17 @@ from etcd_pinwheel.protos.errors import (
     Refused,
 )
 from etcd_pinwheel.server_stub.apply.membership import Membership
+from etcd_pinwheel.server_stub.apply.requests import publishing
 from etcd_pinwheel.server_stub.cluster.membership import (
     ClusterMember,
+    adding,
     member_id,
     removing,
     save_members,
 )
 from etcd_pinwheel.server_stub.config import Settings
 from etcd_pinwheel.server_stub.peers.receiver import PeerUnreachable
-from etcd_pinwheel.server_stub.services.learner_promotion import PROMOTE, LearnerPromotion
+from etcd_pinwheel.server_stub.services.learner_promotion import LearnerPromotion
 from etcd_pinwheel.server_stub.services.reconfiguration import Reconfiguration
 from tests.memory_backend import MemoryBackend
 
@@ -64,6 +68,7 @@ class Site:
         self.ahead: list[raftpb.ConfChange] = []
         """What is proposed already, and not applied yet."""
         self.unreachable = 0
+        self.etcds: set[int] = set()
         backend = MemoryBackend()
         save_members(backend, members)
         self.membership = Membership(backend, 7)
@@ -100,13 +105,15 @@ class Site:
         self.now += 2.0
         return self.now
 
-    async def ask(self, target: int, kind: str, payload: bytes, timeout_seconds: float) -> bytes:
-        assert timeout_seconds > 0
+    def ask(self, target: int) -> Any:
         if self.unreachable:
             self.unreachable -= 1
             raise PeerUnreachable
-        assert kind == PROMOTE
-        return await self.promotions[target].answer(payload)
+        promote = self.promotions[target].promote_as_leader
+        return SimpleNamespace(promote=lambda learner, _token, _seconds: promote(learner))
+
+    def is_bundled(self, member_id: int) -> bool:
+        return member_id not in self.etcds
 
     async def propose_change(self, change: raftpb.ConfChange, admit: Callable[[], None]) -> None:
         admit()
@@ -274,5 +281,17 @@ async def test_a_promotion_without_a_leader_times_out() -> None:
 
 async def test_a_follower_answers_that_it_does_not_lead() -> None:
     site = Site(FIRST, SECOND, LEARNER)
-    question = site.promotions[2].answer((3).to_bytes(8, "big"))
+    question = site.promotions[2].promote_as_leader(3)
     assert await refusal(question) is NOT_LEADER
+
+
+async def test_no_member_is_demoted_while_another_may_be_an_etcd() -> None:
+    site = Site(FIRST, SECOND, LEARNER)
+    leader = site.promotions[1]
+    site.etcds = {3}
+    assert not leader.may_demote
+    assert await refusal(leader.demote_as_leader(2)) is MEMBER_EXISTS
+    site.membership.set_attributes(publishing(3, "c", ()).cluster_member_attr_set)
+    assert leader.may_demote, "the log counts, also if this leader has never heard the member"
+    site.ahead = [adding(ClusterMember(4, ("http://d:1",)))]
+    assert await refusal(leader.demote_as_leader(2)) is MEMBER_EXISTS, "all members decide"

@@ -1,0 +1,153 @@
+"""Answers the questions of other members, and of servers that are about to join."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Awaitable, Callable, Mapping
+from datetime import UTC, datetime
+from http import HTTPStatus
+from typing import Final
+
+from google.protobuf.message import DecodeError, Message
+
+from ...protos import errors
+from ...protos.errors import Refusal, Refused
+from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
+from ...protos.leasepb import LeaseInternalRequest, LeaseInternalResponse
+from ..cluster.membership import members_to_json
+from ..version import versions_of
+from . import questions
+from .connection import Connection, Request, Response
+from .context import TransportContext
+from .headers import CLUSTER_ID, Rejected
+
+NOT_FOUND: Final = Response.saying(HTTPStatus.NOT_FOUND, "404 page not found")
+_JSON: Final = {"content-type": "application/json"}
+
+_IN_ETCDS_WORDS: Final[Mapping[Refusal, tuple[int, str]]] = {
+    errors.LEASE_NOT_FOUND: (HTTPStatus.NOT_FOUND, "lease not found"),
+    errors.MEMBER_NOT_FOUND: (HTTPStatus.NOT_FOUND, "membership: ID not found"),
+    errors.NOT_A_LEARNER: (
+        HTTPStatus.PRECONDITION_FAILED,
+        "membership: can only promote a learner member",
+    ),
+    errors.LEARNER_NOT_READY: (HTTPStatus.PRECONDITION_FAILED, errors.LEARNER_NOT_READY.text),
+    errors.TIMEOUT_APPLIED_INDEX: (HTTPStatus.REQUEST_TIMEOUT, errors.TIMEOUT_APPLIED_INDEX.text),
+}
+"""What an etcd tells its client about. After any other refusal it asks again until its timeout."""
+
+Answer = Callable[[Request, bytes], Awaitable[Response]]
+
+
+def check_method(request: Request, method: str) -> None:
+    """Raise ``Rejected`` for a request with another method."""
+    if request.method != method:
+        raise Rejected(HTTPStatus.METHOD_NOT_ALLOWED, f"{request.path[:50]} takes only {method}")
+
+
+class Answers:
+    """Everything at the peer port that is not Raft."""
+
+    def __init__(self, context: TransportContext) -> None:
+        self._context = context
+        self._routes: Mapping[str, tuple[str, Answer]] = {
+            question.path: (question.method, answer)
+            for question, answer in (
+                (questions.PROBING, self._probing),
+                (questions.MEMBERS, self._members),
+                (questions.VERSION, self._version),
+                (questions.DOWNGRADE, self._downgrade),
+                (questions.HASH_KV, self._hash_kv),
+                (questions.RENEWAL, self._renewal),
+                (questions.TIME_TO_LIVE, self._time_to_live),
+                (questions.PROMOTION, self._promotion),
+            )
+        }
+
+    async def answer(self, connection: Connection, request: Request) -> Response:
+        """Return the answer to a request; give up when the caller does. Raises ``Rejected``."""
+        limits = self._context.limits
+        route = self._routes.get(request.path.rstrip("0123456789"))
+        if route is None:
+            return NOT_FOUND
+        method, answer = route
+        check_method(request, method)
+        if CLUSTER_ID in request.headers:
+            self._context.identity.check_cluster(request.headers)
+        async with asyncio.timeout(limits.stalled_seconds):
+            body = await connection.body(limits.max_request_bytes)
+        task = asyncio.current_task()
+        assert task is not None
+        connection.closed.add_done_callback(task.cancel)
+        try:
+            return await answer(request, body)
+        except Refused as refused:
+            other = HTTPStatus.BAD_REQUEST, refused.refusal.text
+            return Response.saying(*_IN_ETCDS_WORDS.get(refused.refusal, other))
+        except DecodeError:
+            raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
+        finally:
+            connection.closed.remove_done_callback(task.cancel)
+
+    async def _probing(self, request: Request, body: bytes) -> Response:
+        return _json({"OK": True, "Now": datetime.now(UTC).isoformat()})
+
+    async def _members(self, request: Request, body: bytes) -> Response:
+        members = self._context.receiver.cluster_info().members
+        return Response(HTTPStatus.OK, members_to_json(members), _JSON)
+
+    async def _version(self, request: Request, body: bytes) -> Response:
+        cluster_version = self._context.receiver.cluster_info().version
+        return _json(versions_of(self._context.identity.version, cluster_version))
+
+    async def _downgrade(self, request: Request, body: bytes) -> Response:
+        is_enabled = await self._context.receiver.is_downgrading()
+        return Response(HTTPStatus.OK, b"true" if is_enabled else b"false")
+
+    async def _hash_kv(self, request: Request, body: bytes) -> Response:
+        try:
+            asked = json.loads(body)
+            revision, anew = asked.get("revision", 0), asked.get(questions.ANEW) is True
+            if not isinstance(revision, int) or abs(revision) >= 1 << 63:
+                raise ValueError
+        except (ValueError, AttributeError, RecursionError):
+            raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
+        found = await self._context.receiver.hash_kv(revision, anew=anew)
+        return _json(
+            {
+                "header": {"revision": found.current_revision},
+                "hash": found.hash,
+                "compact_revision": found.compact_revision,
+                "hash_revision": found.hash_revision,
+            }
+        )
+
+    async def _renewal(self, request: Request, body: bytes) -> Response:
+        lease_id = LeaseKeepAliveRequest.FromString(body).ID
+        ttl_seconds = await self._context.receiver.renew_lease(lease_id)
+        return _protobuf(LeaseKeepAliveResponse(ID=lease_id, TTL=ttl_seconds))
+
+    async def _time_to_live(self, request: Request, body: bytes) -> Response:
+        asked = LeaseInternalRequest.FromString(body).LeaseTimeToLiveRequest
+        left = await self._context.receiver.time_to_live(asked)
+        left.header.SetInParent()  # an etcd dies of an answer without one
+        return _protobuf(LeaseInternalResponse(LeaseTimeToLiveResponse=left))
+
+    async def _promotion(self, request: Request, body: bytes) -> Response:
+        learner = request.path.removeprefix(questions.PROMOTION.path)
+        if not 0 < len(learner) <= 20 or int(learner) >= 1 << 64:
+            raise Refused(errors.MEMBER_NOT_FOUND)
+        receiver = self._context.receiver
+        # A bundled member names the cluster. It has checked its client, who may have no token.
+        if CLUSTER_ID not in request.headers:
+            await receiver.check_root(request.headers.get("authorization", ""))
+        return Response(HTTPStatus.OK, members_to_json(await receiver.promote(int(learner))), _JSON)
+
+
+def _json(value: object) -> Response:
+    return Response(HTTPStatus.OK, json.dumps(value, separators=(",", ":")).encode(), _JSON)
+
+
+def _protobuf(message: Message) -> Response:
+    return Response(HTTPStatus.OK, message.SerializeToString(), questions.RENEWAL.headers)

@@ -1,0 +1,127 @@
+"""What one member asks another one, besides Raft: about leases, hashes and promotions.
+
+:mod:`.answers` is the other side.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from http import HTTPStatus
+from typing import Final
+
+from google.protobuf.message import DecodeError
+
+from ...protos import errors
+from ...protos.errors import LEASE_NOT_FOUND, MEMBER_NOT_FOUND, Refusal, Refused
+from ...protos.etcdserverpb import (
+    LeaseKeepAliveRequest,
+    LeaseKeepAliveResponse,
+    LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse,
+)
+from ...protos.leasepb import LeaseInternalRequest, LeaseInternalResponse
+from ..cluster.membership import ClusterMember, members_from_json
+from ..mvcc.hashing import KVHash
+from .calls import Calls
+from .connection import Request, Response
+from .receiver import PeerUnreachable
+
+_PROTOBUF: Final = {"content-type": "application/protobuf"}
+
+PROBING: Final = Request("GET", "/raft/probing")
+MEMBERS: Final = Request("GET", "/members")
+VERSION: Final = Request("GET", "/version")
+HASH_KV: Final = Request("GET", "/members/hashkv", {"content-type": "application/json"})
+RENEWAL: Final = Request("POST", "/leases", _PROTOBUF)
+TIME_TO_LIVE: Final = Request("POST", "/leases/internal", _PROTOBUF)
+PROMOTION: Final = Request("POST", "/members/promote/")
+"""The learner's id follows, in decimal, unlike all other ids."""
+DOWNGRADE: Final = Request("GET", "/downgrade/enabled")
+ANEW: Final = "anew"
+"""In the question for a hash, which etcd ignores: of the store as it is, not of a compaction."""
+
+_REFUSALS: Final[Mapping[str, Refusal]] = {
+    each.text.removeprefix("etcdserver: "): each
+    for each in vars(errors).values()
+    if isinstance(each, Refusal)
+}
+
+
+class Questions:
+    """Asks one member.
+
+    Each method raises ``Refused`` for a refusal that the member names, and ``PeerUnreachable`` if
+    there is no usable answer in time.
+    """
+
+    def __init__(self, calls: Calls) -> None:
+        self._calls = calls
+
+    async def probe(self, timeout_seconds: float) -> None:
+        """Wait for an answer that takes no work."""
+        await self._calls.call(PROBING, b"", timeout_seconds)
+
+    async def renew_lease(self, lease_id: int, timeout_seconds: float) -> int:
+        """Let the leader renew a lease; return its TTL in seconds."""
+        body = LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
+        response = await self._calls.call(RENEWAL, body, timeout_seconds)
+        with _reading(response, LEASE_NOT_FOUND):
+            ttl_seconds: int = LeaseKeepAliveResponse.FromString(response.body).TTL
+        return ttl_seconds
+
+    async def time_to_live(
+        self, request: LeaseTimeToLiveRequest, timeout_seconds: float
+    ) -> LeaseTimeToLiveResponse:
+        """Return how long a lease has left at the leader."""
+        body = LeaseInternalRequest(LeaseTimeToLiveRequest=request).SerializeToString()
+        response = await self._calls.call(TIME_TO_LIVE, body, timeout_seconds)
+        with _reading(response, LEASE_NOT_FOUND):
+            return LeaseInternalResponse.FromString(response.body).LeaseTimeToLiveResponse
+
+    async def hash_kv(self, revision: int, timeout_seconds: float, *, anew: bool) -> KVHash:
+        """Return the member's hash at a revision.
+
+        For that of a recent compaction it is what the compaction has found, unless the member is a
+        bundled one and is asked to compute it ``anew``.
+        """
+        body = json.dumps({"revision": revision, ANEW: anew}).encode()
+        response = await self._calls.call(HASH_KV, body, timeout_seconds)
+        with _reading(response):
+            found = json.loads(response.body)  # without what is 0
+            return KVHash(
+                int(found.get("hash", 0)),
+                int(found.get("compact_revision", 0)),
+                revision,
+                int(found.get("header", {}).get("revision", 0)),
+            )
+
+    async def promote(
+        self, learner: int, token: str, timeout_seconds: float
+    ) -> Sequence[ClusterMember]:
+        """Let the leader make a learner a voter, for the client with ``token``; return all."""
+        headers = {"authorization": token} if token else {}
+        request = Request(PROMOTION.method, f"{PROMOTION.path}{learner}", headers)
+        response = await self._calls.call(request, b"", timeout_seconds)
+        with _reading(response, MEMBER_NOT_FOUND):
+            return members_from_json(response.body)
+
+
+@contextmanager
+def _reading(response: Response, not_found: Refusal | None = None) -> Iterator[None]:
+    """Raise for an answer that is a refusal, or that the block cannot read.
+
+    etcd's texts are those of its API, behind the name of one of its packages or none.
+    """
+    if response.status == HTTPStatus.NOT_FOUND and not_found and "page" not in response.text:
+        raise Refused(not_found)
+    if response.status != HTTPStatus.OK:
+        text = response.text.removeprefix("etcdserver: ").removeprefix("membership: ")
+        if text in _REFUSALS:
+            raise Refused(_REFUSALS[text])
+        raise PeerUnreachable(f"it answers {response}")
+    try:
+        yield
+    except (DecodeError, ValueError, TypeError, AttributeError) as error:
+        raise PeerUnreachable(f"its answer cannot be read: {error}") from None
