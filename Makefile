@@ -27,8 +27,8 @@ test: $(STAMP)  ## run the tests, also against a real etcd
 	@$(BIN)/python benchmarks/real_etcd.py --if-possible 3.7
 	$(PYTEST) -m "not exhaustive"
 
-etcds: $(STAMP)  ## build etcd 3.6 and 3.7 to compare with: a minute each, once
-	@$(BIN)/python benchmarks/real_etcd.py 3.7 3.6
+etcds: $(STAMP)  ## build etcd 3.5 to 3.7 to compare with: a minute each, once
+	@$(BIN)/python benchmarks/real_etcd.py 3.7 3.6 3.5
 
 releases: $(STAMP) etcds  ## test with etcd 3.4, 3.5 and 3.6, too
 	$(BIN)/python tests/releases.py

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import argparse
+import tempfile
 from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import asdict, replace
+from pathlib import Path
 
 from rich.console import Console
 from rich.progress import Progress
@@ -15,6 +17,7 @@ from benchmarks.cluster import tables
 from benchmarks.cluster.run import Bench, Plan
 from benchmarks.cluster.samples import Sample, Samples
 from benchmarks.cluster.sides import ETCD, OURS, side
+from benchmarks.earlier import server_of
 
 FULL = Plan(rounds=5, seconds=1.0, fanout_puts=20, sizes=(1_000, 10_000, 100_000, 1_000_000))
 QUICK = Plan(rounds=1, seconds=0.3, fanout_puts=5, sizes=(1_000, 10_000))
@@ -28,6 +31,9 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--sizes", type=int, nargs="*", help="numbers of keys in the store")
     parser.add_argument(
         "--write-docs", action="store_true", help="bring docs/benchmarks/cluster.md up to date"
+    )
+    parser.add_argument(
+        "--beside", metavar="COMMIT", help="compare the calls with that commit's, not with etcd's"
     )
     return parser.parse_args(argv)
 
@@ -47,6 +53,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = arguments(argv)
     plan = plan_of(options)
     console = report.console()
+    if options.beside:
+        return compare(options.beside, replace(plan, watchers=(), sizes=()), console)
     facts = report.machine()
     taken = measure(plan, console)
     samples = Samples(taken)
@@ -67,11 +75,26 @@ def main(argv: Sequence[str] | None = None) -> int:
     return 1 if failed else 0
 
 
-def measure(plan: Plan, console: Console) -> list[Sample]:
+def compare(commit: str, plan: Plan, console: Console) -> int:
+    """Show what a call costs now, and what it did in an earlier commit."""
+    with tempfile.TemporaryDirectory() as place:
+        try:
+            earlier = server_of(commit, Path(place))
+        except LookupError as error:
+            console.print(str(error))
+            return 1
+        taken = measure(plan, console, earlier)
+    report.show(console, [tables.change_table(commit, Samples(taken), plan)])
+    return 1 if any(sample.error for sample in taken) else 0
+
+
+def measure(plan: Plan, console: Console, instead_of_etcd: Path | None = None) -> list[Sample]:
     """Start both clusters, let them take their turns, stop them."""
     with ExitStack() as stack:
         with console.status("starting two clusters of three"):
-            sides = {name: stack.enter_context(side(name)) for name in (ETCD, OURS)}
+            sides = {
+                name: stack.enter_context(side(name, instead_of_etcd)) for name in (ETCD, OURS)
+            }
             bench = Bench(plan, sides, stack)
         with Progress(console=console, transient=True) as progress:
             task = progress.add_task("turns", total=2 * plan.steps)

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from pathlib import Path
 
 import grpc.aio
 import psutil  # type: ignore[import-untyped]
@@ -54,10 +55,10 @@ class Side:
 
 
 @contextmanager
-def side(name: str) -> Iterator[Side]:
+def side(name: str, instead_of_etcd: Path | None = None) -> Iterator[Side]:
     """Run etcd's cluster or ours until the block ends."""
     cluster = (
-        LocalCluster(size=SIZE, binary=etcd_binary())
+        LocalCluster(size=SIZE, binary=instead_of_etcd or etcd_binary())
         if name == ETCD
         else LocalCluster(size=SIZE, processes=True)
     )

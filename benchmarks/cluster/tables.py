@@ -59,6 +59,17 @@ def cost_table(title: str, samples: Samples, rows: Sequence[str]) -> Table:
     return Table(title, header, [_of_each(samples, row, "us") for row in rows], note)
 
 
+def change_table(commit: str, samples: Samples, plan: Plan) -> Table:
+    """For a run in which an earlier commit had etcd's side."""
+    names = ("leader_us", "follower_us", "rate")
+    rows = [
+        [load.row, *(number(samples.ratio(load.row, name, OURS, ETCD), ".2f") for name in names)]
+        for load in plan.loads
+    ]
+    header = ("", "CPU: leader", "follower", "calls a second")
+    return Table(f"Now : {commit}", header, rows, "Ratios within a round; the median of them.")
+
+
 def memory_table(samples: Samples, plan: Plan) -> Table:
     header = ("", "etcd: leader MB", "follower MB", "ours: leader MB", "follower MB")
     rows = [
