@@ -30,7 +30,8 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the marker."""
     config.addinivalue_line(
         "markers",
-        f"{MARKER}(*flags, size=3, processes=False, binary=None, partitions=False): options of"
+        f"{MARKER}(*flags, size=3, processes=False, binary=None, binaries=None, partitions=False):"
+        " options of"
         " etcd_member and etcd_cluster; see LocalCluster",
     )
 

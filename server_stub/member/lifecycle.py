@@ -177,7 +177,12 @@ def _start_corruption_checks(member: Member) -> None:
 
 async def _publish(member: Member) -> None:
     """Write to the log who this is; the first leader also sets the cluster's version."""
-    await publish(member.id, member.settings, member.proposals)
+    # A state that is installed meanwhile may have the entry, which is never applied here then
+    while not await completes(
+        publish(member.id, member.settings, member.proposals),
+        before=member.state_transfer.installed.wait(),
+    ):
+        pass
     await member.versions.review()
 
 

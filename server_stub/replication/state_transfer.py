@@ -90,6 +90,8 @@ class StateTransfer:
         self._log_thread = log_thread
         self._peers = peers
         self._sending: set[asyncio.Task[None]] = set()
+        self.installed = asyncio.Event()
+        """Set for a moment when a state was installed."""
 
     # Sending
 
@@ -239,6 +241,8 @@ class StateTransfer:
             self._replica.installed(restored)
         remove_received(self._directory, index)
         log.info("installed the state of another member", extra={"index": index})
+        self.installed.set()
+        self.installed.clear()
 
     def _begin_log(self, ready: Ready) -> None:
         """Start the log over with the snapshot; in the thread of the log."""
