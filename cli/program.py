@@ -39,6 +39,7 @@ COMMANDS: Final = {
         "endpoint": "verbs.endpoint",
         "member": "verbs.member",
         "move-leader": "verbs.move_leader",
+        "migrate": "tools.migrate.command",
         "alarm": "verbs.alarm",
         "check": "verbs.check",
         "defrag": "verbs.defrag",

@@ -33,7 +33,7 @@ class Members:
         self.api: Api = session.api
         if cluster:
             self.endpoints = _advertised(session)
-            self.api = session.api_of(_config_for(session, self.endpoints))
+            self.api = session.api_of(config_for(session, self.endpoints))
         elif written := session.flags.get("endpoints"):
             self.endpoints = [each.strip() for each in written.split(",") if each.strip()]
         else:
@@ -72,7 +72,7 @@ class Members:
             click.echo(f"Failed to {purpose} {endpoint} ({in_a_line(error)})", err=True)
 
 
-def _config_for(session: Session, urls: list[str]) -> Config:
+def config_for(session: Session, urls: list[str]) -> Config:
     """Return the session's settings for other addresses of the same cluster."""
     config = session.config
     tls = config.tls_of(config.endpoints[0]) if config.endpoints else None

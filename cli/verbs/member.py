@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import click
@@ -78,20 +78,24 @@ def add(session: Session, words: tuple[str, ...], peer_urls: str, learner: bool)
         role = " as learner" if reply.member.isLearner and session.out.since("3.6") else ""
         return (
             f"Member {reply.member.ID:16x} added{role} to cluster {cluster:16x}\n\n"
-            f"ETCD_NAME={quoted(words[0])}\n"
-            f"ETCD_INITIAL_CLUSTER={quoted(_initial_cluster(reply, words[0]))}\n"
-            f"ETCD_INITIAL_ADVERTISE_PEER_URLS={quoted(peer_urls)}\n"
-            'ETCD_INITIAL_CLUSTER_STATE="existing"'
+            + start_settings(words[0], reply.member.ID, peer_urls, reply.members)
         )
 
     change(session, rpcs.CLUSTER_MEMBER_ADD, request, told)
 
 
-def _initial_cluster(reply: pb.MemberAddResponse, new_name: str) -> str:
-    return ",".join(
-        f"{new_name if each.ID == reply.member.ID else each.name}={url}"
-        for each in reply.members
+def start_settings(name: str, own_id: int, peer_urls: str, members: Iterable[pb.Member]) -> str:
+    """Return the variables that a member which was just added is started with, one a line."""
+    everyone = ",".join(
+        f"{name if own_id == each.ID else each.name}={url}"
+        for each in members
         for url in each.peerURLs
+    )
+    return (
+        f"ETCD_NAME={quoted(name)}\n"
+        f"ETCD_INITIAL_CLUSTER={quoted(everyone)}\n"
+        f"ETCD_INITIAL_ADVERTISE_PEER_URLS={quoted(peer_urls)}\n"
+        'ETCD_INITIAL_CLUSTER_STATE="existing"'
     )
 
 

@@ -1,0 +1,1 @@
+"""``migrate``: replaces the members of a running cluster, one by one."""
