@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import pytest
 from consistency.workload import Workload
 from faults.torn_wal import tear
-from real_etcds import ETCD
+from mixed_clusters import assert_alike, let_lead
+from real_etcds import ETCD, release
 
+from benchmarks.real_etcd import BUILT
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 
@@ -179,18 +181,21 @@ FAULTS: dict[str, tuple[Callable[[Scene], None], tuple[str, ...]]] = {
 }
 
 
-def run_with_fault(fault: str, binary: Path | None) -> None:
+def run_with_fault(fault: str, binaries: Sequence[Path | None], leader: int | None = None) -> None:
+    """``leader``: which member leads at first."""
     seed = random.randrange(2**32)
     print(f"seed {seed}")
     inject, flags = FAULTS[fault]
-    kind = {"processes": True} if binary is None else {"binary": binary}
-    with LocalCluster(*FAST_ELECTIONS, *flags, size=3, partitions=True, **kind) as cluster:  # type: ignore[arg-type]
+    with LocalCluster(*FAST_ELECTIONS, *flags, binaries=binaries, partitions=True) as cluster:
+        if leader is not None:
+            let_lead(cluster, cluster[leader])
         workload = Workload(cluster.endpoints, seed=seed)
         with workload:
             scene = Scene(cluster, random.Random(seed))
             scene.run_for(CALM_SECONDS)
             inject(scene)
         timeline = workload.check(scene.compacted)
+        assert_alike(cluster)
     known = sum(operation.is_known for operation in workload.operations)
     print(f"{known} of {len(workload.operations)} known, up to revision {timeline.last}")
     assert known > 50, "too few operations for a meaningful test"
@@ -208,7 +213,7 @@ SAMPLED = {"kill all, tear their logs"}
     ],
 )
 def test_histories_are_strictly_serializable(fault: str) -> None:
-    run_with_fault(fault, None)
+    run_with_fault(fault, [None] * 3)
 
 
 @pytest.mark.differential
@@ -216,4 +221,33 @@ def test_histories_are_strictly_serializable(fault: str) -> None:
 @pytest.mark.parametrize("fault", ["kill the leader", "isolate the leader"])
 def test_histories_of_etcd_are_strictly_serializable(fault: str) -> None:
     """The checker accepts etcd's histories, too."""
-    run_with_fault(fault, ETCD)
+    run_with_fault(fault, [ETCD] * 3)
+
+
+@pytest.mark.differential
+@pytest.mark.parametrize(
+    ("fault", "minor", "leader"),
+    [
+        ("kill the leader", "3.7", "ours"),
+        *(
+            pytest.param(*row, marks=pytest.mark.exhaustive)
+            for row in (
+                ("kill the leader", "3.7", "etcd"),
+                ("pause the leader", "3.7", "ours"),
+                ("pause the leader", "3.6", "etcd"),
+                ("isolate the leader", "3.5", "ours"),
+                ("isolate the leader", "3.7", "etcd"),
+                ("block messages to the leader", "3.5", "etcd"),
+                ("compact under partitions", "3.6", "ours"),
+                ("kill a follower for long", "3.7", "etcd"),
+                ("change the members", "3.7", "ours"),
+            )
+        ),
+    ],
+)
+def test_histories_of_mixed_clusters_are_strictly_serializable(
+    fault: str, minor: str, leader: str
+) -> None:
+    """The first leader is alone of its kind, so the other kind takes over, and it follows then."""
+    etcd = release(BUILT[minor]).etcd
+    run_with_fault(fault, [None, etcd, etcd] if leader == "ours" else [etcd, None, None], leader=0)

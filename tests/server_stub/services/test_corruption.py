@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+from faults.bad_disk import change_a_value
 from inprocess.served import Served
 
 from etcd_pinwheel import AlarmType, Client
 from etcd_pinwheel import Refused as RefusedCall
 from etcd_pinwheel.protos.errors import COMPACTED, Refused
-from etcd_pinwheel.protos.mvccpb import KeyValue
-from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMemberError
-from etcd_pinwheel.server_stub.mvcc.backend import Bucket
+from etcd_pinwheel.server_stub.cluster.membership import Cluster, ClusterMember
+from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
 from etcd_pinwheel.server_stub.mvcc.hashing import KVHash
-from etcd_pinwheel.server_stub.services.corruption import differing
+from etcd_pinwheel.server_stub.services.corruption import CorruptionChecks, differing
 from etcd_pinwheel.server_stub.services.hashing import Hashing
-from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
 
 PATIENCE_SECONDS = 30.0
 
@@ -42,18 +42,6 @@ def test_the_one_that_differs_from_most_is_wrong(hashes: dict[int, str], found: 
         for member, text in hashes.items()
     }
     assert differing(1, answers) == found
-
-
-def change_a_value(member: AnyMember) -> None:
-    """Do to the store of a stopped member what a bad disk does."""
-    backend = LmdbBackend(member.data_dir / "data" / "member" / "snap" / "db")
-    for key, record in backend.range(Bucket.KEY, b""):
-        stored = KeyValue.FromString(record)
-        if stored.key == b"balance":
-            stored.value = b"9" + stored.value[1:]
-            backend.put(Bucket.KEY, key, stored.SerializeToString())
-    backend.commit()
-    backend.close()
 
 
 @pytest.mark.process
@@ -106,3 +94,51 @@ def test_a_running_member_with_another_store_is_named_by_an_alarm() -> None:
         assert [(each.type, each.member_id) for each in alarms] == [(AlarmType.CORRUPT, wrong)]
         with pytest.raises(RefusedCall, match="corrupt"):
             etcd.put("balance", "200")
+
+
+class Leader:
+    """Member 1 of three, with the hashes of its compactions; the others answer from a table."""
+
+    id = 1
+
+    def __init__(self, theirs: dict[tuple[int, int], int]) -> None:
+        """``theirs``: hashes by member and revision; this member's are the revisions."""
+        self.cluster = Cluster(9, tuple(ClusterMember(each, ()) for each in (1, 2, 3)))
+        self.asked: list[int] = []
+        self.accused: list[int] = []
+        self._theirs = theirs
+        self.checks = CorruptionChecks(*[self] * 6, timeout_seconds=1)
+
+    async def barrier(self) -> None:
+        pass
+
+    def of_compactions(self) -> list[KVHash]:
+        return [KVHash(each, each - 10, each, each) for each in (30, 20, 10)]
+
+    def ask(self, member: int) -> SimpleNamespace:
+        async def hash_kv(revision: int, seconds: float, *, anew: bool) -> KVHash:
+            self.asked += [revision] * (member == 2)
+            if (member, revision) not in self._theirs:
+                raise Refused(COMPACTED)
+            return KVHash(self._theirs[member, revision], revision - 10, revision, revision)
+
+        return SimpleNamespace(hash_kv=hash_kv)
+
+    async def propose(self, request) -> None:
+        self.accused.append(request.alarm.memberID)
+
+
+@pytest.mark.parametrize(
+    ("theirs", "asked", "accused"),
+    [
+        ({(2, 30): 30, (3, 30): 30}, [30], []),
+        ({(2, 30): 30, (2, 20): 20, (3, 20): 20}, [30, 20, 30], []),
+        ({(2, 30): 30, (2, 20): 20, (3, 20): 99}, [30, 20] * 2, [3, 3]),
+        ({}, [30, 20, 10] * 2, []),
+    ],
+)
+async def test_compactions_are_compared_back_to_one_that_all_have(theirs, asked, accused) -> None:
+    leader = Leader(theirs)
+    for _ in range(2):
+        await leader.checks.check_compactions(0)
+    assert (leader.asked, leader.accused) == (asked, accused)

@@ -1,0 +1,20 @@
+"""Damages the store of a bundled member without a trace."""
+
+from __future__ import annotations
+
+from etcd_pinwheel.protos.mvccpb import KeyValue
+from etcd_pinwheel.server_stub.local import AnyMember
+from etcd_pinwheel.server_stub.mvcc.backend import Bucket
+from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
+
+
+def change_a_value(member: AnyMember) -> None:
+    """Do to the store of a stopped member what a bad disk does: change the key balance."""
+    backend = LmdbBackend(member.data_dir / "data" / "member" / "snap" / "db")
+    for key, record in backend.range(Bucket.KEY, b""):
+        stored = KeyValue.FromString(record)
+        if stored.key == b"balance":
+            stored.value = b"9" + stored.value[1:]
+            backend.put(Bucket.KEY, key, stored.SerializeToString())
+    backend.commit()
+    backend.close()

@@ -1,0 +1,63 @@
+"""From the members' former protocol to etcd's: stop all members, install, start them.
+
+``three-acd6e9b.tar.xz`` has the directories of a cluster of acd6e9b: a was killed, b was stopped,
+and c was stopped so early that it needs a snapshot.
+"""
+
+from __future__ import annotations
+
+import pytest
+from mixed_clusters import QUICK, SECONDS, has_logged
+
+from benchmarks.earlier import server_of
+from etcd_pinwheel import Client
+from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
+
+from .stored import members_on, unpack
+
+PEER_URLS = {name: f"http://127.0.0.1:{port}" for port, name in enumerate("abc", 23911)}
+HASH = 957376437
+"""At revision 105, as acd6e9b has answered."""
+LAST_WITH_FORMER_PROTOCOL = "ec77035"
+ADVICE = "stop all members, install this version for all, and start them"
+
+
+@pytest.mark.slow
+def test_a_cluster_of_three_goes_on(tmp_path):
+    stored = unpack("three-acd6e9b.tar.xz", tmp_path)
+    with (
+        members_on(stored, PEER_URLS) as endpoints,
+        Client(endpoints, timeout=SECONDS, username="root", password="secret") as etcd,
+    ):
+        assert etcd.put("later", "1").revision == 106
+        assert etcd.leases.time_to_live(7, keys=True).keys == (b"leased",)
+        assert etcd.count("k/", prefix=True) == 100
+        assert [etcd.maintenance.hash_kv(at, revision=105).hash for at in endpoints] == [HASH] * 3
+
+
+@pytest.mark.process
+@pytest.mark.exhaustive
+def test_a_member_that_is_upgraded_alone_says_what_to_do(tmp_path):
+    try:
+        former = server_of(LAST_WITH_FORMER_PROTOCOL, tmp_path)
+    except (LookupError, FileNotFoundError) as error:
+        pytest.skip(f"it needs the repository's history: {error}")
+    with LocalCluster(*QUICK, binaries=[former] * 3) as cluster:
+        with Client(cluster.endpoints) as etcd:
+            etcd.put("kept", "yes")
+        with pytest.raises(LocalMemberError, match=f"cannot join the member at .*{ADVICE}"):
+            cluster.add_learner(binary=None)
+        today = cluster[3]._command
+        cluster.remove(cluster[3])
+        first, second, _ = cluster
+        first.stop()
+        first._command = today
+        first.launch()
+        assert has_logged(first, f"{second.peer_url}: it runs an earlier version"), "when called"
+        assert has_logged(first, '"error":"it runs an earlier version'), "when it calls"
+        assert has_logged(second, "it uses version 2 of the protocol")
+        for member in cluster:
+            member.kill()
+            member._command = today
+        with Client(cluster.start().endpoints) as etcd:
+            assert etcd.get("kept").text == "yes"
