@@ -88,6 +88,7 @@ nav:
           - guide/server/index.md
           - guide/server/flags.md
           - guide/server/clusters.md
+          - guide/server/with-etcd.md
           - guide/server/learners.md
           - guide/server/consistency.md
           - guide/server/storage.md
