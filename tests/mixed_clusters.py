@@ -11,12 +11,21 @@ from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from tests.client.waiting import wait_until
 
 SECONDS = 60
+ROOT = {"username": "root", "password": "secret"}
 QUICK = ("--strict-reconfig-check=false", "--heartbeat-interval=50", "--election-timeout=1000")
 """Members can be changed at once, not only after five seconds."""
 
 
 def client_of(member: AnyMember, **settings) -> Client:
     return Client(member.endpoint, timeout=20, **settings)
+
+
+def enable_auth(member: AnyMember) -> None:
+    """Add the user ``ROOT``, and ask for users from now on."""
+    with client_of(member) as client:
+        client.auth.add_user("root", ROOT["password"])
+        client.auth.grant_role("root", "root")
+        client.auth.enable()
 
 
 def let_lead(cluster: LocalCluster, member: AnyMember, **login: str) -> None:

@@ -35,7 +35,9 @@ def services(member: Member) -> Mapping[str, Method]:
     settings, applier, store = member.settings, member.applier, member.store
     proposals, reads, access = member.proposals, member.reads, member.access
     headers = Headers(member.cluster_id, member.raft, store)
-    kv = KV(proposals, reads, store, applier, member.compactor, access, headers, settings)
+    kv = KV(
+        proposals, reads, store, applier, member.compactor, access, member.kinds, headers, settings
+    )
     watch = Watch(store, member.watcher_sync, access, headers, settings)
     lease = Lease(proposals, member.lease_renewal, member.lessor, member.ids, access, headers)
     contest = Contest(access, kv, lease, watch)

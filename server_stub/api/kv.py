@@ -30,8 +30,11 @@ from ..member.compactor import Compactor
 from ..mvcc.slices import Work, run_to_end
 from ..mvcc.store import Store
 from ..services.access import Access
+from ..services.member_kinds import MemberKinds
 from ..services.proposals import Proposals
 from ..services.reads import Reads
+from ..version import UNDECIDED_VERSION, release_of
+from . import txns_among_etcds
 from .call import Call, Method, Pieces
 from .checks import (
     check_delete,
@@ -63,6 +66,7 @@ class KV:
         applier: Applier,
         compactor: Compactor,
         access: Access,
+        kinds: MemberKinds,
         headers: Headers,
         settings: Settings,
     ) -> None:
@@ -72,6 +76,8 @@ class KV:
         self._writes = applier.writes
         self._compactor = compactor
         self._access = access
+        self._kinds = kinds
+        self._membership = applier.membership
         self._rights = access.rights
         self._headers = headers
         self._settings = settings
@@ -219,10 +225,24 @@ class KV:
                 reply.MergeFromString(b"".join(pieces))
                 return reply
             return Pieces([reply.SerializeToString(), *pieces])
+        if not self._kinds.are_all_bundled:
+            await self._check_for_etcds(request, call)
         entry = call.user.signed(InternalRaftRequest(txn=request))
         reply = cast("TxnResponse", await self._proposals.propose(entry))
         self._headers.fill(reply.header)
         return reply
+
+    async def _check_for_etcds(self, request: TxnRequest, call: Call) -> None:
+        txns_among_etcds.check_puts(request)
+        if self._access.is_on and not self._rights.is_root(call.user):
+            txns_among_etcds.check_no_inverted_range(request)
+        release = release_of(self._membership.version or UNDECIDED_VERSION)
+        revisions = txns_among_etcds.past_revisions(request)
+        if revisions and release < txns_among_etcds.CHECKS_ALL_RANGES:
+            await self._reads.barrier()
+            self._rights.check_txn(call.user, request)
+            store = self._store
+            txns_among_etcds.check_revisions(revisions, store.compacted_revision, store.revision)
 
     def _check_txn(self, request: TxnRequest) -> None:
         check_txn(request, self._settings.max_txn_ops)

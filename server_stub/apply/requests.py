@@ -9,7 +9,7 @@ from typing import Any, Final
 from google.protobuf.message import DecodeError, Message
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from ...protos.etcdserverpb import EmptyResponse, InternalRaftRequest, RangeRequest
+from ...protos.etcdserverpb import EmptyResponse, InternalRaftRequest, RangeRequest, RequestHeader
 from ...protos.membershippb import (
     Attributes,
     ClusterMemberAttrSetRequest,
@@ -21,6 +21,8 @@ WITHOUT_EFFECT: Final = frozenset(
     | {"downgrade_version_test"}
 )
 """Reads that etcd sends through the log, and a request of its tests."""
+
+_HEADER: Final = 100
 
 _BUNDLED_FIELD: Final = 1000
 _BUNDLED: Final = b"\xc0\x3e\x01"
@@ -43,6 +45,15 @@ class UnknownRequest(Exception):
         )
 
 
+class UnreadableName(UnknownRequest):
+    """A request that adds a user or role whose name is not UTF-8, which etcd before 3.7 accepts."""
+
+    def __init__(self, nameless: InternalRaftRequest) -> None:
+        super().__init__("a new user or role whose name is not UTF-8")
+        self.nameless = nameless
+        """The request without the name: enough to refuse a caller who is not root."""
+
+
 def parse_request(data: bytes) -> InternalRaftRequest:
     """Return the request in the data of an entry. Raises ``UnknownRequest``."""
     try:
@@ -50,7 +61,10 @@ def parse_request(data: bytes) -> InternalRaftRequest:
             fields = _fields(EmptyResponse.FromString(data))
             if fields.get(_V2_METHOD) in _V2_METHODS:
                 return _from_v2(fields)
-        return InternalRaftRequest.FromString(data)
+        try:
+            return InternalRaftRequest.FromString(data)
+        except DecodeError:
+            return _from_unreadable(_fields(EmptyResponse.FromString(data)))
     except (DecodeError, ValueError):
         raise UnknownRequest(f"an entry of {len(data)} bytes in an unknown format") from None
 
@@ -82,6 +96,23 @@ def _from_v2(fields: dict[int, bytes]) -> InternalRaftRequest:
         attributes = Attributes(name=said.get("name"), client_urls=said.get("clientURLs"))
         return _setting(int(of_member[1], 16), attributes)
     return InternalRaftRequest(range=RangeRequest())  # keys of that API are in another store
+
+
+def _from_unreadable(fields: dict[int, bytes]) -> InternalRaftRequest:
+    """Translate a request about a name that is not UTF-8. No user or role has one here.
+
+    Raises ``UnreadableName`` if it adds one, and ValueError if it is about something else.
+    """
+    known = InternalRaftRequest.DESCRIPTOR.fields_by_number
+    header = RequestHeader.FromString(fields.pop(_HEADER, b""))
+    (name,) = (known[number].name for number in fields if number in known)
+    if name in ("auth_user_add", "auth_role_add"):
+        nameless = InternalRaftRequest(header=header)
+        getattr(nameless, name).SetInParent()
+        raise UnreadableName(nameless)
+    if not name.startswith("auth"):
+        raise ValueError(name)
+    return InternalRaftRequest(range=RangeRequest())
 
 
 def _setting(member_id: int, attributes: Attributes) -> InternalRaftRequest:

@@ -24,6 +24,7 @@ from ..services.leadership import Leadership
 from ..services.learner_promotion import LearnerPromotion
 from ..services.lease_expiry import LeaseExpiry
 from ..services.lease_renewal import LeaseRenewal
+from ..services.member_kinds import MemberKinds
 from ..services.passwords import Passwords
 from ..services.peer_addresses import PeerAddresses
 from ..services.proposals import Proposals
@@ -197,6 +198,7 @@ class Member:
         settings, clock = self.settings, self.clock
         raft, membership, peers = self.raft, self.membership, self.peers
         self.peer_addresses = PeerAddresses(self.id, membership, peers)
+        self.kinds = MemberKinds(self.id, membership, peers)
         self.removal = Removal(self.id)
         self.leader_transfer = LeaderTransfer(
             raft,

@@ -89,6 +89,10 @@ class PeerMessages:
         """Renew a lease as the leader."""
         return await self._lease_renewal.renew_here(lease_id)
 
+    async def renew_leases(self, lease_ids: Sequence[int]) -> Sequence[int]:
+        """Renew, as the leader, those leases that need no wait."""
+        return await self._lease_renewal.renew_at_once(lease_ids)
+
     async def time_to_live(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
         """Return, as the leader, how long a lease has left."""
         return await self._lease_renewal.time_to_live_here(request)

@@ -31,7 +31,7 @@ def next_version(current: str, target: str, members: Collection[Release | None])
     """Return the cluster version to set now; None: it stays.
 
     ``target`` is that of a downgrade in progress, else empty. ``members`` are the releases that the
-    members run; None for one that has not said so. An etcd dies of a version above its own.
+    members run; None for one that is not connected. An etcd dies of a version above its own.
     """
     if target:
         return target if current != target else None

@@ -17,7 +17,7 @@ from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.leasepb import LeaseInternalRequest, LeaseInternalResponse
 from ..cluster.membership import members_to_json
 from ..version import versions_of
-from . import questions
+from . import questions, renewals
 from .connection import Connection, Request, Response
 from .context import TransportContext
 from .headers import CLUSTER_ID, Rejected
@@ -60,6 +60,7 @@ class Answers:
                 (questions.DOWNGRADE, self._downgrade),
                 (questions.HASH_KV, self._hash_kv),
                 (questions.RENEWAL, self._renewal),
+                (renewals.RENEWALS, self._renewals),
                 (questions.TIME_TO_LIVE, self._time_to_live),
                 (questions.PROMOTION, self._promotion),
             )
@@ -127,6 +128,10 @@ class Answers:
         lease_id = LeaseKeepAliveRequest.FromString(body).ID
         ttl_seconds = await self._context.receiver.renew_lease(lease_id)
         return _protobuf(LeaseKeepAliveResponse(ID=lease_id, TTL=ttl_seconds))
+
+    async def _renewals(self, request: Request, body: bytes) -> Response:
+        ttls = await self._context.receiver.renew_leases(renewals.unpack(body))
+        return Response(HTTPStatus.OK, renewals.pack(ttls))
 
     async def _time_to_live(self, request: Request, body: bytes) -> Response:
         asked = LeaseInternalRequest.FromString(body).LeaseTimeToLiveRequest

@@ -3,11 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
 
 from .connection import Connection, Request, Response
 from .context import TransportContext
 from .receiver import PeerUnreachable
+
+
+@asynccontextmanager
+async def within(seconds: float) -> AsyncIterator[None]:
+    """Raise ``PeerUnreachable`` if the block takes longer."""
+    try:
+        async with asyncio.timeout(seconds):
+            yield
+    except TimeoutError:
+        raise PeerUnreachable(f"no answer within {seconds:g} s") from None
 
 
 class Calls:
@@ -16,11 +27,11 @@ class Calls:
     def __init__(self, context: TransportContext, peer_id: int, urls: Sequence[str]) -> None:
         self._context = context
         self._traffic = context.traffic[peer_id]
-        self._turns = asyncio.Semaphore(context.limits.max_calls)
         self._idle: dict[Connection, asyncio.TimerHandle] = {}
         """Connections without a request, the newest last, and what closes them."""
         self._busy: set[Connection] = set()
-        self._losses = 0
+        self.losses = 0
+        """How often :meth:`abort` was called."""
         self.urls = tuple(urls)
         self.good_url = ""
         """Where the member has answered last."""
@@ -32,26 +43,21 @@ class Calls:
             return (good, *(url for url in self.urls if url != good))
         return (*self.urls, good) if good else self.urls
 
-    async def call(self, request: Request, body: bytes, timeout_seconds: float) -> Response:
-        """Send a request once, and return the answer. Raises ``PeerUnreachable``."""
-        headers = {**self._context.identity.of_request(), **request.headers}
-        losses = self._losses
-        try:
-            async with asyncio.timeout(timeout_seconds), self._turns:
-                if losses != self._losses:
-                    raise ConnectionError("the member was lost")
-                return await self._call(Request(request.method, request.path, headers), body)
-        except TimeoutError:
-            raise PeerUnreachable(f"no answer within {timeout_seconds:g} s") from None
-        except OSError as error:
-            raise PeerUnreachable(str(error)) from None
+    async def call(self, request: Request, body: bytes) -> Response:
+        """Send a request once, and return the answer; :func:`within` limits the time.
 
-    async def _call(self, request: Request, body: bytes) -> Response:
+        Raises ``PeerUnreachable``.
+        """
+        context = self._context
+        headers = {**context.identity.of_request(), **request.headers}
         connection = self._take_idle() or await self.dial()
         self._busy.add(connection)
         self._traffic.sent_bytes += len(body)
         try:
-            response = await connection.call(request, body, self._context.limits.max_answer_bytes)
+            whole = Request(request.method, request.path, headers)
+            response = await connection.call(whole, body, context.limits.max_answer_bytes)
+        except OSError as error:
+            raise PeerUnreachable(str(error)) from None
         finally:
             self._busy.discard(connection)
             self._put_back(connection)
@@ -69,8 +75,8 @@ class Calls:
         raise PeerUnreachable("; ".join(failures) or "it has no URL")
 
     def abort(self, reason: str) -> None:
-        """Close all connections; requests that wait for an answer or for their turn fail."""
-        self._losses += 1
+        """Close all connections; requests that wait for an answer fail."""
+        self.losses += 1
         for connection in (*self._busy, *self._idle):
             connection.abort(reason)
         for timer in self._idle.values():

@@ -32,7 +32,7 @@ class PeerLimits:
     max_unknown_members: int = 16
     """Callers of this cluster that are not in the member list yet, served at the same time."""
     max_calls: int = 32
-    """Requests to one peer at the same time; further ones wait."""
+    """Questions to one peer at the same time; further ones wait."""
     max_request_bytes: int = 64 << 10
     """Of a question, as in etcd."""
     max_answer_bytes: int = 100 << 20

@@ -35,7 +35,7 @@ class Peer:
         self._id = peer_id
         self._traffic = context.traffic[peer_id]
         self.calls = Calls(context, peer_id, urls)
-        self.questions = Questions(self.calls)
+        self.questions = Questions(context, self.calls, lambda: self.is_bundled)
         self._pipeline = Pipeline(context, self.calls, peer_id)
         self._writers: dict[str, StreamWriter] = {}
         self._readers: dict[str, StreamReader] = {}
@@ -52,6 +52,11 @@ class Peer:
     def is_member(self) -> bool:
         """Whether it is in this member's list; if not, it only has sent messages."""
         return bool(self._readers)
+
+    @property
+    def is_bundled(self) -> bool:
+        """Whether it has said that it runs this server, and not etcd."""
+        return self.program is not None and self.program.is_bundled
 
     def follow(self, urls: Sequence[str]) -> None:
         """Read its streams from now on. Open ones stay: it may not listen at new URLs yet."""
@@ -91,7 +96,7 @@ class Peer:
 
     def _stream_for(self, message: Message) -> str:
         """Keep entries apart, so that megabytes delay no heartbeat; for etcd only appends."""
-        if message.type == raftpb.MsgProp and self.program and self.program.is_bundled:
+        if message.type == raftpb.MsgProp and self.is_bundled:
             return APPENDS
         return APPENDS if message.type == raftpb.MsgApp else MESSAGES
 

@@ -160,14 +160,16 @@ class Peers:
             await self._context.connections_changed.wait()
 
     def release(self, peer_id: int) -> Release | None:
-        """Return the release that a member has named last; None: it was never heard."""
-        peer = self._peers.get(peer_id)
-        return peer.program.release if peer is not None and peer.program is not None else None
+        """Return the release that a member runs; None: it is away, and may return with another."""
+        if self.connected_since(peer_id) is None:
+            return None
+        program = self._peers[peer_id].program
+        return program.release if program is not None else None
 
     def is_bundled(self, peer_id: int) -> bool:
         """Return whether a member has said that it runs this server, and not etcd."""
         peer = self._peers.get(peer_id)
-        return peer is not None and peer.program is not None and peer.program.is_bundled
+        return peer is not None and peer.is_bundled
 
     @property
     def traffic(self) -> Mapping[int, Traffic]:

@@ -7,7 +7,7 @@ from http import HTTPStatus
 from typing import Final
 
 from ..raft.messages import Message
-from .calls import Calls
+from .calls import Calls, within
 from .connection import Request
 from .context import TransportContext
 from .receiver import PeerUnreachable
@@ -57,7 +57,8 @@ class Pipeline:
         context = self._context
         body = b"".join(context.encoder.encode(message))
         try:
-            response = await self._calls.call(MESSAGE, body, context.limits.stalled_seconds)
+            async with within(context.limits.stalled_seconds):
+                response = await self._calls.call(MESSAGE, body)
         except PeerUnreachable:  # the readers of its streams log why
             return False
         if response.status != HTTPStatus.NO_CONTENT:

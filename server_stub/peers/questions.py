@@ -5,8 +5,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from http import HTTPStatus
 from typing import Final
@@ -24,9 +25,11 @@ from ...protos.etcdserverpb import (
 from ...protos.leasepb import LeaseInternalRequest, LeaseInternalResponse
 from ..cluster.membership import ClusterMember, members_from_json
 from ..mvcc.hashing import KVHash
-from .calls import Calls
+from .calls import Calls, within
 from .connection import Request, Response
+from .context import TransportContext
 from .receiver import PeerUnreachable
+from .renewals import Renewals
 
 _PROTOBUF: Final = {"content-type": "application/protobuf"}
 
@@ -56,17 +59,27 @@ class Questions:
     there is no usable answer in time.
     """
 
-    def __init__(self, calls: Calls) -> None:
+    def __init__(
+        self, context: TransportContext, calls: Calls, is_bundled: Callable[[], bool]
+    ) -> None:
         self._calls = calls
+        self._is_bundled = is_bundled
+        self._turns = asyncio.Semaphore(context.limits.max_calls)
+        self._renewals = Renewals(context, calls)
 
     async def probe(self, timeout_seconds: float) -> None:
         """Wait for an answer that takes no work."""
-        await self._calls.call(PROBING, b"", timeout_seconds)
+        async with within(timeout_seconds):
+            await self._calls.call(PROBING, b"")
 
     async def renew_lease(self, lease_id: int, timeout_seconds: float) -> int:
         """Let the leader renew a lease; return its TTL in seconds."""
         body = LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
-        response = await self._calls.call(RENEWAL, body, timeout_seconds)
+        losses = self._calls.losses
+        async with within(timeout_seconds):
+            if self._is_bundled() and (renewed := await self._renewals.renew(lease_id)):
+                return renewed
+            response = await self._in_turn(RENEWAL, body, losses)
         with _reading(response, LEASE_NOT_FOUND):
             ttl_seconds: int = LeaseKeepAliveResponse.FromString(response.body).TTL
         return ttl_seconds
@@ -76,7 +89,7 @@ class Questions:
     ) -> LeaseTimeToLiveResponse:
         """Return how long a lease has left at the leader."""
         body = LeaseInternalRequest(LeaseTimeToLiveRequest=request).SerializeToString()
-        response = await self._calls.call(TIME_TO_LIVE, body, timeout_seconds)
+        response = await self._ask(TIME_TO_LIVE, body, timeout_seconds)
         with _reading(response, LEASE_NOT_FOUND):
             return LeaseInternalResponse.FromString(response.body).LeaseTimeToLiveResponse
 
@@ -87,7 +100,7 @@ class Questions:
         bundled one and is asked to compute it ``anew``.
         """
         body = json.dumps({"revision": revision, ANEW: anew}).encode()
-        response = await self._calls.call(HASH_KV, body, timeout_seconds)
+        response = await self._ask(HASH_KV, body, timeout_seconds)
         with _reading(response):
             found = json.loads(response.body)  # without what is 0
             return KVHash(
@@ -103,9 +116,20 @@ class Questions:
         """Let the leader make a learner a voter, for the client with ``token``; return all."""
         headers = {"authorization": token} if token else {}
         request = Request(PROMOTION.method, f"{PROMOTION.path}{learner}", headers)
-        response = await self._calls.call(request, b"", timeout_seconds)
+        response = await self._ask(request, b"", timeout_seconds)
         with _reading(response, MEMBER_NOT_FOUND):
             return members_from_json(response.body)
+
+    async def _ask(self, request: Request, body: bytes, timeout_seconds: float) -> Response:
+        async with within(timeout_seconds):
+            return await self._in_turn(request, body, self._calls.losses)
+
+    async def _in_turn(self, request: Request, body: bytes, losses: int) -> Response:
+        """Ask once few enough questions are open, unless the member was lost meanwhile."""
+        async with self._turns:
+            if losses != self._calls.losses:
+                raise PeerUnreachable("the member was lost")
+            return await self._calls.call(request, body)
 
 
 @contextmanager

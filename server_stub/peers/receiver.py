@@ -89,6 +89,10 @@ class Receiver(Protocol):
         """Renew a lease as the leader; return its TTL in seconds."""
         ...
 
+    async def renew_leases(self, lease_ids: Sequence[int]) -> Sequence[int]:
+        """Renew those leases that need no wait; return their TTLs, and 0 for the others."""
+        ...
+
     async def time_to_live(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
         """Return, as the leader, how long a lease has left."""
         ...

@@ -19,7 +19,8 @@ from ...protos.errors import Refused
 from ...protos.etcdserverpb import InternalRaftRequest
 from ..apply.applied_entry import AppliedEntry
 from ..apply.applier import Applier
-from ..apply.requests import parse_request
+from ..apply.requests import UnreadableName, parse_request
+from ..auth.user import ROOT_NAME
 from ..mvcc.restoring import Restored
 from ..mvcc.slices import Work
 from ..raft.core import Raft
@@ -109,7 +110,13 @@ class Replica:
         if entry.Type != raftpb.EntryNormal:
             return self._apply_change(entry)
         data = entry.Data
-        applied = AppliedEntry(entry, request_of(data) if data else None)
+        try:
+            applied = AppliedEntry(entry, request_of(data) if data else None)
+        except UnreadableName as unreadable:
+            auth, user = self.applier.auth, unreadable.nameless.header.username
+            if not auth.is_enabled or auth.has_role(user, ROOT_NAME):
+                raise
+            applied = AppliedEntry(entry, unreadable.nameless)  # all members refuse it
         try:
             applied.reply = yield from self.applier.apply_in_slices(
                 entry.Index, entry.Term, applied.request, now

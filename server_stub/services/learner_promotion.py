@@ -17,6 +17,7 @@ from ..cluster.membership import ClusterMember, demoting, promoting
 from ..peers import Peers, PeerUnreachable
 from ..raft.core import Raft
 from .admission import check_promotion, check_readiness
+from .member_kinds import MemberKinds
 from .reconfiguration import Reconfiguration
 
 _ASK_AGAIN_SECONDS: Final = 0.05
@@ -39,6 +40,7 @@ class LearnerPromotion:
         self._membership = membership
         self._reconfiguration = reconfiguration
         self._peers = peers
+        self._kinds = MemberKinds(raft.id, membership, peers)
         self._clock = clock
         self._timeout_seconds = timeout_seconds
         self.promoted = 0
@@ -88,18 +90,12 @@ class LearnerPromotion:
             raise Refused(NOT_LEADER)
         if member is None:
             raise Refused(MEMBER_NOT_FOUND)
-        await self._reconfiguration.propose(demoting(member, self._bundled()))
+        await self._reconfiguration.propose(demoting(member, self._kinds.bundled()))
 
     @property
     def may_demote(self) -> bool:
         """Whether all members are known to be bundled ones: etcd has no demotion."""
-        return len(self._bundled()) == len(self._membership.cluster.members)
-
-    def _bundled(self) -> list[int]:
-        """Return the members that have said so, in the log or to this one."""
-        published, is_bundled = self._membership.bundled | {self._raft.id}, self._peers.is_bundled
-        ids = (member.id for member in self._membership.cluster.members)
-        return [each for each in ids if each in published or is_bundled(each)]
+        return self._kinds.are_all_bundled
 
     def _check_log_of(self, learner: int) -> None:
         """Raise ``Refused(LEARNER_NOT_READY)`` if its log is far behind the leader's."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, TypeVar
 
 from ...protos.errors import (
@@ -166,6 +166,18 @@ class LeaseRenewal:
                 break
             await self._leadership.prove()  # much may have happened meanwhile
         return lessor.renew(lease_id, self._lease_clock())
+
+    async def renew_at_once(self, lease_ids: Sequence[int]) -> Sequence[int]:
+        """Renew the leases for which :meth:`renew_here` would not wait; 0 for the others."""
+        await self._leadership.prove()
+        lessor, now = self._lessor, self._lease_clock()
+        return [
+            lessor.renew(each, now)
+            if lessor.exists(each)
+            and not (lessor.has_expired(each, now) or lessor.must_clear_checkpoint(each, now))
+            else 0
+            for each in lease_ids
+        ]
 
     async def time_to_live_here(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
         """Return how long a lease has left. Raises ``Refused``, also LEASE_NOT_FOUND."""

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from ...protos import raftpb
-from ...protos.errors import BAD_MEMBER_URLS, Refused
+from ...protos.errors import BAD_MEMBER_URLS, NOT_ENOUGH_STARTED, Refused
 from ..apply.membership import Membership
 from ..cluster.membership import ClusterMember, adding, member_id, removing, updating
 from ..config import Settings
@@ -57,6 +57,11 @@ class Reconfiguration:
 
     async def remove(self, removed: int) -> None:
         """Remove a member for good. Raises ``Refused``."""
+        voters = [each.id for each in self._membership.cluster.members if not each.is_learner]
+        if voters == [
+            removed
+        ]:  # before it is in the log: an etcd that is a learner would die of it
+            raise Refused(NOT_ENOUGH_STARTED)
         await self.propose(removing(removed), partial(check_removal, removed=removed))
 
     async def update(self, updated: int, peer_urls: Sequence[str]) -> None:

@@ -75,7 +75,8 @@ def import_state(
 ) -> None:
     """Make a store of the file that a member has sent with ``metadata``; durable on return.
 
-    No other store may be open in the directory of ``target``. Raises as :func:`load` does.
+    No other store may be open in the directory of ``target``. Raises as :func:`load` does, and
+    ValueError for a name that is not UTF-8.
     """
     backend = LmdbBackend(target, map_size_bytes=map_size_for(source.stat().st_size))
     try:
@@ -86,6 +87,9 @@ def import_state(
         backend.put(Bucket.META, TERM_KEY, metadata.term.to_bytes(8, "big"))
         backend.put(Bucket.META, CONF_STATE_KEY, metadata.conf_state.SerializeToString())
         _follow(backend, metadata.conf_state)
+        for bucket in (Bucket.AUTH_USERS, Bucket.AUTH_ROLES):
+            for name, _ in backend.range(bucket, b""):
+                name.decode()  # raises now, while the member still has its former state
     except BaseException:
         backend.abandon()
         raise

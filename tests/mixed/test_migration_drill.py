@@ -11,7 +11,7 @@ from itertools import count
 
 import pytest
 from faults.bad_disk import change_a_value
-from mixed_clusters import QUICK, SECONDS, client_of
+from mixed_clusters import QUICK, ROOT, SECONDS, client_of, enable_auth
 
 from etcd_pinwheel import CallError, Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember, ReservedPorts
@@ -117,13 +117,11 @@ def test_a_cluster_of_each_release_becomes_a_bundled_one_with_etcds_checks_on(et
         (old,) = stack.enter_context(LocalCluster("--bcrypt-cost=4", binaries=[etcd]))
         with client_of(old) as client:
             client.put("kept", "yes")
-            client.auth.add_user("root", "secret")
-            client.auth.grant_role("root", "root")
-            client.auth.enable()
+        enable_auth(old)
         operator = Operator(stack, "a", flags=())
         code, said = operator.migrate([old.endpoint], ["m1"], "a", None, "--user=root:secret")
         assert (code, f"as etcd {etcd.parent.name[:3]} or as the bundled" in said) == (0, True)
-        with client_of(operator.started["a"], username="root", password="secret") as client:
+        with client_of(operator.started["a"], **ROOT) as client:
             assert client.get("kept").text == "yes"
 
 

@@ -7,7 +7,15 @@ import threading
 from contextlib import suppress
 
 import pytest
-from mixed_clusters import QUICK, SECONDS, assert_alike, client_of, cluster_version, let_lead
+from mixed_clusters import (
+    QUICK,
+    SECONDS,
+    assert_alike,
+    client_of,
+    cluster_version,
+    enable_auth,
+    let_lead,
+)
 from real_etcds import release
 
 from etcd_pinwheel import Client, Refused, delete, put
@@ -42,13 +50,6 @@ def stir(cluster, count, **login):
         for change in rng.choices(changes, [8, 4, 2, 1, 3, 1, 0.5, 0.3], k=count):
             with suppress(Refused):
                 change(f"k{rng.randrange(30)}")
-
-
-def lock_up(member):
-    with client_of(member) as etcd:
-        etcd.auth.add_user(name="root", password="secret")
-        etcd.auth.grant_role("root", "root")
-        etcd.auth.enable()
 
 
 @pytest.mark.parametrize("by", ["log", "snapshot"])
@@ -103,7 +104,7 @@ def test_users_travel_in_snapshots_both_ways(newest):
             with client_of(giver) as etcd:
                 etcd.auth.add_user(giver.name, "word")
             cluster.promote(cluster.add_learner(binary=binary))
-        lock_up(cluster[0])
+        enable_auth(cluster[0])
         for member in cluster:
             for name in ("m1", "m2"):
                 with client_of(member, username=name, password="word") as etcd:

@@ -5,14 +5,17 @@ from __future__ import annotations
 import urllib.request
 from contextlib import suppress
 
+import grpc
 import pytest
 from faults.bad_disk import change_a_value
 from mixed_clusters import (
     QUICK,
+    ROOT,
     SECONDS,
     assert_alike,
     client_of,
     cluster_version,
+    enable_auth,
     has_logged,
     let_lead,
 )
@@ -22,20 +25,25 @@ from etcd_pinwheel import (
     AlarmType,
     CallError,
     Client,
+    Compacted,
+    FutureRevision,
+    KeyNotFound,
     LeaseNotFound,
     MemberNotFound,
     PermissionDenied,
     Refused,
+    delete,
+    get,
+    put,
 )
-from etcd_pinwheel.protos import raftpb
+from etcd_pinwheel.protos import raftpb, rpcs
+from etcd_pinwheel.protos.etcdserverpb import TxnRequest
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
-from etcd_pinwheel.server_stub.local.calls import Login
+from etcd_pinwheel.server_stub.local.calls import Login, call
 from tests.certificates import sign
 from tests.client.waiting import wait_until
 
 pytestmark = [pytest.mark.process, pytest.mark.differential]
-
-ROOT = {"username": "root", "password": "secret"}
 
 
 def in_both_roles(cluster, **login):
@@ -88,10 +96,7 @@ def test_a_follower_passes_on_promotions_and_their_refusals(etcd):
 def test_users_are_the_same_everywhere(etcd):
     flags = (*QUICK, "--bcrypt-cost=4", "--auto-compaction-retention=1s")
     with LocalCluster(*flags, binaries=[None, etcd]) as cluster:
-        with client_of(cluster[1]) as client:
-            client.auth.add_user("root", "secret")
-            client.auth.grant_role("root", "root")
-            client.auth.enable()
+        enable_auth(cluster[1])
         cluster.log_in(**ROOT)
         for leader, follower in in_both_roles(cluster, **ROOT):
             name = leader.name
@@ -129,10 +134,7 @@ def is_past(client, endpoint, revision):
 
 def test_a_token_of_one_kind_is_valid_at_the_other(etcd):
     with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
-        with client_of(cluster[0]) as client:
-            client.auth.add_user("root", "secret")
-            client.auth.grant_role("root", "root")
-            client.auth.enable()
+        enable_auth(cluster[0])
         for giver, taker in (cluster, reversed(cluster)):
             login = Login(**ROOT)
             login.renew(giver.endpoint, SECONDS)
@@ -146,6 +148,37 @@ def test_a_token_of_one_kind_is_valid_at_the_other(etcd):
 def reads(member, token):
     with suppress(CallError), client_of(member, token=token) as client:
         return client.get("by").text
+
+
+def test_txns_that_etcd_mistakes_do_not_reach_the_log(etcd):
+    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
+        with client_of(cluster[0]) as client:
+            revision = [client.put("k", "v") for _ in range(4)][-1].revision
+            client.compact(revision)
+            for refusal, ops in (
+                (KeyNotFound, [delete("a", from_key=True), put("k", ignore_value=True)]),
+                (Compacted, [get("k", revision=2), put("x")]),
+                (FutureRevision, [get("k", revision=99), put("x")]),
+            ):
+                with pytest.raises(refusal):
+                    client.txn().then(*ops).commit()
+            client.txn().then(get("k", revision=revision), put("k", ignore_value=True)).commit()
+            for name in ("root", "ann"):
+                client.auth.add_user(name, "secret")
+                client.auth.add_role(name)
+                client.auth.grant_role(name, name)
+            client.auth.grant_permission("ann", "a", range_end="c", write=True)
+            client.auth.grant_permission("ann", "b", from_key=True, write=True)
+            client.auth.enable()
+        login = Login("ann", "secret")
+        login.renew(cluster[0].endpoint, SECONDS)
+        ops = [
+            {"request_delete_range": {"key": b"d", "range_end": b"a"}},
+            {"request_put": {"key": b"b"}},
+        ]
+        with pytest.raises(LocalMemberError, match="permission denied"):
+            call(cluster[0].endpoint, rpcs.KV_TXN, TxnRequest(success=ops), SECONDS, login.token)
+        assert_alike(cluster, **ROOT)
 
 
 def checking(etcd):
@@ -277,6 +310,29 @@ def test_members_of_both_kinds_check_each_others_certificates(newest, tmp_path):
         with pytest.raises(LocalMemberError, match="cannot fetch cluster info"):
             cluster.add_learner(*flags("stranger"), binary=newest)
         assert "the certificate is for a name that is not allowed" in cluster[0].output
+
+
+@pytest.mark.exhaustive
+def test_a_name_that_is_not_utf_8_stops_a_member_only_if_etcd_stores_it():
+    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[release("3.6").etcd, None]) as cluster:
+        etcd, ours = cluster
+
+        def send(method, token=""):
+            with grpc.insecure_channel(etcd.endpoint) as channel, suppress(grpc.RpcError):
+                named = channel.unary_unary(f"/etcdserverpb.Auth/{method}")
+                named(b"\n\4j\xfcrg", SECONDS, (("token", token),) if token else ())
+
+        send("UserGet")
+        send("RoleDelete")
+        enable_auth(ours)
+        send("RoleAdd")
+        with client_of(ours, **ROOT) as root:
+            root.put("still", "alive")
+        login = Login(**ROOT)
+        login.renew(etcd.endpoint, SECONDS)
+        send("RoleAdd", login.token)
+        assert ours.wait() == 1
+        assert "a new user or role whose name is not UTF-8" in ours.output
 
 
 def test_an_unknown_request_stops_a_member_now_and_at_every_start():

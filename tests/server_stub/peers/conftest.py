@@ -60,6 +60,7 @@ class FakeReceiver(Until):
         self.statuses: list[tuple[int, bool]] = []
         self.snapshots: list[tuple[Message, Path, bytes]] = []
         self.questions: list[tuple[Any, ...]] = []
+        self.batches: list[int] = []
         self.removed_ids: set[int] = set()
         self.removed_calls = 0
         self.answering: Callable[[], Any] | None = None
@@ -87,6 +88,10 @@ class FakeReceiver(Until):
     async def renew_lease(self, lease_id: int) -> int:
         await self._answer("renew", lease_id)
         return lease_id + 1
+
+    async def renew_leases(self, lease_ids: Sequence[int]) -> Sequence[int]:
+        self.batches.append(len(lease_ids))
+        return [each + 1 if each >= 1000 else 0 for each in lease_ids]
 
     async def time_to_live(self, request: Any) -> LeaseTimeToLiveResponse:
         await self._answer("look", request.ID)

@@ -142,6 +142,7 @@ async def test_no_queue_for_a_member_that_is_down(pair):
     a, b = pair
     await b.peers.close()
     await a.disconnected(B)
+    assert a.peers.release(B) is None, "it may return as an older one"
     await soon(lambda: a.peers._peers[B]._readers[MESSAGES].is_refused and not a.writers(B))
     a.peers.send([heartbeat(A, B), heartbeat(A, 0xDEAD)])
     assert a.peers.traffic[B].dropped_messages == a.peers.traffic[B].disconnections == 1

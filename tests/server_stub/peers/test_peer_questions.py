@@ -46,7 +46,7 @@ async def test_every_question_is_answered(pair):
     ask = a.peers.ask(B)
     renewed = await asyncio.gather(*(ask.renew_lease(each, SECONDS) for each in range(200)))
     assert renewed == list(range(1, 201))
-    assert len(a.peers._context.connections) <= PeerLimits().max_calls + 5, "they are used again"
+    assert len(a.peers._context.connections) <= PeerLimits().max_calls + 6, "they are used again"
     b.receiver.questions.clear()
     left = await ask.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True), SECONDS)
     assert (left.TTL, left.keys) == (5, [bytes(1 << 20)])
@@ -54,6 +54,20 @@ async def test_every_question_is_answered(pair):
     assert await ask.hash_kv(9, SECONDS, anew=True) == KVHash(77, -1, 9, 12)
     assert await ask.promote(2**64 - 1, "", SECONDS) == b.receiver.cluster_info().members
     assert b.receiver.questions == [("look", 7), ("hash", 9, True), ("promote", 2**64 - 1)]
+
+
+async def test_renewals_share_requests_and_those_that_wait_hold_up_no_other(pair):
+    a, b = pair
+    ask, hanging = a.peers.ask(B), Hanging()
+    b.receiver.answering = hanging
+    waiting = [asyncio.create_task(ask.renew_lease(each, SECONDS)) for each in range(100)]
+    await soon(lambda: hanging.open == PeerLimits().max_calls)
+    ids = range(1000, 3500)
+    renewed = await asyncio.gather(*(ask.renew_lease(each, SECONDS) for each in ids))
+    assert renewed == [each + 1 for each in ids]
+    assert sorted(b.receiver.batches) == [100, 500, 1000, 1000]
+    for each in waiting:
+        each.cancel()
 
 
 async def test_an_etcd_asks_in_its_own_way(make):

@@ -124,6 +124,7 @@ async def test_a_state_that_raft_does_not_take_is_deleted(
     ("wrong", "text"),
     [
         ({"says": 19}, "ends with entry 19, not 20"),
+        ({"user": b"j\xfcrg"}, "can't decode byte 0xfc"),
         ({"length": 9000}, "is outside the file"),
         ({"user": b"x" * 512}, "a name of 512 bytes in authUsers.*delete that user or role"),
     ],

@@ -509,3 +509,11 @@ async def test_a_checkpoint_that_failed_is_due_again(cluster: Cluster) -> None:
     assert leader.lessor.due_checkpoints(cluster.now) == []
     cluster.pass_time(TIMEOUT_SECONDS + 0.1)
     assert leader.lessor.due_checkpoints(cluster.now) == [(9, 692)]
+
+
+async def test_of_several_leases_those_are_renewed_that_need_no_wait(cluster: Cluster) -> None:
+    cluster.grant(8, 5)
+    cluster.pass_time(40)
+    assert await cluster[1].renewal.renew_at_once([7, 8, 9]) == [60, 0, 0]
+    assert cluster[1].lessor.time_to_live(7, cluster.now) == 60
+    assert await refusal_of(cluster[2].renewal.renew_at_once([7])) is LEADER_CHANGED
