@@ -152,7 +152,10 @@ def test_it_starts_nothing_and_goes_on_after_a_break():
 
 @pytest.mark.parametrize(
     ("trouble", "text"),
-    [("down", "gave up after 1 s: m3: "), ("differs", "data differs at revision 2")],
+    [
+        ("down", "m3, at the client URL that it advertises"),
+        ("differs", "data differs at revision 2"),
+    ],
 )
 def test_nothing_is_changed_in_a_cluster_that_is_not_well(trouble, text):
     with ExitStack() as stack:
@@ -171,3 +174,18 @@ def test_nothing_is_changed_in_a_cluster_that_is_not_well(trouble, text):
         )
         assert (code, text in said) == (1, True)
         assert len(client.members.list()) == 3
+
+
+def test_a_member_that_is_started_wrongly_is_not_promoted():
+    with ExitStack() as stack:
+        (old,) = stack.enter_context(LocalCluster(*QUICK, size=1))
+        operator = Operator(stack, "a", flags=(*QUICK, "--listen-peer-urls=http://127.0.0.1:0"))
+        asked = [old.endpoint], ["m1"], "a", None, "--wait=1s"
+        operator.migrate(*asked)
+        operator.started["a"].wait_until_ready()
+        code, said = operator.migrate(*asked)
+        assert (code, "a is not reached at http://127.0.0.1" in said) == (1, True)
+        operator.started["a"].kill()
+        stack.enter_context(LocalMember(name="a", ports=tuple(operator.ports["a"].numbers)))
+        code, said = operator.migrate(*asked)
+        assert (code, "where another cluster answers" in said) == (1, True)

@@ -59,16 +59,14 @@ def replacements(old: Sequence[str], to: str) -> list[Replacement]:
     for part in filter(None, map(str.strip, to.split(","))):
         name, _, url = part.partition("=")
         if not name or not _is_peer_url(url):
-            raise BadArguments(f"{part!r} is no name with a peer URL, as in {EXAMPLE}")
+            raise BadArguments(f"{part!r} in --to is not like d=http://10.0.0.4:2380")
         urls.setdefault(name, []).append(url)
     if not old or len(old) != len(urls):
-        raise BadArguments(
-            f"name as many members that go ({len(old)}) as members that come ({len(urls)}):"
-            f" migrate a b {EXAMPLE}"
-        )
+        come = ", ".join(urls) or "none"
+        raise BadArguments(f"{len(old)} would go, and in --to {len(urls)} would come: {come}")
     given = [*old, *urls, *(url for each in urls.values() for url in each)]
     if twice := next((each for each in given if given.count(each) > 1), None):
-        raise BadArguments(f"{twice} is given twice: a new member has a new name and new URLs")
+        raise BadArguments(f"{twice} is given twice: each member has its own name and URLs")
     pairs = zip(old, urls.items(), strict=True)
     return [Replacement(goes, name, tuple(its)) for goes, (name, its) in pairs]
 
@@ -90,13 +88,40 @@ def check_plan(plan: Sequence[Replacement], members: Sequence[Member]) -> None:
         old, new = each.old_in(members), each.new_in(members)
         if old is None and (new is None or new.isLearner):
             names = ", ".join(member.name or f"{member.ID:x}" for member in members)
-            raise Failure(f"no member is named {each.old}: there are {names}")
+            raise Failure(
+                f"no member is named {each.old}: there are {names}\n"
+                f"If it was removed, leave it out, and add {each.name} with `member add`."
+            )
         if old is not None and (old.isLearner or going.count(old) > 1):
             raise Failure(f"{each.old} is a learner, or is given twice: only voters are replaced")
         if new is not None and new.name not in ("", each.name):
-            raise Failure(f"the peer URL of {each.name} is that of the member {new.name}")
+            raise Failure(
+                f"the peer URL of {each.name} is that of the member {new.name}\n"
+                "Give another URL; or that name, if it is the new member."
+            )
         if any(member.name == each.name and member != new for member in members):
             raise Failure(f"a member is named {each.name} already")
+    for member in members:
+        if not member.name and not any(each.new_in([member]) for each in plan):
+            raise Failure(
+                f"the member at {', '.join(member.peerURLs)} has not started\n"
+                f"Start it, or give it up: member remove {member.ID:x}"
+            )
+
+
+def check_size(plan: Sequence[Replacement], members: Sequence[Member]) -> None:
+    """Raise ``Failure`` if the plan would only remove a voter, and leave an even number.
+
+    After a break a new member may be a voter already, but then the number is even before.
+    """
+    voters = [member for member in members if not member.isLearner]
+    removed = [each for each in plan if each.old_in(voters) and each.new_in(voters)]
+    if removed and (len(voters) - len(removed)) % 2 == 0:
+        old, new = removed[0].old, removed[0].name
+        raise Failure(
+            f"{new} is a voter already: without {old}, {len(voters) - len(removed)} would be left\n"
+            f"If that is what you want, remove {old} with `member remove`."
+        )
 
 
 def next_step(plan: Sequence[Replacement], members: Sequence[Member], leader: int) -> Step | None:

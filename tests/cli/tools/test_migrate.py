@@ -3,7 +3,13 @@
 import pytest
 
 from etcd_pinwheel.cli.exits import Failure
-from etcd_pinwheel.cli.tools.migrate.steps import Action, check_plan, next_step, replacements
+from etcd_pinwheel.cli.tools.migrate.steps import (
+    Action,
+    check_plan,
+    check_size,
+    next_step,
+    replacements,
+)
 from etcd_pinwheel.protos.etcdserverpb import Member
 
 PLAN = replacements(["a", "2"], "d=http://d:1,e=http://e:1, e=https://e:2,")
@@ -37,6 +43,7 @@ def members(written):
 )
 def test_the_next_step_follows_from_the_members(there, leader, expected):
     check_plan(PLAN, members(there))
+    check_size(PLAN, members(there))
     step = next_step(PLAN, members(there), leader)
     assert (step and (step.action, step.of.name)) == expected
 
@@ -44,12 +51,12 @@ def test_the_next_step_follows_from_the_members(there, leader, expected):
 @pytest.mark.parametrize(
     ("old", "to", "there", "text"),
     [
-        ("", "", "a", r"as many members that go \(0\)"),
-        ("a b", "d=http://d:1", "a b", r"that go \(2\) as members that come \(1\)"),
-        ("a", "http://d:1", "a", "is no name with a peer URL"),
-        ("a", "d=d:1", "a", "is no name with a peer URL"),
-        ("a", "d=http://d", "a", "is no name with a peer URL"),
-        ("a", "d=http://d:99999", "a", "is no name with a peer URL"),
+        ("", "", "a", "0 would go, and in --to 0 would come: none"),
+        ("a b", "d=http://d:1", "a b", "2 would go, and in --to 1 would come: d"),
+        ("a", "http://d:1", "a", "in --to is not like"),
+        ("a", "d=d:1", "a", "in --to is not like"),
+        ("a", "d=http://d", "a", "in --to is not like"),
+        ("a", "d=http://d:99999", "a", "in --to is not like"),
         ("a", "a=http://d:1", "a", "a is given twice"),
         ("a b", "d=http://d:1,e=http://d:1", "a b", "http://d:1 is given twice"),
         ("x", "d=http://d:1", "a b", "no member is named x: there are a, b"),
@@ -57,8 +64,15 @@ def test_the_next_step_follows_from_the_members(there, leader, expected):
         ("b", "d=http://d:1", "a b-", "b is a learner"),
         ("a", "d=http://b:1", "a b", "the peer URL of d is that of the member b"),
         ("a", "b=http://d:1", "a b", "a member is named b already"),
+        ("a", "d=http://d:1", "a e?-", "http://e:1 has not started\n.*member remove 5"),
+        ("a", "b=http://b:1", "a b c", "b is a voter already: without a, 2 would be left"),
     ],
 )
 def test_a_plan_that_does_not_fit_is_refused(old, to, there, text):
+    def check():
+        plan = replacements(old.split(), to)
+        check_plan(plan, members(there))
+        check_size(plan, members(there))
+
     with pytest.raises(Failure, match=text):
-        check_plan(replacements(old.split(), to), members(there))
+        check()
