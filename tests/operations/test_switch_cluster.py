@@ -92,6 +92,8 @@ def test_nothing_is_lost(direct: Client, other: Client) -> None:
             process.stdin.write("\n")
             process.stdin.flush()
             assert "Stop the writers" in read_until_asked(process)
+        direct.put("app/brief")  # the keys are the same before and after these two
+        direct.delete("app/brief")
         said, _ = process.communicate("\n", timeout=60)
         assert said == "Start the writers with the new cluster. Nothing was lost.\n"
     expected = {f"app/{number}": str(number) for number in written if number % 3}

@@ -135,10 +135,14 @@ class AsyncMirrorMaker:
         deadline = monotonic() + seconds
         self._check_open()
         target = await self._target(min(seconds, self._streams.call.timeout_seconds))
-        while not self._has(target):
+        rest_seconds = min(ASK_SECONDS, seconds / 2)
+        reached, since = self._meter.reached, monotonic()
+        while not self._has(target, is_at_rest=monotonic() - since >= rest_seconds):
             if (watch := self._watch) is not None:
                 await watch.request_progress()
-            await self._next_news(deadline)
+            await self._next_news(deadline, rest_seconds)
+            if self._meter.reached != reached:
+                reached, since = self._meter.reached, monotonic()
 
     @shielded
     async def wait(self, timeout: float | None = None) -> None:
@@ -210,13 +214,13 @@ class AsyncMirrorMaker:
             raise InvalidArgument(f"it is not open: {self!r}")
         self._streams.check_process()
 
-    async def _next_news(self, deadline: float) -> None:
+    async def _next_news(self, deadline: float, most_seconds: float = ASK_SECONDS) -> None:
         with self._news:
             self._check_open()
             left = deadline - monotonic()
             if left <= 0:
                 raise WaitTimedOut(f"not in time: {self!r} {self.trouble}")
-            await self._news.wait(min(left, ASK_SECONDS))
+            await self._news.wait(min(left, most_seconds))
 
     # In the background
 
@@ -455,11 +459,12 @@ class AsyncMirrorMaker:
             keys -= await self._source.count(prefix, revision=found.revision)
         return _Target(found.revision, found[0].mod_revision if found else 0, keys)
 
-    def _has(self, target: _Target) -> bool:
+    def _has(self, target: _Target, *, is_at_rest: bool) -> bool:
         """Whether the destination has everything of that.
 
         No event may tell so, if the last writes were deletions or elsewhere. But if it has all
-        puts, and as many keys, then it has all deletions, too.
+        puts, and as many keys, then it has all deletions, too. That counts only once the mirror is
+        at rest: a key that was put and deleted again may still be on its way.
         """
         with self._news:
             progress = self._copy.progress
@@ -467,7 +472,7 @@ class AsyncMirrorMaker:
                 return False
             reached = self._meter.reached
             return reached >= target.revision or (
-                reached >= target.changed_at and progress.keys == target.keys
+                is_at_rest and reached >= target.changed_at and progress.keys == target.keys
             )
 
     def _report(self, trouble: EtcdError) -> None:

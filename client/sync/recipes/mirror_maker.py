@@ -136,10 +136,14 @@ class MirrorMaker:
         deadline = monotonic() + seconds
         self._check_open()
         target = self._target(min(seconds, self._streams.call.timeout_seconds))
-        while not self._has(target):
+        rest_seconds = min(ASK_SECONDS, seconds / 2)
+        reached, since = self._meter.reached, monotonic()
+        while not self._has(target, is_at_rest=monotonic() - since >= rest_seconds):
             if (watch := self._watch) is not None:
                 watch.request_progress()
-            self._next_news(deadline)
+            self._next_news(deadline, rest_seconds)
+            if self._meter.reached != reached:
+                reached, since = self._meter.reached, monotonic()
 
     @shielded
     def wait(self, timeout: float | None = None) -> None:
@@ -211,13 +215,13 @@ class MirrorMaker:
             raise InvalidArgument(f"it is not open: {self!r}")
         self._streams.check_process()
 
-    def _next_news(self, deadline: float) -> None:
+    def _next_news(self, deadline: float, most_seconds: float = ASK_SECONDS) -> None:
         with self._news:
             self._check_open()
             left = deadline - monotonic()
             if left <= 0:
                 raise WaitTimedOut(f"not in time: {self!r} {self.trouble}")
-            self._news.wait(min(left, ASK_SECONDS))
+            self._news.wait(min(left, most_seconds))
 
     # In the background
 
@@ -452,11 +456,12 @@ class MirrorMaker:
             keys -= self._source.count(prefix, revision=found.revision)
         return _Target(found.revision, found[0].mod_revision if found else 0, keys)
 
-    def _has(self, target: _Target) -> bool:
+    def _has(self, target: _Target, *, is_at_rest: bool) -> bool:
         """Whether the destination has everything of that.
 
         No event may tell so, if the last writes were deletions or elsewhere. But if it has all
-        puts, and as many keys, then it has all deletions, too.
+        puts, and as many keys, then it has all deletions, too. That counts only once the mirror is
+        at rest: a key that was put and deleted again may still be on its way.
         """
         with self._news:
             progress = self._copy.progress
@@ -464,7 +469,7 @@ class MirrorMaker:
                 return False
             reached = self._meter.reached
             return reached >= target.revision or (
-                reached >= target.changed_at and progress.keys == target.keys
+                is_at_rest and reached >= target.changed_at and progress.keys == target.keys
             )
 
     def _report(self, trouble: EtcdError) -> None:
