@@ -27,6 +27,7 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     names = [each.name for each in CASES]
     parser.add_argument("--only", nargs="+", choices=names, help="some of the cases")
     parser.add_argument("--etcd", action="store_true", help="on the real etcd instead of ours")
+    parser.add_argument("--mixed", action="store_true", help="the new member is of the other kind")
     parser.add_argument(
         "--write-docs", action="store_true", help="bring docs/benchmarks/membership.md up to date"
     )
@@ -37,6 +38,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = arguments(argv)
     console = report.console()
     binary = etcd_binary() if options.etcd else None
+    newcomer = etcd_binary() if options.etcd != options.mixed else None
     chosen = [each for each in CASES if not options.only or each.name in options.only]
     facts = report.machine()
     runs: Runs = {}
@@ -45,7 +47,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         for case in chosen:
             for kind in (VOTER, LEARNER, CHECKED):
                 progress.update(task, description=f"{case.name}, {kind}")
-                runs[case.name, kind] = run(case, kind, binary)
+                runs[case.name, kind] = run(case, kind, binary, newcomer)
                 progress.advance(task)
     section = table(chosen, runs)
     report.show(console, [section])
@@ -60,10 +62,12 @@ def main(argv: Sequence[str] | None = None) -> int:
     return 0
 
 
-def run(case: Case, kind: str, binary: Path | None) -> Record:
-    """Run one case once."""
+def run(case: Case, kind: str, binary: Path | None, newcomer: Path | None) -> Record:
+    """Run one case once, with these programs for the cluster and the new member."""
     flags = (*case.flags, *(() if kind == CHECKED else UNCHECKED))
-    with testbed(case.size, flags, as_learner=kind == LEARNER, binary=binary) as bed:
+    with testbed(
+        case.size, flags, as_learner=kind == LEARNER, binary=binary, newcomer=newcomer
+    ) as bed:
         case.steps(bed)
     return bed.record
 

@@ -92,7 +92,11 @@ class Record:
 class Testbed:
     """The cluster of a case, and the member that is added."""
 
-    def __init__(self, cluster: LocalCluster, record: Record, *, as_learner: bool) -> None:
+    def __init__(
+        self, cluster: LocalCluster, record: Record, *, as_learner: bool, newcomer: Path | None
+    ) -> None:
+        """``newcomer`` is the program of the new member; None: the bundled server."""
+        self._program = newcomer
         self.cluster = cluster
         self.record = record
         self.as_learner = as_learner
@@ -135,7 +139,9 @@ class Testbed:
         """Add a member and start it; return whether the cluster accepted it."""
         add = self.cluster.add_learner if self.as_learner else self.cluster.add_member
         try:
-            self.newcomer_process = add(start=False, timeout_seconds=CHANGE_TIMEOUT_SECONDS)
+            self.newcomer_process = add(
+                start=False, timeout_seconds=CHANGE_TIMEOUT_SECONDS, binary=self._program
+            )
         except LocalMemberError as error:
             self.record.refused = _reason(error)
             return False
@@ -188,7 +194,7 @@ def _reason(error: Exception) -> str:
 
 @contextmanager
 def testbed(
-    size: int, flags: Sequence[str], *, as_learner: bool, binary: Path | None
+    size: int, flags: Sequence[str], *, as_learner: bool, binary: Path | None, newcomer: Path | None
 ) -> Iterator[Testbed]:
     """Run a cluster under load until the block ends; then the record is complete."""
     with LocalCluster(
@@ -198,7 +204,7 @@ def testbed(
         record = Record()
         first_term = _term(cluster)
         done = threading.Event()
-        bed = Testbed(cluster, record, as_learner=as_learner)
+        bed = Testbed(cluster, record, as_learner=as_learner, newcomer=newcomer)
         watched = [
             threading.Thread(target=_write, args=(cluster.endpoints, record, done)),
             threading.Thread(target=_look, args=(bed, done)),

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
+from ...protos.errors import Refused
 from ...protos.etcdserverpb import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
 from ..apply.membership import Membership
 from ..cluster.membership import ClusterMember
@@ -20,6 +24,8 @@ from ..services.learner_promotion import LearnerPromotion
 from ..services.lease_renewal import LeaseRenewal
 from ..services.reads import Reads
 from ..services.removal import Removal
+
+_QUORUM_SECONDS: Final = 0.5
 
 
 class PeerMessages:
@@ -111,6 +117,10 @@ class PeerMessages:
         return await self._promotion.promote_as_leader(learner)
 
     async def is_downgrading(self) -> bool:
-        """Return whether a downgrade is in progress."""
-        await self._reads.barrier()
+        """Return whether a downgrade is in progress; without a quorum, as far as is known here.
+
+        An etcd that joins waits for the answer, and may be what the quorum lacks.
+        """
+        with suppress(TimeoutError, Refused):
+            await asyncio.wait_for(self._reads.barrier(), _QUORUM_SECONDS)
         return bool(self._membership.downgrade_target)

@@ -110,5 +110,5 @@ class Receiver(Protocol):
         ...
 
     async def is_downgrading(self) -> bool:
-        """Return whether a downgrade is in progress, as a linearizable read."""
+        """Return whether a downgrade is in progress."""
         ...

@@ -150,6 +150,7 @@ def test_it_starts_nothing_and_goes_on_after_a_break():
         )
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("trouble", "text"),
     [
@@ -176,6 +177,7 @@ def test_nothing_is_changed_in_a_cluster_that_is_not_well(trouble, text):
         assert len(client.members.list()) == 3
 
 
+@pytest.mark.exhaustive
 def test_a_member_that_is_started_wrongly_is_not_promoted():
     with ExitStack() as stack:
         (old,) = stack.enter_context(LocalCluster(*QUICK, size=1))

@@ -18,6 +18,8 @@ from mixed_clusters import (
 )
 from real_etcds import release
 
+from benchmarks.membership.__main__ import LEARNER, run
+from benchmarks.membership.cases import CASES
 from etcd_pinwheel import Client, Refused, delete, put
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
 from tests.client.waiting import wait_until
@@ -95,6 +97,7 @@ def test_an_etcd_joins_under_a_bundled_leader(etcd):
         assert_alike(cluster)
 
 
+@pytest.mark.exhaustive
 def test_users_travel_in_snapshots_both_ways(newest):
     with LocalCluster(*QUICK, *short_log(newest), "--bcrypt-cost=4", binaries=[newest]) as cluster:
         for binary in (None, newest):
@@ -120,6 +123,7 @@ def test_a_cluster_of_3_4_is_refused_before_anything_is_written():
             etcd.put("still", "alive")
 
 
+@pytest.mark.exhaustive
 def test_a_founder_of_3_4_that_starts_later_gets_no_entry():
     cluster = LocalCluster(*QUICK, binaries=[None, None, release("3.4").etcd])
     *ours, old = cluster
@@ -182,3 +186,22 @@ def test_300_megabytes_are_converted_both_ways_while_others_are_served(newest):
 def test_binaries_that_do_not_fit_are_refused(wrong):
     with pytest.raises(LocalMemberError, match="binaries "):
         LocalCluster(**wrong)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("is_in_etcd", [False, True], ids=["an etcd in ours", "ours in etcd"])
+def test_a_learner_on_the_leaders_side_of_a_partition_costs_no_quorum(newest, is_in_etcd):
+    """The case "2 + 2" of etcd's design of learners; benchmarks/membership has the others."""
+    case = next(each for each in CASES if each.name == "2 + 2")
+    programs = (newest, None) if is_in_etcd else (None, newest)
+    record = run(case, LEARNER, *programs)
+    assert (record.undone, record.elections > 0) == ("yes", True)
+
+
+@pytest.mark.exhaustive
+def test_a_second_voter_of_the_other_kind_brings_the_quorum_back(newest):
+    with LocalCluster(*QUICK, binaries=[None]) as cluster:
+        second = cluster.add_member(binary=newest, start=False)
+        assert wait_until(lambda: cluster.leader() is None, SECONDS)
+        second.start()
+        assert "failed to get downgrade enabled status" not in second.output

@@ -93,6 +93,7 @@ def test_a_follower_passes_on_promotions_and_their_refusals(etcd):
                 root.auth.disable()
 
 
+@pytest.mark.exhaustive
 def test_users_are_the_same_everywhere(etcd):
     flags = (*QUICK, "--bcrypt-cost=4", "--auto-compaction-retention=1s")
     with LocalCluster(*flags, binaries=[None, etcd]) as cluster:
@@ -198,6 +199,7 @@ def checking(etcd):
     return tuple(f"--experimental-{each}" for each in former), ours
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("leader", [0, 1], ids=["ours leads", "etcd leads"])
 @pytest.mark.parametrize("check", ["periodic", "compactions"])
 def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, check):
@@ -227,6 +229,7 @@ def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, chec
         assert found & {(AlarmType.CORRUPT, each) for each in named}
 
 
+@pytest.mark.exhaustive
 def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
     with LocalCluster(*QUICK[:2], "--election-timeout=500", binaries=[newest]) as cluster:
         flags = ("--standby-failover=1s", "--learner-promote-healthy=100ms")
@@ -259,6 +262,7 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
         assert_alike(cluster)
 
 
+@pytest.mark.exhaustive
 def test_both_kinds_go_back_to_the_former_release(newest):
     """etcd's program is replaced, the bundled one only restarted."""
     former = release("3.6").etcd
@@ -286,6 +290,7 @@ def test_both_kinds_go_back_to_the_former_release(newest):
         assert_alike(cluster)
 
 
+@pytest.mark.exhaustive
 def test_members_of_both_kinds_check_each_others_certificates(newest, tmp_path):
     authority = sign(tmp_path, "authority")
 
