@@ -12,7 +12,7 @@ from typing import Final
 from google.protobuf.message import DecodeError, Message
 
 from ...protos import errors
-from ...protos.errors import Refusal, Refused
+from ...protos.errors import Refused
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.leasepb import LeaseInternalRequest, LeaseInternalResponse
 from ..cluster.membership import members_to_json
@@ -24,18 +24,6 @@ from .headers import CLUSTER_ID, Rejected
 
 NOT_FOUND: Final = Response.saying(HTTPStatus.NOT_FOUND, "404 page not found")
 _JSON: Final = {"content-type": "application/json"}
-
-_IN_ETCDS_WORDS: Final[Mapping[Refusal, tuple[int, str]]] = {
-    errors.LEASE_NOT_FOUND: (HTTPStatus.NOT_FOUND, "lease not found"),
-    errors.MEMBER_NOT_FOUND: (HTTPStatus.NOT_FOUND, "membership: ID not found"),
-    errors.NOT_A_LEARNER: (
-        HTTPStatus.PRECONDITION_FAILED,
-        "membership: can only promote a learner member",
-    ),
-    errors.LEARNER_NOT_READY: (HTTPStatus.PRECONDITION_FAILED, errors.LEARNER_NOT_READY.text),
-    errors.TIMEOUT_APPLIED_INDEX: (HTTPStatus.REQUEST_TIMEOUT, errors.TIMEOUT_APPLIED_INDEX.text),
-}
-"""What an etcd tells its client about. After any other refusal it asks again until its timeout."""
 
 Answer = Callable[[Request, bytes], Awaitable[Response]]
 
@@ -85,7 +73,7 @@ class Answers:
             return await answer(request, body)
         except Refused as refused:
             other = HTTPStatus.BAD_REQUEST, refused.refusal.text
-            return Response.saying(*_IN_ETCDS_WORDS.get(refused.refusal, other))
+            return Response.saying(*questions.IN_ETCDS_WORDS.get(refused.refusal, other))
         except DecodeError:
             raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
         finally:

@@ -1,4 +1,4 @@
-"""What members say about themselves in the headers of their requests, and whom that admits.
+"""What members say about themselves in the headers of their requests, and who is admitted.
 
 Ids are hexadecimal. Statuses and texts of refusals are etcd's, whose members compare them. None is
 403: an etcd that gets it for a message takes itself for removed, and stops.

@@ -15,7 +15,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from ...protos import errors
-from ...protos.errors import LEASE_NOT_FOUND, MEMBER_NOT_FOUND, Refusal, Refused
+from ...protos.errors import Refusal, Refused
 from ...protos.etcdserverpb import (
     LeaseKeepAliveRequest,
     LeaseKeepAliveResponse,
@@ -45,11 +45,27 @@ DOWNGRADE: Final = Request("GET", "/downgrade/enabled")
 ANEW: Final = "anew"
 """In the question for a hash, which etcd ignores: of the store as it is, not of a compaction."""
 
-_REFUSALS: Final[Mapping[str, Refusal]] = {
-    each.text.removeprefix("etcdserver: "): each
-    for each in vars(errors).values()
-    if isinstance(each, Refusal)
+IN_ETCDS_WORDS: Final[Mapping[Refusal, tuple[int, str]]] = {
+    errors.LEASE_NOT_FOUND: (HTTPStatus.NOT_FOUND, "lease not found"),
+    errors.MEMBER_NOT_FOUND: (HTTPStatus.NOT_FOUND, "membership: ID not found"),
+    errors.NOT_A_LEARNER: (
+        HTTPStatus.PRECONDITION_FAILED,
+        "membership: can only promote a learner member",
+    ),
+    errors.LEARNER_NOT_READY: (HTTPStatus.PRECONDITION_FAILED, errors.LEARNER_NOT_READY.text),
+    errors.TIMEOUT_APPLIED_INDEX: (HTTPStatus.REQUEST_TIMEOUT, errors.TIMEOUT_APPLIED_INDEX.text),
 }
+"""What an etcd tells its client about. After any other refusal it asks again until its timeout."""
+_REFUSALS: Final[Mapping[str, Refusal]] = {
+    **{
+        text: each
+        for each in vars(errors).values()
+        if isinstance(each, Refusal)
+        for text in (each.text, each.text.removeprefix("etcdserver: "))
+    },
+    **{text: refusal for refusal, (_, text) in IN_ETCDS_WORDS.items()},
+}
+"""By their texts. The status is not enough: a 404 of a proxy must not end a lease."""
 
 
 class Questions:
@@ -80,7 +96,7 @@ class Questions:
             if self._is_bundled() and (renewed := await self._renewals.renew(lease_id)):
                 return renewed
             response = await self._in_turn(RENEWAL, body, losses)
-        with _reading(response, LEASE_NOT_FOUND):
+        with _reading(response):
             ttl_seconds: int = LeaseKeepAliveResponse.FromString(response.body).TTL
         return ttl_seconds
 
@@ -90,7 +106,7 @@ class Questions:
         """Return how long a lease has left at the leader."""
         body = LeaseInternalRequest(LeaseTimeToLiveRequest=request).SerializeToString()
         response = await self._ask(TIME_TO_LIVE, body, timeout_seconds)
-        with _reading(response, LEASE_NOT_FOUND):
+        with _reading(response):
             return LeaseInternalResponse.FromString(response.body).LeaseTimeToLiveResponse
 
     async def hash_kv(self, revision: int, timeout_seconds: float, *, anew: bool) -> KVHash:
@@ -117,7 +133,7 @@ class Questions:
         headers = {"authorization": token} if token else {}
         request = Request(PROMOTION.method, f"{PROMOTION.path}{learner}", headers)
         response = await self._ask(request, b"", timeout_seconds)
-        with _reading(response, MEMBER_NOT_FOUND):
+        with _reading(response):
             return members_from_json(response.body)
 
     async def _ask(self, request: Request, body: bytes, timeout_seconds: float) -> Response:
@@ -133,17 +149,11 @@ class Questions:
 
 
 @contextmanager
-def _reading(response: Response, not_found: Refusal | None = None) -> Iterator[None]:
-    """Raise for an answer that is a refusal, or that the block cannot read.
-
-    etcd's texts are those of its API, behind the name of one of its packages or none.
-    """
-    if response.status == HTTPStatus.NOT_FOUND and not_found and "page" not in response.text:
-        raise Refused(not_found)
+def _reading(response: Response) -> Iterator[None]:
+    """Raise for an answer that is a refusal, or that the block cannot read."""
     if response.status != HTTPStatus.OK:
-        text = response.text.removeprefix("etcdserver: ").removeprefix("membership: ")
-        if text in _REFUSALS:
-            raise Refused(_REFUSALS[text])
+        if response.text in _REFUSALS:
+            raise Refused(_REFUSALS[response.text])
         raise PeerUnreachable(f"it answers {response}")
     try:
         yield

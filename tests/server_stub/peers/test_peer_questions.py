@@ -87,6 +87,7 @@ async def test_an_etcd_asks_in_its_own_way(make):
     ("refusal", "status"),
     [
         (errors.MEMBER_NOT_FOUND, 404),
+        (errors.LEASE_NOT_FOUND, 404),
         (errors.NOT_A_LEARNER, 412),
         (errors.LEARNER_NOT_READY, 412),
         (errors.NOT_ENOUGH_STARTED, 400),
