@@ -105,9 +105,8 @@ class Reader:
             return self._class(value)
         if inspect.isfunction(value):
             return self._spelling.signature(value, names_of(value.__module__))
-        declared = evaluate(
-            vars(module).get("__annotations__", {}).get(name), names_of(module.__name__)
-        )
+        home = _home(name, value)  # a module that only passes it on has no annotation
+        declared = evaluate(import_module(home).__annotations__[name], names_of(home))
         return self._spelling.type(*get_args(declared) or [type(value)])  # without Final
 
     def _class(self, kind: type, path: tuple[type, ...] = ()) -> Table:
