@@ -97,19 +97,16 @@ class Membership:
         if is_demotion(change) and not is_known_to_all(change, self.cluster.members):
             raise Refused(MEMBER_EXISTS)  # as the etcd among them does
         if change.type == raftpb.ConfChangeRemoveNode:
-            if self._is_last_voter(member):
+            if self.cluster.is_last_voter(member.id):
                 raise Refused(NOT_ENOUGH_STARTED)
         elif change.type == raftpb.ConfChangeUpdateNode:
             self._refuse_known_urls(ClusterMember.from_json(change.context))
         elif change.type == raftpb.ConfChangeAddNode and not member.is_learner:
             raise Refused(NOT_A_LEARNER)
         elif change.type == raftpb.ConfChangeAddLearnerNode and (
-            member.is_learner or self._is_last_voter(member)
+            member.is_learner or self.cluster.is_last_voter(member.id)
         ):
             raise Refused(NOT_A_VOTER)
-
-    def _is_last_voter(self, member: ClusterMember) -> bool:
-        return [each for each in self.cluster.members if not each.is_learner] == [member]
 
     def _validate_addition(self, change: raftpb.ConfChange) -> None:
         if self.cluster.member(change.node_id) is not None:

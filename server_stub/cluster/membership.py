@@ -156,6 +156,10 @@ class Cluster:
         """Return the voters, without the member of this id."""
         return [each for each in self.members if not each.is_learner and each.id != own_id]
 
+    def is_last_voter(self, member_id: int) -> bool:
+        """Return whether the member of this id votes, and no other does."""
+        return [each.id for each in self.members if not each.is_learner] == [member_id]
+
     def with_member(self, member: ClusterMember) -> Cluster:
         """Return the cluster with ``member`` added, or replacing the one with its id."""
         others = [each for each in self.members if each.id != member.id]

@@ -57,10 +57,8 @@ class Reconfiguration:
 
     async def remove(self, removed: int) -> None:
         """Remove a member for good. Raises ``Refused``."""
-        voters = [each.id for each in self._membership.cluster.members if not each.is_learner]
-        if voters == [
-            removed
-        ]:  # before it is in the log: an etcd that is a learner would die of it
+        # Before it is in the log: an etcd that is a learner would die of it
+        if self._membership.cluster.is_last_voter(removed):
             raise Refused(NOT_ENOUGH_STARTED)
         await self.propose(removing(removed), partial(check_removal, removed=removed))
 
