@@ -225,6 +225,7 @@ class Member:
             membership,
             self.reconfiguration,
             peers,
+            self.kinds,
             clock,
             timeout_seconds=settings.request_timeout_seconds,
         )

@@ -32,6 +32,7 @@ class LearnerPromotion:
         membership: Membership,
         reconfiguration: Reconfiguration,
         peers: Peers,
+        kinds: MemberKinds,
         clock: Callable[[], float],
         *,
         timeout_seconds: float,
@@ -40,7 +41,7 @@ class LearnerPromotion:
         self._membership = membership
         self._reconfiguration = reconfiguration
         self._peers = peers
-        self._kinds = MemberKinds(raft.id, membership, peers)
+        self._kinds = kinds
         self._clock = clock
         self._timeout_seconds = timeout_seconds
         self.promoted = 0

@@ -38,6 +38,7 @@ from etcd_pinwheel.server_stub.cluster.membership import (
 from etcd_pinwheel.server_stub.config import Settings
 from etcd_pinwheel.server_stub.peers.receiver import PeerUnreachable
 from etcd_pinwheel.server_stub.services.learner_promotion import LearnerPromotion
+from etcd_pinwheel.server_stub.services.member_kinds import MemberKinds
 from etcd_pinwheel.server_stub.services.reconfiguration import Reconfiguration
 from tests.memory_backend import MemoryBackend
 
@@ -90,6 +91,7 @@ class Site:
             self.membership,
             self.sites[own_id],
             fake,
+            MemberKinds(own_id, self.membership, fake),
             self._clock,
             timeout_seconds=self.settings.request_timeout_seconds,
         )
