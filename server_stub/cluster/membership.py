@@ -86,17 +86,6 @@ class ClusterMember:
             isLearner=self.is_learner,
         )
 
-    @classmethod
-    def from_proto(cls, member: etcdserverpb.Member) -> ClusterMember:
-        """Return the member that a message of the Cluster service describes."""
-        return cls(
-            id=member.ID,
-            peer_urls=tuple(member.peerURLs),
-            name=member.name,
-            client_urls=tuple(member.clientURLs),
-            is_learner=member.isLearner,
-        )
-
 
 def members_to_json(members: Iterable[ClusterMember]) -> bytes:
     """Encode a list of members, as they tell each other."""
