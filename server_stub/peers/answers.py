@@ -20,10 +20,9 @@ from ..version import versions_of
 from . import questions, renewals
 from .connection import Connection, Request, Response
 from .context import TransportContext
-from .headers import CLUSTER_ID, Rejected
+from .headers import CLUSTER_ID, JSON, PROTOBUF, Rejected
 
 NOT_FOUND: Final = Response.saying(HTTPStatus.NOT_FOUND, "404 page not found")
-_JSON: Final = {"content-type": "application/json"}
 
 Answer = Callable[[Request, bytes], Awaitable[Response]]
 
@@ -84,7 +83,7 @@ class Answers:
 
     async def _members(self, request: Request, body: bytes) -> Response:
         members = self._context.receiver.cluster_info().members
-        return Response(HTTPStatus.OK, members_to_json(members), _JSON)
+        return Response(HTTPStatus.OK, members_to_json(members), JSON)
 
     async def _version(self, request: Request, body: bytes) -> Response:
         cluster_version = self._context.receiver.cluster_info().version
@@ -135,12 +134,12 @@ class Answers:
         # A bundled member names the cluster. It has checked its client, who may have no token.
         if CLUSTER_ID not in request.headers:
             await receiver.check_root(request.headers.get("authorization", ""))
-        return Response(HTTPStatus.OK, members_to_json(await receiver.promote(int(learner))), _JSON)
+        return Response(HTTPStatus.OK, members_to_json(await receiver.promote(int(learner))), JSON)
 
 
 def _json(value: object) -> Response:
-    return Response(HTTPStatus.OK, json.dumps(value, separators=(",", ":")).encode(), _JSON)
+    return Response(HTTPStatus.OK, json.dumps(value, separators=(",", ":")).encode(), JSON)
 
 
 def _protobuf(message: Message) -> Response:
-    return Response(HTTPStatus.OK, message.SerializeToString(), questions.RENEWAL.headers)
+    return Response(HTTPStatus.OK, message.SerializeToString(), PROTOBUF)

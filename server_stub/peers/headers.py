@@ -23,6 +23,8 @@ _PRODUCT: Final = "etcd-pinwheel"
 _MAX_URLS: Final = 16
 OF_A_STRANGER: Final = {"user-agent": _PRODUCT}
 """The headers of a server that has no id yet."""
+JSON: Final = {"content-type": "application/json"}
+PROTOBUF: Final = {"content-type": "application/protobuf"}
 
 Headers = Mapping[str, str]
 """By their names in lower case."""

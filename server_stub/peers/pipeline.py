@@ -10,9 +10,10 @@ from ..raft.messages import Message
 from .calls import Calls, within
 from .connection import Request
 from .context import TransportContext
+from .headers import PROTOBUF
 from .receiver import PeerUnreachable
 
-MESSAGE: Final = Request("POST", "/raft", {"content-type": "application/protobuf"})
+MESSAGE: Final = Request("POST", "/raft", PROTOBUF)
 _AT_ONCE: Final = 4
 """Requests under way, as in etcd. They may overtake each other, which Raft allows."""
 

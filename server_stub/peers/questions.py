@@ -28,17 +28,16 @@ from ..mvcc.hashing import KVHash
 from .calls import Calls, within
 from .connection import Request, Response
 from .context import TransportContext
+from .headers import JSON, PROTOBUF
 from .receiver import PeerUnreachable
 from .renewals import Renewals
-
-_PROTOBUF: Final = {"content-type": "application/protobuf"}
 
 PROBING: Final = Request("GET", "/raft/probing")
 MEMBERS: Final = Request("GET", "/members")
 VERSION: Final = Request("GET", "/version")
-HASH_KV: Final = Request("GET", "/members/hashkv", {"content-type": "application/json"})
-RENEWAL: Final = Request("POST", "/leases", _PROTOBUF)
-TIME_TO_LIVE: Final = Request("POST", "/leases/internal", _PROTOBUF)
+HASH_KV: Final = Request("GET", "/members/hashkv", JSON)
+RENEWAL: Final = Request("POST", "/leases", PROTOBUF)
+TIME_TO_LIVE: Final = Request("POST", "/leases/internal", PROTOBUF)
 PROMOTION: Final = Request("POST", "/members/promote/")
 """The learner's id follows, in decimal, unlike all other ids."""
 DOWNGRADE: Final = Request("GET", "/downgrade/enabled")
