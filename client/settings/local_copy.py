@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import json
-import os
-import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from ..copy_file import read_copy, write_copy
 from ..endpoints import PathLike
 from ..errors import SettingsError
 from .release import Layer, to_json
@@ -33,17 +31,7 @@ class LocalCopy:
         """Replace the copy; return whose it was, if it was of other settings. Raises OSError."""
         before, names = self._owner(), self._names(layers)
         named = {str(layer): {"release": n, "values": v} for layer, (n, v) in releases.items()}
-        self.path.parent.mkdir(parents=True, exist_ok=True)
-        file, name = tempfile.mkstemp(dir=self.path.parent, prefix=f".{self.path.name}.")
-        try:
-            with os.fdopen(file, "w", encoding="utf-8") as opened:
-                opened.write(to_json({_LAYERS: names, **named}))
-                opened.flush()
-                os.fsync(opened.fileno())
-            Path(name).replace(self.path)
-        except BaseException:
-            Path(name).unlink(missing_ok=True)
-            raise
+        write_copy(self.path, to_json({_LAYERS: names, **named}))
         return "" if before == names[-1] else before
 
     def _names(self, layers: Sequence[Layer]) -> list[str]:
@@ -51,7 +39,7 @@ class LocalCopy:
 
     def _owner(self) -> str:
         try:
-            return str(json.loads(self.path.read_text(encoding="utf-8"))[_LAYERS][-1])
+            return str(read_copy(self.path)[_LAYERS][-1])
         except (OSError, ValueError, TypeError, LookupError):
             return ""
 
@@ -61,7 +49,7 @@ class LocalCopy:
         Raises SettingsError if it cannot be read, or is of another application or environment.
         """
         try:
-            named = dict(json.loads(self.path.read_text(encoding="utf-8")))
+            named = read_copy(self.path)
             copied = [str(each) for each in named.pop(_LAYERS, ())]
             found = {layer: named[str(layer)] for layer in layers if str(layer) in named}
             releases = {layer: (int(f["release"]), dict(f["values"])) for layer, f in found.items()}
