@@ -195,8 +195,8 @@ def test_a_worker_waits_through_an_outage_that_ends_its_lease(own_server: LocalM
     with Client(own_server.endpoint, timeout=0.5) as etcd, ThreadPoolExecutor(1) as pool:
         job = etcd.queue("jobs").take(ttl=1, timeout=SOON)
         taking = pool.submit(job.open)
-        assert wait_until(lambda: job._lease is not None, SOON)
-        lease = job._lease
+        assert wait_until(lambda: job._claim.lease is not None, SOON)
+        lease = job._claim.lease
         assert lease is not None
         own_server.kill()
         assert wait_until(lease.lost.is_set, SOON)
