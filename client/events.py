@@ -230,6 +230,16 @@ def recipe_failing(what: str, reason: str) -> None:
     _emit("warning", "recipe_failing", (what, reason), what=what, reason=reason)
 
 
+def local_copy_used(what: str, path: str, reason: str) -> None:
+    """Report that a view shows its local copy, and why it cannot read from etcd."""
+    _emit("warning", "local_copy_used", (what, path), what=what, path=path, reason=reason)
+
+
+def local_copy_replaced(what: str, path: str, reason: str) -> None:
+    """Report that a local copy was written over a file that was corrupt, or another's."""
+    _emit("warning", "local_copy_replaced", (what, path), what=what, path=path, reason=reason)
+
+
 def threads_stand_still() -> None:
     """Report that nothing of this client goes on between the requests that the process serves.
 

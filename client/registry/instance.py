@@ -27,7 +27,8 @@ class Instance:
     """Its share of the picks, beside the weights of the others; 0: it gets none. Other programs
     may register fractions."""
     stale: bool = False
-    """Whether its registration is gone although it has not left; see :class:`.Services`."""
+    """Whether its registration is gone although it has not left, or it is known only from the local
+    copy; see :class:`.Services`."""
 
     def __post_init__(self) -> None:
         """Raise ValueError for what a caller could not use, whatever program has registered it."""

@@ -9,6 +9,10 @@ again by themselves, so after a while the two can be told apart. Until then:
   those are marked as stale.
 
 The time starts again when etcd was out of reach, because no instance could register then.
+
+The instances of a local copy are all shown as stale until etcd answers. A copy may be of any age,
+so those that etcd lacks then are dropped at once, as if the program had just started. Only if etcd
+has no instance at all, it may have lost them: then they count as vanished.
 """
 
 from __future__ import annotations
@@ -51,18 +55,30 @@ class LiveInstances:
         """For each id its registrations, by key, the latest one last: processes may share an id."""
         self._vanished: dict[str, tuple[Instance, float]] = {}
         """For each id that has not left, what it was, and when its last registration vanished."""
+        self.is_copy = False
+        """Whether it shows a local copy, because etcd has not answered yet."""
 
     @property
     def count(self) -> int:
         return len(self.revisions)
 
+    def start_from(self, copied: Iterable[Instance]) -> None:
+        """Show the instances of a local copy, until the first :meth:`replace`."""
+        self.values = {each.id: replace(each, stale=True) for each in copied}
+        self.is_copy = True
+
     def replace(self, kvs: Iterable[KeyValue], revision: int, now: float) -> list[Change[Instance]]:
-        is_first = not self.revision
+        is_first = not self.revision and not self.is_copy
         found = {text_of(kv.key): kv for kv in sorted(kvs, key=lambda kv: kv.mod_revision)}
         touched = [self._delete(key, now) for key in self.revisions.keys() - found.keys()]
         for kv in found.values():
             touched += self._put(kv, now)
         self.revision = revision
+        if self.is_copy:
+            self.is_copy = False
+            touched += self.values
+            if not self._registered:
+                self._vanished = {name: (each, now) for name, each in self.values.items()}
         changes = self._show(touched)
         return [] if is_first else changes
 

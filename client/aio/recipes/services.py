@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Container, Iterable, Mapping, Sequence
+from functools import partial
 from itertools import accumulate
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final, Literal
 
-from ...errors import NoInstances
+from ... import events
+from ...errors import EtcdError, NoInstances
 from ...lazy import LazyModule
+from ...policies.retries import is_temporary
 from ...registry.instance import Instance
 from ...registry.live_instances import LiveInstances
+from ...registry.local_copy import InstancesCopy, UnusableCopy
+from ...results import RangeResult
 from .. import drivers
 from ..drivers.background import Background
 from ..drivers.streams import AsyncStreams
-from .live_view import AsyncLiveView
+from ..drivers.waiting import run_blocking, shielded, sleep
+from .live_view import AsyncChanges, AsyncLiveView
 
 if TYPE_CHECKING:
     import grpc
@@ -23,6 +29,13 @@ if TYPE_CHECKING:
 else:
     grpc = LazyModule("grpc")
     channels = LazyModule(f"{drivers.__name__}.service_channel")
+
+START_SECONDS: Final = 1.0
+"""How long a view waits for etcd if it has a local copy to start from."""
+SAVE_PAUSE_SECONDS: Final = 1.0
+"""Between two writes of the copy: a deployment changes the instances many times a second."""
+SAVE_AGAIN_SECONDS: Final = 30.0
+"""After a write of the copy has failed."""
 
 
 class _Weighted:
@@ -39,13 +52,22 @@ class AsyncServices(AsyncLiveView[Instance]):
 
     It is a mapping from ids to instances, which follows the registry; use it in ``async with``.
     While etcd cannot be reached, the last known instances stay. When more than a share of them
-    vanishes at once without having left, they stay for some time too, marked as ``stale``.
+    vanishes at once without having left, they stay for some time too, marked as ``stale``. So
+    are those of a local copy, from which it starts if etcd cannot be reached.
     """
 
     _contents: LiveInstances
 
-    def __init__(self, streams: AsyncStreams, prefix: bytes, contents: LiveInstances) -> None:
+    def __init__(
+        self,
+        streams: AsyncStreams,
+        prefix: bytes,
+        contents: LiveInstances,
+        copy: InstancesCopy | None = None,
+    ) -> None:
         super().__init__(streams, prefix, contents)
+        self._copy = copy
+        self._what = f"instances of {contents.service}"
         self._random = Random()
         self._weighted: _Weighted | None = None
 
@@ -53,6 +75,13 @@ class AsyncServices(AsyncLiveView[Instance]):
     def instances(self) -> tuple[Instance, ...]:
         """All instances, in the order of their ids."""
         return tuple(instance for _, instance in sorted(self.snapshot().items()))
+
+    @property
+    def source(self) -> Literal["etcd", "copy"] | None:
+        """Where the instances come from: ``etcd`` or the local ``copy``; None: it is not open."""
+        if self._contents.is_copy:
+            return "copy"
+        return "etcd" if self.revision else None
 
     def pick(self, *, other_than: Container[str] = ()) -> Instance:
         """Return one instance at random, by weight.
@@ -102,3 +131,70 @@ class AsyncServices(AsyncLiveView[Instance]):
                 await listener(self.values())
 
         return self._streams.start(go_on)
+
+    @shielded
+    async def close(self) -> None:
+        """Stop following; iterations over changes end, and the last state stays readable."""
+        was_following = not self._watch_loop.is_over and not self._streams.is_forked
+        await super().close()
+        if was_following:
+            await self._save()
+
+    # The local copy
+
+    @property
+    def _has_contents(self) -> bool:
+        return self._contents.is_copy or super()._has_contents
+
+    def _covers(self, latest: RangeResult) -> bool:
+        return not self._contents.is_copy and super()._covers(latest)
+
+    async def _begin(self) -> None:
+        """Read the instances from etcd, or else from the copy."""
+        copied, why_not = None, ""
+        if self._copy is not None:
+            try:
+                copied = await run_blocking(self._copy.read)
+            except UnusableCopy as error:
+                why_not = str(error)
+        seconds = min(START_SECONDS, self._streams.call.timeout_seconds)
+        try:
+            await self._read(None if copied is None else seconds)
+        except EtcdError as error:
+            if why_not and is_temporary(error):
+                error.add_note(f"{self._what}: {why_not}")
+            if copied is None or not is_temporary(error):
+                raise
+            self._contents.start_from(copied)
+            self._on_trouble(error)
+        await self._save()
+
+    def _start(self) -> None:
+        if self._copy is not None:  # before it follows, so that no change is missed
+            self._watch_loop.start(partial(self._keep_copy, self.changes()))
+        super()._start()
+
+    def _on_trouble(self, error: EtcdError) -> None:
+        if self._copy is not None and self._contents.is_copy:
+            events.local_copy_used(self._what, str(self._copy.path), str(error))
+
+    async def _keep_copy(self, changes: AsyncChanges[Instance]) -> None:
+        """Save after changes; apart from the watch, which a slow disk must not hold up."""
+        while await changes.wait_and_clear(SAVE_AGAIN_SECONDS):
+            await self._save()
+            await sleep(SAVE_PAUSE_SECONDS)
+
+    async def _save(self) -> None:
+        """Write the copy, if there is news from etcd. Problems are reported, and not raised."""
+        copy = self._copy
+        if copy is None or self.source != "etcd":
+            return
+        copy.latest = self.snapshot()  # the same object until something changes
+        if copy.is_saved:
+            return
+        try:
+            if problem := await run_blocking(copy.save):
+                events.local_copy_replaced(self._what, str(copy.path), problem)
+        except (OSError, TypeError, ValueError) as error:
+            problem = f"the local copy {copy.path} cannot be written: {error}"
+            events.recipe_failing(self._what, problem)

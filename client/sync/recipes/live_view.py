@@ -12,7 +12,7 @@ from weakref import WeakSet
 
 from ...arguments import patience
 from ...clock import monotonic
-from ...errors import InvalidArgument, WaitTimedOut
+from ...errors import EtcdError, InvalidArgument, WaitTimedOut
 from ...inside import at_ease
 from ...keys import text_of
 from ...mirroring.changes import Change, PendingChanges
@@ -54,7 +54,7 @@ class LiveView(Mapping[str, V]):
         self._prefix = prefix
         self._is_prefix = not only_key
         self._contents = contents
-        self._watch_loop = WatchLoop(streams, self._follow, FIRST_PAUSE_SECONDS)
+        self._watch_loop = WatchLoop(streams, self._follow, FIRST_PAUSE_SECONDS, self._on_trouble)
         self._news = self._watch_loop.news
         self._version = 0
         """How often something has changed, for those who wait."""
@@ -96,14 +96,18 @@ class LiveView(Mapping[str, V]):
 
     def _opened(self) -> Contents[V]:
         """Return the contents. Raises InvalidArgument before there are any, and ClientForked."""
-        if not self._contents.revision:
+        if not self._has_contents:
             raise InvalidArgument(f"open it first, e.g. by `with`: {self!r}")
         self._streams.check_process()
         return self._contents
 
     @property
+    def _has_contents(self) -> bool:
+        return bool(self._contents.revision)
+
+    @property
     def revision(self) -> int:
-        """The store's revision that it shows; 0: it is not open."""
+        """The store's revision that it shows; 0: it has read nothing from etcd yet."""
         return self._contents.revision
 
     @property
@@ -205,12 +209,20 @@ class LiveView(Mapping[str, V]):
         if self._begun:
             raise InvalidArgument(f"a {type(self).__name__} can be opened once; make another one")
         self._begun = True
-        self._read()
+        self._begin()
         if self._watch_loop.is_over:
             raise InvalidArgument(f"it was closed while it was being opened: {self!r}")
+        self._start()
+        return self
+
+    def _begin(self) -> None:
+        """Get the first contents."""
+        self._read()
+
+    def _start(self) -> None:
+        """Start what goes on in the background."""
         self._start_calling()
         self._watch_loop.start(self._watch_loop.run)
-        return self
 
     @shielded
     def close(self) -> None:
@@ -246,10 +258,14 @@ class LiveView(Mapping[str, V]):
         self._is_read = False
         self._apply_watch()
 
-    def _read(self) -> None:
+    def _on_trouble(self, error: EtcdError) -> None:
+        """Take note of an error after which it tries again; ``synced`` tells the program."""
+
+    def _read(self, seconds: float | None = None) -> None:
+        """Read all keys. ``seconds``: for each page; None: the client's timeout."""
         found: list[KeyValue] = []
         revision = 0
-        for page in self._kv.pages(self._prefix, prefix=self._is_prefix):
+        for page in self._kv.pages(self._prefix, prefix=self._is_prefix, timeout=seconds):
             found += page.kvs
             revision = revision or page.revision
         self._update(lambda now: self._contents.replace(found, revision, now))
@@ -306,7 +322,7 @@ class LiveView(Mapping[str, V]):
         """Call the callbacks from now on, if there are any and the mapping is open."""
         changes = Changes(self)
         with self._news:
-            if self._callbacks and self._contents.revision and self._caller is None:
+            if self._callbacks and self._has_contents and self._caller is None:
                 self._readers.add(changes)
                 self._caller = self._watch_loop.start(partial(self._call_back, changes))
 

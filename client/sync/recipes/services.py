@@ -4,18 +4,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from functools import partial
 from itertools import accumulate
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final, Literal
 
-from ...errors import NoInstances
+from ... import events
+from ...errors import EtcdError, NoInstances
 from ...lazy import LazyModule
+from ...policies.retries import is_temporary
 from ...registry.instance import Instance
 from ...registry.live_instances import LiveInstances
+from ...registry.local_copy import InstancesCopy, UnusableCopy
+from ...results import RangeResult
 from .. import drivers
 from ..drivers.background import Background
 from ..drivers.streams import SyncStreams
-from .live_view import LiveView
+from ..drivers.waiting import run_blocking, shielded, sleep
+from .live_view import Changes, LiveView
 
 if TYPE_CHECKING:
     import grpc
@@ -24,6 +30,13 @@ if TYPE_CHECKING:
 else:
     grpc = LazyModule("grpc")
     channels = LazyModule(f"{drivers.__name__}.service_channel")
+
+START_SECONDS: Final = 1.0
+"""How long a view waits for etcd if it has a local copy to start from."""
+SAVE_PAUSE_SECONDS: Final = 1.0
+"""Between two writes of the copy: a deployment changes the instances many times a second."""
+SAVE_AGAIN_SECONDS: Final = 30.0
+"""After a write of the copy has failed."""
 
 
 class _Weighted:
@@ -40,13 +53,22 @@ class Services(LiveView[Instance]):
 
     It is a mapping from ids to instances, which follows the registry; use it in ``with``. While
     etcd cannot be reached, the last known instances stay. When more than a share of them vanishes
-    at once without having left, they stay for some time too, marked as ``stale``.
+    at once without having left, they stay for some time too, marked as ``stale``. So are those of a
+    local copy, from which it starts if etcd cannot be reached.
     """
 
     _contents: LiveInstances
 
-    def __init__(self, streams: SyncStreams, prefix: bytes, contents: LiveInstances) -> None:
+    def __init__(
+        self,
+        streams: SyncStreams,
+        prefix: bytes,
+        contents: LiveInstances,
+        copy: InstancesCopy | None = None,
+    ) -> None:
         super().__init__(streams, prefix, contents)
+        self._copy = copy
+        self._what = f"instances of {contents.service}"
         self._random = Random()
         self._weighted: _Weighted | None = None
 
@@ -54,6 +76,13 @@ class Services(LiveView[Instance]):
     def instances(self) -> tuple[Instance, ...]:
         """All instances, in the order of their ids."""
         return tuple(instance for _, instance in sorted(self.snapshot().items()))
+
+    @property
+    def source(self) -> Literal["etcd", "copy"] | None:
+        """Where the instances come from: ``etcd`` or the local ``copy``; None: it is not open."""
+        if self._contents.is_copy:
+            return "copy"
+        return "etcd" if self.revision else None
 
     def pick(self, *, other_than: Container[str] = ()) -> Instance:
         """Return one instance at random, by weight.
@@ -102,3 +131,70 @@ class Services(LiveView[Instance]):
                 listener(self.values())
 
         return self._streams.start(go_on)
+
+    @shielded
+    def close(self) -> None:
+        """Stop following; iterations over changes end, and the last state stays readable."""
+        was_following = not self._watch_loop.is_over and not self._streams.is_forked
+        super().close()
+        if was_following:
+            self._save()
+
+    # The local copy
+
+    @property
+    def _has_contents(self) -> bool:
+        return self._contents.is_copy or super()._has_contents
+
+    def _covers(self, latest: RangeResult) -> bool:
+        return not self._contents.is_copy and super()._covers(latest)
+
+    def _begin(self) -> None:
+        """Read the instances from etcd, or else from the copy."""
+        copied, why_not = None, ""
+        if self._copy is not None:
+            try:
+                copied = run_blocking(self._copy.read)
+            except UnusableCopy as error:
+                why_not = str(error)
+        seconds = min(START_SECONDS, self._streams.call.timeout_seconds)
+        try:
+            self._read(None if copied is None else seconds)
+        except EtcdError as error:
+            if why_not and is_temporary(error):
+                error.add_note(f"{self._what}: {why_not}")
+            if copied is None or not is_temporary(error):
+                raise
+            self._contents.start_from(copied)
+            self._on_trouble(error)
+        self._save()
+
+    def _start(self) -> None:
+        if self._copy is not None:  # before it follows, so that no change is missed
+            self._watch_loop.start(partial(self._keep_copy, self.changes()))
+        super()._start()
+
+    def _on_trouble(self, error: EtcdError) -> None:
+        if self._copy is not None and self._contents.is_copy:
+            events.local_copy_used(self._what, str(self._copy.path), str(error))
+
+    def _keep_copy(self, changes: Changes[Instance]) -> None:
+        """Save after changes; apart from the watch, which a slow disk must not hold up."""
+        while changes.wait_and_clear(SAVE_AGAIN_SECONDS):
+            self._save()
+            sleep(SAVE_PAUSE_SECONDS)
+
+    def _save(self) -> None:
+        """Write the copy, if there is news from etcd. Problems are reported, and not raised."""
+        copy = self._copy
+        if copy is None or self.source != "etcd":
+            return
+        copy.latest = self.snapshot()  # the same object until something changes
+        if copy.is_saved:
+            return
+        try:
+            if problem := run_blocking(copy.save):
+                events.local_copy_replaced(self._what, str(copy.path), problem)
+        except (OSError, TypeError, ValueError) as error:
+            problem = f"the local copy {copy.path} cannot be written: {error}"
+            events.recipe_failing(self._what, problem)
