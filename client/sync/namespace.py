@@ -154,21 +154,30 @@ class Namespace(KV):
         protected_share: float = 0.5,
         grace: float = 30.0,
         layout: recipes.Layout | None = None,
+        copy: PathLike | None = None,
     ) -> recipes.Services:
         """Return the live instances of a service, which follow the registry.
 
         When more than ``protected_share`` of them vanishes without having left, etcd is assumed to
         be the cause, and they are kept for ``grace`` seconds, marked as stale. ``layout``: how they
         are stored; None: as ``register`` does it.
+
+        ``copy``: a file to keep the instances in. If etcd does not answer within a second, the view
+        opens with those, marked as stale, until it does. If the file is missing or cannot be used,
+        opening needs etcd, and its error has a note that says why.
         """
         from ..registry.instance import check_service, check_share
         from ..registry.layouts import OwnLayout
         from ..registry.live_instances import LiveInstances
+        from ..registry.local_copy import InstancesCopy
 
         name, how = check_service(service), layout or OwnLayout()
         share, allowed_seconds = check_share(protected_share), needed_seconds("grace", grace)
         contents = LiveInstances(name, how, share, allowed_seconds)
-        return recipes.Services(self._streams, to_bytes(how.prefix(name)), contents)
+        prefix = to_bytes(how.prefix(name))
+        owner = self._call.whole_key(prefix).decode(errors="backslashreplace")
+        file = None if copy is None else InstancesCopy(copy, owner)
+        return recipes.Services(self._streams, prefix, contents, file)
 
     @overload
     def settings(
@@ -337,9 +346,21 @@ class Namespace(KV):
         number, prefix = whole_number("count", count, 1), prefix_of(name, ".barrier")
         return recipes.DoubleBarrier(self._streams, prefix, number, to_ttl(ttl), timeout)
 
-    def queue(self, name: KeyLike) -> recipes.JobQueue:
-        """Return a queue of jobs: ``.put(value)``, ``.take(ttl=10)``."""
-        return recipes.JobQueue(self._streams, name)
+    def queue(
+        self,
+        name: KeyLike,
+        *,
+        max_attempts: int | None = None,
+        retry_delay: float | Callable[[int], float] = 0,
+    ) -> recipes.JobQueue:
+        """Return a queue of jobs: ``.put(value)``, ``.take(ttl=10)``.
+
+        ``max_attempts``: how often a job is taken before it moves to ``.failed``; None: no limit.
+        ``retry_delay``: seconds until a job that was given back is due again, or a function that
+        makes them of the number of its attempts so far. Neither is stored: give all workers the
+        same. Raises InvalidArgument.
+        """
+        return recipes.JobQueue(self._streams, name, max_attempts, retry_delay)
 
     def party(self, name: KeyLike, value: str | None = None, *, ttl: int = 10) -> recipes.Party:
         """Return those who take part in something; ``with`` joins them.
