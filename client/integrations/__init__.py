@@ -1,1 +1,1 @@
-"""Settings from etcd for programs that use pydantic-settings or dynaconf."""
+"""What other projects load or are given: sources of settings, and drivers for tooz and torchrun."""

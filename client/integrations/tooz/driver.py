@@ -1,0 +1,206 @@
+"""The class that tooz loads."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, TypeVar, cast
+
+from oslo_utils.netutils import SplitResult
+from tooz import ToozError, utils
+from tooz.coordination import (
+    Capabilities,
+    Characteristics,
+    CoordAsyncResult,
+    CoordinationDriverCachedRunWatchers,
+    CoordinationDriverWithExecutor,
+    CoordinatorResult,
+    LeaderElected,
+)
+
+from ...errors import EtcdError
+from ...results import KeyValue
+from ...streams.release import RELEASE_SECONDS
+from .errors import tooz_errors
+from .groups import Group, group_ids
+from .lock import PinwheelLock
+from .options import Options
+from .session import Session
+
+T = TypeVar("T")
+
+
+class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWithExecutor):
+    """Groups, leaders and locks in etcd; docs/frameworks/tooz.md has the options of its URL.
+
+    tooz's ``CoordinationDriver`` says what each method does. Ids may be text, and come back as
+    bytes.
+    """
+
+    # Without NON_TIMEOUT_BASED: what a dead process held is free only when its lease expires
+    CHARACTERISTICS = (
+        Characteristics.DISTRIBUTED_ACROSS_THREADS,
+        Characteristics.DISTRIBUTED_ACROSS_PROCESSES,
+        Characteristics.DISTRIBUTED_ACROSS_HOSTS,
+        Characteristics.LINEARIZABLE,
+        Characteristics.SERIALIZABLE,
+        Characteristics.SEQUENTIAL,
+        Characteristics.CAUSAL,
+    )
+
+    def __init__(self, member_id: bytes, parsed_url: SplitResult, options: dict[str, Any]) -> None:
+        super().__init__(member_id, parsed_url, options)
+        with tooz_errors():
+            self._settings = Options.of(parsed_url, self._options)
+        self._session: Session | None = None
+
+    # From start to stop
+
+    @tooz_errors()
+    def _start(self) -> None:
+        self._session = Session(_bytes(self._member_id), self._settings)
+
+    def stop(self) -> None:
+        """Leave all groups and release all locks at once; if etcd is away, they expire."""
+        with suppress(ToozError):  # requests whose results are not awaited get a moment to finish
+            self._submit(lambda _: None).get(RELEASE_SECONDS)
+        # Before tooz's own steps, which would not end while etcd is away: they wait for the heart,
+        # and that repeats a beat until one succeeds
+        session, self._session = self._session, None
+        if session is not None:
+            session.close()
+        super().stop()
+
+    @tooz_errors()
+    def heartbeat(self) -> float:
+        """Stay in the groups, and their leader; return the seconds until the next one is due."""
+        if (session := self._session) is not None:
+            try:
+                session.beat()
+            except EtcdError:
+                if self._session is session:  # else it was stopped during this beat
+                    raise
+        return self._settings.membership_ttl_seconds / 2
+
+    def _running(self) -> Session:
+        if (session := self._session) is None:
+            raise ToozError("the coordinator is not started")
+        return session
+
+    def _submit(self, call: Callable[[Session], T]) -> CoordAsyncResult[T]:
+        @tooz_errors()
+        def run() -> T:
+            return call(self._running())
+
+        return CoordinatorResult(self._executor.submit(run))
+
+    def _submit_for(self, group_id: bytes, call: Callable[[Group], T]) -> CoordAsyncResult[T]:
+        return self._submit(lambda session: call(Group(session.etcd, _bytes(group_id))))
+
+    # Groups
+
+    def create_group(self, group_id: bytes) -> CoordAsyncResult[None]:
+        return self._submit_for(group_id, Group.create)
+
+    def delete_group(self, group_id: bytes) -> CoordAsyncResult[None]:
+        return self._submit_for(group_id, Group.delete)
+
+    def get_groups(self) -> CoordAsyncResult[list[bytes]]:
+        return self._submit(lambda session: group_ids(session.etcd))
+
+    # Members
+
+    def join_group(
+        self, group_id: bytes, capabilities: Capabilities | None = None
+    ) -> CoordAsyncResult[None]:
+        def join(session: Session) -> None:
+            session.join(_bytes(group_id), utils.dumps(capabilities))
+            self._joined_groups.add(group_id)
+
+        return self._submit(join)
+
+    def leave_group(self, group_id: bytes) -> CoordAsyncResult[None]:
+        def leave(session: Session) -> None:
+            self._joined_groups.discard(group_id)
+            session.leave(_bytes(group_id))
+
+        return self._submit(leave)
+
+    def update_capabilities(
+        self, group_id: bytes, capabilities: Capabilities
+    ) -> CoordAsyncResult[None]:
+        return self._submit(
+            lambda session: session.update(_bytes(group_id), utils.dumps(capabilities))
+        )
+
+    def get_members(self, group_id: bytes) -> CoordAsyncResult[set[bytes]]:
+        return self._submit_for(group_id, lambda group: set(group.members()))
+
+    def get_member_capabilities(
+        self, group_id: bytes, member_id: bytes
+    ) -> CoordAsyncResult[Capabilities | None]:
+        return self._submit_for(
+            group_id, lambda group: _capabilities(group.member(_bytes(member_id)))
+        )
+
+    def get_members_with_capabilities(
+        self, group_id: bytes
+    ) -> CoordAsyncResult[dict[bytes, Capabilities | None]]:
+        def read(group: Group) -> dict[bytes, Capabilities | None]:
+            return {member_id: _capabilities(kv) for member_id, kv in group.members().items()}
+
+        return self._submit_for(group_id, read)
+
+    def get_member_info(
+        self, group_id: bytes, member_id: bytes
+    ) -> CoordAsyncResult[dict[str, Any]]:
+        """Return ``capabilities``, ``create_revision`` and ``mod_revision``; etcd has no times."""
+
+        def read(group: Group) -> dict[str, Any]:
+            member = group.member(_bytes(member_id))
+            return {
+                "capabilities": _capabilities(member),
+                "create_revision": member.create_revision,
+                "mod_revision": member.mod_revision,
+            }
+
+        return self._submit_for(group_id, read)
+
+    # Leaders
+
+    def run_watchers(self, timeout: float | None = None) -> list[Any]:
+        return super().run_watchers(timeout) + self._run_elections()
+
+    def run_elect_coordinator(self) -> None:
+        self._run_elections()
+
+    @tooz_errors()
+    def _run_elections(self) -> list[Any]:
+        """Lead the watched groups that have no leader; return what the callbacks return."""
+        results = []
+        for group_id, hooks in list(self._hooks_elected_leader.items()):  # a hook may unwatch
+            if hooks and self._running().campaign(_bytes(group_id)):
+                results += hooks.run(LeaderElected(group_id, self._member_id))
+        return results
+
+    def get_leader(self, group_id: bytes) -> CoordAsyncResult[bytes]:
+        """The result is None if there is no leader, as with tooz's own drivers."""
+        return self._submit(lambda session: cast("bytes", session.leader(_bytes(group_id))))
+
+    @tooz_errors()
+    def stand_down_group_leader(self, group_id: bytes) -> bool:
+        return self._running().stand_down(_bytes(group_id))
+
+    # Locks
+
+    def get_lock(self, name: bytes) -> PinwheelLock:
+        return PinwheelLock(name, lambda: self._running().etcd, self._settings.lock_ttl_seconds)
+
+
+def _bytes(name: bytes | str) -> bytes:
+    return utils.to_binary(name, "utf-8")
+
+
+def _capabilities(member: KeyValue) -> Capabilities | None:
+    capabilities: Capabilities | None = utils.loads(member.value)
+    return capabilities

@@ -1,0 +1,86 @@
+"""What a URL says. The options have the names that tooz's etcd3gw driver gives them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+from urllib.parse import SplitResult, parse_qs, unquote
+
+from ....lazy_dataclasses import dataclass
+from ...config import Config, settle
+from ...errors import ConfigError
+
+DEFAULT_SECONDS: Final = 30
+"""For a call, a lock and a membership, as in tooz's other drivers."""
+
+_TLS: Final = {
+    "ca_cert": "ca",
+    "cert_cert": "cert",
+    "cert_key": "key",
+    "server_name": "server_name",
+}
+"""Options, and the client's settings that they become."""
+NAMES: Final = (
+    "timeout",
+    "lock_timeout",
+    "membership_timeout",
+    "protocol",
+    *_TLS,
+    "executor",  # tooz itself reads it
+    "api_version",  # the path of etcd's JSON gateway, which gRPC does not need
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """The settings of a coordinator."""
+
+    client: Config
+    lock_ttl_seconds: int
+    membership_ttl_seconds: int
+
+    @classmethod
+    def of(cls, url: SplitResult, given: Mapping[str, Any]) -> Options:
+        """Read a URL. Raises ConfigError.
+
+        ``given``: its options, and the arguments of ``get_coordinator``. Unknown arguments are
+        ignored, since programs give the same ones to every driver.
+        """
+        for name in parse_qs(url.query, keep_blank_values=True):
+            if name not in NAMES:
+                raise ConfigError(name, f"no such option; there are {', '.join(NAMES)}")
+        timeout_seconds = _seconds(given, "timeout", DEFAULT_SECONDS)
+        settings = {setting: given[name] for name, setting in _TLS.items() if name in given}
+        if url.username:
+            settings["username"] = unquote(url.username)
+        if url.password:
+            settings["password"] = unquote(url.password)
+        settings |= {
+            "endpoints": _endpoints(url, given.get("protocol")),
+            "timeout": timeout_seconds,
+            # Else a lost answer would turn a creation into GroupAlreadyExist, or into an error
+            "retry": "exactly_once",
+            "exactly_once_prefix": "tooz/once/",
+        }
+        return cls(
+            settle(arguments=settings),
+            _seconds(given, "lock_timeout", timeout_seconds),
+            _seconds(given, "membership_timeout", timeout_seconds),
+        )
+
+
+def _endpoints(url: SplitResult, protocol: str | None) -> list[str]:
+    hosts = (url.netloc.rpartition("@")[2] or "localhost").split(",")
+    if protocol not in (None, "http", "https"):
+        raise ConfigError("protocol", f"http or https is needed, not {protocol!r}")
+    return [f"{protocol}://{host}" if protocol else host for host in hosts]
+
+
+def _seconds(given: Mapping[str, Any], name: str, default: int) -> int:
+    written = given.get(name, default)
+    try:
+        if (seconds := int(written)) > 0:
+            return seconds
+    except (TypeError, ValueError):
+        pass
+    raise ConfigError(name, f"a whole number of seconds from 1 on is needed, not {written!r}")
