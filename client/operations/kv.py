@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from operator import attrgetter
 from typing import Final, Literal, TypeAlias, TypeVar
 
@@ -18,11 +19,12 @@ from ...protos.rpcs import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE
 from ..arguments import INT64_MAX, set_flags, set_numbers, whole_number
 from ..calls import exactly_once
 from ..calls.caller import Caller
-from ..errors import FutureRevision, InvalidArgument
+from ..errors import CallError, FutureRevision, InvalidArgument, Refused
 from ..flow import Flow, Series
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
 from ..policies.retries import Retry
 from ..results import CompactResult, DeleteResult, KeyValue, PutResult, RangeResult
+from ..streams import lease as leases
 
 SortBy: TypeAlias = Literal["key", "version", "create_revision", "mod_revision", "value"]
 Order: TypeAlias = Literal["ascend", "descend"]
@@ -242,6 +244,7 @@ def put(
     value: KeyLike = b"",
     *,
     lease: LeaseLike | None = None,
+    ttl: int | None = None,
     prev_kv: bool = False,
     ignore_value: bool = False,
     ignore_lease: bool = False,
@@ -250,11 +253,12 @@ def put(
 ) -> Flow[PutResult]:
     """Write one key.
 
-    ``lease``: attach the key to a lease, which deletes it when it ends; None: to none. ``prev_kv``:
-    return the key as it was before. ``ignore_value``, ``ignore_lease``: keep the present one; the
-    key must exist. ``retry``: what to do when the key may have been written already; None: as set
-    for the client; see :data:`.Retry`. ``timeout``: seconds for the whole call; None: the client's
-    ``timeout``.
+    ``lease``: attach the key to a lease, which deletes it when it ends; None: to none. ``ttl``:
+    seconds after which the key is deleted, unless it is written again. That grants a lease for it,
+    which is one more call; the server may keep it longer. ``prev_kv``: return the key as it was
+    before. ``ignore_value``, ``ignore_lease``: keep the present one; the key must exist. ``retry``:
+    what to do when the key may have been written already; None: as set for the client; see
+    :data:`.Retry`. ``timeout``: seconds for all of it; None: the client's ``timeout``.
 
     Raises LeaseNotFound, KeyNotFound, NoSpace, RequestTooLarge; OutcomeUnknown when the key may
     have been written.
@@ -263,10 +267,31 @@ def put(
     if lease is not None or prev_kv or ignore_value or ignore_lease:
         request.lease = to_lease_id(lease)
         set_flags(request, prev_kv=prev_kv, ignore_value=ignore_value, ignore_lease=ignore_lease)
-    how = call.retry_of(retry)
+    if ttl is None:
+        return _put(call, request, call.retry_of(retry), timeout)
+    if lease is not None or ignore_lease:
+        raise InvalidArgument("give one of ttl, lease and ignore_lease")
+    return _put_for(call, request, leases.to_ttl(ttl), call.retry_of(retry), timeout)
+
+
+def _put(call: Caller, request: PutRequest, how: Retry, timeout: float | None) -> Flow[PutResult]:
     if how == "exactly_once":
         return exactly_once.put(call, request, timeout)
     return call(KV_PUT, request, timeout, PutResult.of, repeat=how == "at_least_once")
+
+
+def _put_for(
+    call: Caller, request: PutRequest, ttl: int, how: Retry, timeout: float | None
+) -> Flow[PutResult]:
+    """Write a key on a lease of its own, which nothing renews."""
+    deadline = call.deadline(timeout)
+    request.lease = (yield from leases.grant(call, ttl, timeout=call.left(deadline))).id
+    try:
+        return (yield from _put(call, request, how, call.left(deadline)))
+    except Refused:  # a program that tries again and again must not fill etcd with leases
+        with suppress(CallError):  # then it expires
+            yield from leases.revoke(call, request.lease, timeout=call.left(deadline))
+        raise
 
 
 def delete(

@@ -444,3 +444,35 @@ class LeaseWith:
 
     def __init__(self, id_: object) -> None:
         self.id = id_
+
+
+@pytest.mark.parametrize("retry", ["safe", "exactly_once"])
+def test_a_key_with_a_ttl_has_a_lease_of_its_own(etcd: Any, retry: str) -> None:
+    etcd.put("k", "old", ttl=60, retry=retry)
+    assert etcd.put("k", "new", ttl=90, prev_kv=True, retry=retry).prev_kv.value == b"old"
+    found = etcd.leases.time_to_live(etcd.get("k").lease, keys=True)
+    assert (found.granted_ttl, found.keys) == (90, (b"k",))
+    etcd.put("k", "for good")
+    assert etcd.get("k").lease == 0
+
+
+@pytest.mark.slow
+def test_a_key_with_a_ttl_expires(etcd: Any) -> None:
+    with etcd.watch("k", filters=["noput"]) as deletions:
+        etcd.put("k", "v", ttl=1)
+        assert deletions.next_event(30).key == b"k"
+
+
+def test_a_refused_put_with_a_ttl_leaves_no_lease(etcd: Any) -> None:
+    before = set(etcd.leases.list())
+    with pytest.raises(KeyNotFound):
+        etcd.put("missing", ttl=3600, ignore_value=True)
+    assert set(etcd.leases.list()) <= before
+
+
+@pytest.mark.parametrize(
+    "wrong", [{"ttl": 0}, {"ttl": 1.5}, {"ttl": 5, "lease": 7}, {"ttl": 5, "ignore_lease": True}]
+)
+def test_a_wrong_ttl_is_refused(etcd: Any, wrong: Any) -> None:
+    with pytest.raises(InvalidArgument, match="ttl"):
+        etcd.put("k", "v", **wrong)
