@@ -6,17 +6,20 @@ import os
 import signal
 import subprocess
 from collections.abc import Callable, Sequence
+from typing import TypeAlias
 
 import click
 
 from ...client.streams.keep_alive import LossReason
-from ...client.sync.lock import Claim
+from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpcs import KV_RANGE
 from ..exits import Failure
 from ..flags import is_etcdctl
 from ..session import Session
 from ..signals import handling, terminable
+
+Claim: TypeAlias = Lock | Leadership
 
 
 def hold(session: Session, entry: Claim, work: Callable[[Claim], int] | None = None) -> int:

@@ -24,11 +24,12 @@ import math
 import sys
 import warnings
 from collections.abc import Callable
+from functools import partial
 from random import Random
 from types import TracebackType
 from typing import Final, Self
 
-from ..arguments import seconds
+from ..arguments import flag, seconds
 from ..clock import monotonic
 from ..errors import (
     ClaimLost,
@@ -51,7 +52,7 @@ from ..streams.lease import open_until_known
 from ..streams.watch import WatchFilter, watch_after
 from .claim_key import ClaimKey
 from .drivers.streams import SyncStreams
-from .drivers.waiting import postponable, shielded, sleep, undone_by
+from .drivers.waiting import Condition, postponable, running, shielded, sleep, undone_by
 from .key_deletion import KeyDeletion
 from .lease import Lease, LeaseLoss, check_lease
 from .loss import LossSignal
@@ -70,6 +71,8 @@ class Claim:
     """Whether it was opened, or is being opened."""
     _was_tested = False
     """Whether its truth value was asked for."""
+    _kind = ""
+    """What its user knows it as, if not by its class."""
 
     def __init__(
         self,
@@ -88,6 +91,8 @@ class Claim:
         self._wait_seconds = math.inf if allowed_seconds is None else allowed_seconds
         self._has_own_lease = lease is None
         """Whether the lease is granted for this claim, and revoked with it."""
+        self._waited_seconds = 0.0
+        """How much of its time has passed before it joins the queue."""
         self._lease = lease or Lease(streams, open_until_known(streams.call, ttl or 0))
         self._key = ClaimKey(streams, queue, self._lease)
         self._holds = False
@@ -139,7 +144,8 @@ class Claim:
         self._deletion = KeyDeletion(self._streams, joined.own, self._on_deleted)
         self._deletion.start(joined.revision)
         if not joined.holds:
-            self._deadline, self._holder = monotonic() + self._wait_seconds, joined.holder
+            self._deadline = monotonic() + self._wait_seconds - self._waited_seconds
+            self._holder = joined.holder
             self._wait_for_turn(joined.own)
         self._raise_if_lost()
 
@@ -198,14 +204,7 @@ class Claim:
         """Return the time left to wait. Raises WaitTimedOut, which says who holds the lock."""
         if (left := self._deadline - monotonic()) > 0:
             return left
-        text = f"{self._queue.name!r} was not held within {self._wait_seconds:g} s, and given up"
-        if holder := self._holder:
-            text += f": {holder.key.decode(errors='replace')!r} has it, on lease {holder.lease:x}"
-            if holder.value:
-                text += f", with {holder.value[:MAX_SHOWN_BYTES]!r}"
-        error = WaitTimedOut(text)
-        error.holder = self._holder
-        raise error
+        raise _not_held(self._queue, self._wait_seconds, self._holder)
 
     # While it is held
 
@@ -336,29 +335,207 @@ class Claim:
         own = self._key.current
         what = (own.key if own else self._queue.prefix).decode(errors="replace")
         state = "given up" if self._key.is_gone else "held" if self._holds else "not held"
-        return f"<{type(self).__name__} {what} {state}>"
+        return f"<{self._kind or type(self).__name__} {what} {state}>"
 
 
-class Lock(Claim):
+class Lock:
     """A lock, made with :meth:`Client.lock`; use it in ``with``.
 
-    Entering waits until it is held, leaving releases it. From then on :attr:`lost` says whether it
-    is still held. Writes that only the holder may make belong in a transaction with
-    ``when(lock.condition)``: the lock can be lost between a check of ``lost`` and a write.
+    Entering waits until it is held, leaving releases it; :meth:`acquire` and :meth:`release` do the
+    same. From then on :attr:`lost` says whether it is still held. Writes that only the holder may
+    make belong in a transaction with ``when(lock.condition)``: the lock can be lost between a check
+    of ``lost`` and a write.
+
+    It can be taken again after it was released, and by one thread or task at a time. Each time is
+    a claim of its own, with another ``key``, ``fence`` and ``lost``.
     """
+
+    def __init__(
+        self,
+        streams: SyncStreams,
+        queue: LockQueue,
+        value: KeyLike,
+        ttl: int | None,
+        lease: Lease | None,
+        timeout: float | None,
+    ) -> None:
+        self._streams = streams
+        self._queue = queue
+        self._make_claim = partial(Claim, streams, queue, value, ttl, lease, timeout)
+        self._claim = self._new_claim()
+        """The latest one."""
+        self._wait_seconds = self._claim._wait_seconds
+        self._user: object | None = None
+        """The thread or task that has the claim. Others wait here, even if it is lost: with their
+        claim in its place, the user's writes would pass the fence."""
+        self._is_in_block = False
+        """Whether the user has it until the end of a ``with`` block, released or not."""
+        self._freed = Condition()
+
+    # Taking it
+
+    def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+        """Take the lock, as ``threading.Lock`` does; return False if another one has it.
+
+        ``blocking``: False: only if it is free. ``timeout``: seconds to wait for it; -1: no limit;
+        None: as given to ``lock``. Raises as :meth:`open` does when etcd cannot be reached or the
+        claim is lost, so False always means that the lock was taken by another.
+        """
+        if not flag("blocking", blocking):
+            if timeout not in (None, -1):
+                raise InvalidArgument("timeout: there is none without blocking")
+            timeout = 0
+        asked = math.inf if timeout == -1 else seconds("timeout", timeout, or_zero=True)
+        try:
+            self._take(running(), self._wait_seconds if asked is None else asked)
+        except WaitTimedOut:
+            return False
+        return True
+
+    def open(self) -> Self:
+        """Join the queue, and wait until it is held; entering ``with`` does this.
+
+        Raises WaitTimedOut when it was not held in time, ClaimLost when the lease or the claim's
+        key was lost while it waited, InvalidArgument when this client already uses the same lease
+        for the same name, or the caller holds this lock already. After any error the claim leaves
+        the queue; if that fails, and ``lease`` lives on, it is tried again in the background.
+        """
+        return self._take(self._new_user(), self._wait_seconds)
+
+    def __enter__(self) -> Self:
+        return self._take(self._new_user(), self._wait_seconds, in_block=True)
+
+    def _new_user(self) -> object:
+        """Return the caller. Raises InvalidArgument if it would wait for itself."""
+        user = running()
+        if self._user is user and not self._has_ended:
+            raise InvalidArgument(
+                f"a lock can be opened once at a time, release it first: {self!r}"
+            )
+        return user
+
+    @undone_by(lambda lock, _: lock.__exit__(None, None, None))
+    def _take(self, user: object, wait_seconds: float, *, in_block: bool = False) -> Self:
+        self._streams.check_process()  # before taking a lock: its holder may not exist here
+        began = monotonic()
+        if self._user is user and self._has_ended:
+            self._claim._leave(raises=False)
+            self._claim = self._new_claim()
+        else:
+            self._become_user(user, wait_seconds)
+        claim = self._claim
+        claim._wait_seconds, claim._waited_seconds = wait_seconds, monotonic() - began
+        try:
+            claim.open()
+        except BaseException:
+            self._free(claim)
+            raise
+        self._is_in_block |= in_block
+        return self
+
+    def _become_user(self, user: object, wait_seconds: float) -> None:
+        """Wait until no other thread or task has this object. Raises WaitTimedOut."""
+        deadline = monotonic() + wait_seconds
+        with self._freed:
+            while self._user is not None:
+                if (left := deadline - monotonic()) <= 0:
+                    claim = self._claim
+                    holder = claim._key.current if claim._holds else claim._holder
+                    raise _not_held(self._queue, wait_seconds, holder)
+                self._freed.wait(left)
+            if self._claim._begun:
+                self._claim = self._new_claim()
+            self._user = user
+
+    def _new_claim(self) -> Claim:
+        claim = self._make_claim()
+        claim._kind = type(self).__name__
+        return claim
+
+    @property
+    def _has_ended(self) -> bool:
+        """Whether the latest claim was held, and is released or lost."""
+        return self._claim._holds and self._claim.lost.is_set()
+
+    # While it is held
+
+    @property
+    def key(self) -> bytes:
+        """The claim's key: ``<name>/<lease id in hex>``."""
+        return self._claim.key
+
+    @property
+    def fence(self) -> int:
+        """The key's create revision, which is larger for each holder than for all before it.
+
+        Other systems can reject late writes of earlier holders by it. In etcd's own transactions
+        use ``condition``.
+        """
+        return self._claim.fence
+
+    @property
+    def condition(self) -> Compare:
+        """True in a transaction as long as the lock is held: ``txn().when(lock.condition)``."""
+        return self._claim.condition
+
+    @property
+    def lost(self) -> ClaimLoss:
+        """Whether it is lost, and why."""
+        return self._claim.lost
 
     def holder(self, *, timeout: float | None = None) -> KeyValue | None:
         """Read who has it now: the key with its value and lease; None: it is free."""
         return read_holder(self._streams, self._queue.prefix, timeout)
 
+    def locked(self, *, timeout: float | None = None) -> bool:
+        """Read whether any client has it now."""
+        return self.holder(timeout=timeout) is not None
+
+    # Giving it back
+
+    @shielded
     def release(self, *, timeout: float | None = None) -> None:
         """Give the lock to the next in the queue; leaving ``with`` does this.
 
-        May be called twice. If it fails, and ``lease`` lives on, it is tried again in the
-        background.
+        May be called twice, unless another thread or task may take this object in between. If it
+        fails, and ``lease`` lives on, it is tried again in the background.
         """
-        self._held()
-        self._release(timeout)
+        claim = self._claim
+        claim._held()
+        try:
+            claim._release(timeout)
+        finally:
+            self._free(claim)
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        claim = self._claim
+        try:
+            claim.__exit__(kind, error, traceback)
+        finally:
+            self._is_in_block = False
+            self._free(claim)
+
+    @postponable
+    def _free(self, claim: Claim) -> None:
+        """Let other threads and tasks have this object, when the latest claim is over."""
+        if self._streams.is_forked:
+            return  # the thread that holds a lock may not exist in this process
+        with self._freed:
+            if claim is self._claim and not self._is_in_block:
+                self._user = None
+                self._freed.notify_all()
+
+    def __bool__(self) -> bool:
+        """Return True, for ``with lock or nullcontext():``; warn later if it is never opened."""
+        return bool(self._claim)
+
+    def __repr__(self) -> str:
+        return repr(self._claim)
 
 
 class Leadership(Claim):
@@ -427,6 +604,18 @@ class ClaimLoss(LossSignal):
             self._lease_loss.remove_callback(self.end)
         self._on_end()
         self.notify()
+
+
+def _not_held(queue: LockQueue, waited_seconds: float, holder: KeyValue | None) -> WaitTimedOut:
+    """Return the error of a wait that has ended, which says who holds the lock."""
+    text = f"{queue.name!r} was not held within {waited_seconds:g} s, and given up"
+    if holder:
+        text += f": {holder.key.decode(errors='replace')!r} has it, on lease {holder.lease:x}"
+        if holder.value:
+            text += f", with {holder.value[:MAX_SHOWN_BYTES]!r}"
+    error = WaitTimedOut(text)
+    error.holder = holder
+    return error
 
 
 def read_holder(streams: SyncStreams, prefix: bytes, timeout: float | None) -> KeyValue | None:

@@ -20,6 +20,11 @@ async def sleep(seconds: float) -> None:
     await asyncio.sleep(seconds)
 
 
+def running() -> object:
+    """Return the task that calls this."""
+    return asyncio.current_task() or object()
+
+
 class Condition:
     """A condition for the tasks of one event loop: they run one at a time, so it has no lock."""
 

@@ -35,6 +35,11 @@ def sleep(seconds: float) -> None:
     _acquire(locked(), seconds)
 
 
+def running() -> object:
+    """Return the thread that calls this; not within :func:`shielded`, where it may be a helper."""
+    return threading.current_thread()
+
+
 def _acquire(lock: Any, seconds: float) -> bool:
     """Wait until another thread releases a lock; return False when time is up."""
     timeout = min(max(seconds, 0), threading.TIMEOUT_MAX)

@@ -1,0 +1,143 @@
+"""A lock with the methods of ``threading.Lock``: taken again and again, and shared."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import AsyncClient, Client, InvalidArgument, NotSent, WaitTimedOut, put
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+TTL = 60
+
+
+def test_a_lock_is_taken_again_with_a_larger_fence(etcd: Any, direct: Client) -> None:
+    lock, leases = etcd.lock("door", ttl=TTL), set(direct.leases.list())
+    assert not lock.locked()
+    assert lock.acquire() is True
+    first, lost = lock.fence, lock.lost
+    assert lock.locked()
+    lock.release()
+    lock.release()
+    with lock:
+        assert lock.fence > first
+        assert lost.is_set()
+        assert not lock.lost.is_set()
+    assert not lock.locked()
+    assert set(direct.leases.list()) <= leases
+
+
+@pytest.mark.parametrize("how", [{"blocking": False}, {"timeout": 0}, {"timeout": 0.05}, {}])
+def test_a_lock_that_another_has_is_not_acquired(etcd: Any, direct: Client, how: Any) -> None:
+    lock = etcd.lock("door", ttl=TTL, timeout=None if how else 0.05)
+    with direct.lock("door", ttl=TTL):
+        assert lock.acquire(**how) is False
+        assert direct.count("door/", prefix=True) == 1
+    assert lock.acquire(**how) is True
+    assert lock.acquire(**how) is False  # it is not reentrant
+    assert not lock.lost.is_set()
+
+
+def test_without_a_limit_it_waits_longer_than_the_locks_timeout(etcd: Any, direct: Client) -> None:
+    lock = etcd.lock("door", ttl=TTL, timeout=0)
+    with ThreadPoolExecutor(1) as pool:
+        with direct.lock("door", ttl=TTL), direct.watch("door/", prefix=True) as queue:
+            acquired = pool.submit(lock.acquire, timeout=-1)
+            assert queue.next_event(SOON).is_create
+        assert acquired.result(SOON) is True
+
+
+@pytest.mark.parametrize(
+    "how", [{"blocking": False, "timeout": 1}, {"timeout": -2}, {"timeout": "1"}, {"blocking": 5}]
+)
+def test_wrong_arguments_are_refused(etcd: Any, how: Any) -> None:
+    with pytest.raises(InvalidArgument, match=r"timeout|blocking"):
+        etcd.lock("door", ttl=TTL).acquire(**how)
+
+
+def test_a_lock_that_was_not_acquired_cannot_be_released(etcd: Any) -> None:
+    with pytest.raises(InvalidArgument, match="open it first"):
+        etcd.lock("door", ttl=TTL).release()
+
+
+def test_an_outage_is_an_error_and_the_lock_stays_usable(connect: Any, proxy: FaultProxy) -> None:
+    proxy.refuse()
+    etcd = connect([proxy.endpoint], timeout=1.0, reconnect_backoff_max=0.1)
+    lock = etcd.lock("door", ttl=TTL)
+    with pytest.raises(NotSent):
+        lock.acquire(blocking=False)
+    proxy.heal()
+    etcd.get("door", timeout=SOON)
+    assert lock.acquire(blocking=False)
+
+
+def test_a_holder_does_not_wait_for_itself(direct: Client) -> None:
+    with direct.lock("door", ttl=TTL) as lock:
+        with pytest.raises(InvalidArgument, match="release it first"), lock:
+            pass
+        assert not lock.lost.is_set()
+        lock.release()
+        assert lock.acquire()
+    assert not lock.locked()
+
+
+def test_a_holder_takes_a_lost_lock_again(direct: Client) -> None:
+    lock = direct.lock("door", ttl=TTL).open()
+    direct.delete(lock.key)
+    assert lock.lost.wait(SOON)
+    assert lock.acquire(timeout=SOON)
+    assert lock.holder().key == lock.key
+
+
+@pytest.mark.parametrize("ends_by", ["loss", "release"])
+def test_no_other_thread_gets_the_object_within_a_block(direct: Client, ends_by: str) -> None:
+    """The writes of the block would pass the fence of the other, and its end release that lock."""
+    with ThreadPoolExecutor(1) as pool:
+        with direct.lock("door", ttl=TTL, timeout=0) as lock:
+            lock.release() if ends_by == "release" else direct.delete(lock.key)
+            assert lock.lost.wait(SOON)
+            assert isinstance(pool.submit(lock.open).exception(SOON), WaitTimedOut)
+            assert not direct.txn().when(lock.condition).then(put("inside")).commit()
+        assert pool.submit(lock.acquire).result(SOON)
+
+
+@pytest.mark.parametrize("on", ["ttl", "lease"])
+def test_threads_share_one_lock(direct: Client, on: str) -> None:
+    inside, fences = threading.Lock(), []
+
+    def work(_: int) -> None:
+        with lock:
+            assert inside.acquire(blocking=False)
+            fences.append(lock.fence)
+            direct.get("door")
+            inside.release()
+
+    with direct.lease(TTL) as lease, ThreadPoolExecutor(4) as pool:
+        lock = direct.lock("door", **{on: TTL if on == "ttl" else lease})
+        list(pool.map(work, range(12)))
+    assert fences == sorted(set(fences))
+    assert len(fences) == 12
+
+
+async def test_tasks_share_one_lock_and_may_be_cancelled(server: LocalMember) -> None:
+    async with AsyncClient(server.endpoint) as etcd:
+        lock, fences = etcd.lock("door", ttl=TTL), []
+
+        async def work() -> None:
+            async with lock:
+                fences.append(lock.fence)
+
+        async with lock:
+            tasks = [asyncio.create_task(work()) for _ in range(4)]
+            await etcd.get("door")
+            tasks.pop(0).cancel()
+        await asyncio.gather(*tasks)
+        assert len(set(fences)) == 3
+        assert not await lock.locked()
