@@ -129,6 +129,7 @@ class Caller:
         kind: Kind | None = None,
         repeat: bool = False,
         doubts: list[Trouble] | None = None,
+        reach_seconds: float = math.inf,
     ) -> Flow[Reply]: ...
     @overload
     def __call__(
@@ -142,6 +143,7 @@ class Caller:
         kind: Kind | None = None,
         repeat: bool = False,
         doubts: list[Trouble] | None = None,
+        reach_seconds: float = math.inf,
     ) -> Flow[Result]: ...
     def __call__(
         self,
@@ -154,6 +156,7 @@ class Caller:
         kind: Kind | None = None,
         repeat: bool = False,
         doubts: list[Trouble] | None = None,
+        reach_seconds: float = math.inf,
     ) -> Flow[Any]:
         """Send a request until it is answered, refused, or out of time.
 
@@ -161,7 +164,8 @@ class Caller:
         none. ``then`` makes the result of the reply. ``kind``: where this request differs from what
         its RPC usually is. ``repeat``: retry it like an idempotent call, whatever the error table
         says, because the caller can tell what a second attempt did; ``doubts`` then collects the
-        failures after which it may have been carried out.
+        failures after which it may have been carried out. ``reach_seconds``: how long to wait for an
+        endpoint, if that is less than the timeout.
         """
         if self.key_prefix is not None:
             request = self.key_prefix.add_to(request)
@@ -183,7 +187,7 @@ class Caller:
                 link = self.connections.pick(need, now, state.tried if state else ())
                 if link is None:
                     state = state or self._begin(rpc, kind, started, deadline, repeat, doubts)
-                    link = yield from self._await_link(state, need)
+                    link = yield from self._await_link(state, need, now + reach_seconds)
                     now = self._clock()
                 if state is not None:
                     state.goes_to(link)
@@ -474,15 +478,15 @@ class Caller:
                 raise self._error(state, now)
             yield Sleep(min(self._turns.seconds_before_look(looks), left))
 
-    def _await_link(self, state: CallState, need: Need) -> Flow[Link]:
-        """Wait until the balancer picks an endpoint; raise when time is up."""
+    def _await_link(self, state: CallState, need: Need, latest: float = math.inf) -> Flow[Link]:
+        """Wait until the balancer picks an endpoint; raise when time is up, or at ``latest``."""
         while True:
             seen = self.connections.version
             now = self._clock()
             link = self.connections.pick(need, now, state.tried)
             if link is not None:
                 return link
-            left = state.deadline - now
+            left = min(state.deadline, latest) - now
             if left < LEAST_ATTEMPT_SECONDS:
                 raise self._error(state, now)
             state.has_waited = True

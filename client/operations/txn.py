@@ -218,14 +218,14 @@ def commit(
     if not isinstance(txn, Txn):
         raise InvalidArgument(f"txn: a Txn is needed, not {txn!r}")
     request = txn.to_request()
-    reads = _reads_only(request)
+    reads = reads_only(request)
     how = call.retry_of(retry)
     if how == "exactly_once" and not reads:
         return exactly_once.commit(call, request, timeout)
     conditions_alone = bool(request.compare) and not (request.success or request.failure)
     if conditions_alone:
         _read_a_key(request)
-    serializable = reads and _serializable(request)
+    serializable = reads and is_serializable(request)
     return call(
         KV_TXN,
         request,
@@ -248,14 +248,15 @@ def commit_until_known(call: Caller, txn: Txn, timeout: float | None = None) -> 
     return until_known(attempt, call.timeout_seconds if timeout is None else timeout)
 
 
-def _reads_only(request: TxnRequest) -> bool:
+def reads_only(request: TxnRequest) -> bool:
+    """Return whether a transaction writes nothing, whichever way it goes."""
     return all(
-        op.HasField("request_range") or (op.HasField("request_txn") and _reads_only(op.request_txn))
+        op.HasField("request_range") or (op.HasField("request_txn") and reads_only(op.request_txn))
         for op in (*request.success, *request.failure)
     )
 
 
-def _serializable(request: TxnRequest) -> bool:
+def is_serializable(request: TxnRequest) -> bool:
     """Return whether any member may answer a read-only transaction from its own data.
 
     As in etcd, a nested transaction does not count as such a read: it makes the whole one go

@@ -41,7 +41,7 @@ def test_the_wheel_holds_every_room(wheel_names: set[str], name: str) -> None:
 
 @pytest.mark.slow
 def test_the_wheel_holds_all_of_the_package_and_nothing_else(wheel_names: set[str]) -> None:
-    rooms = ("cli", "console", "client", "balancers", "protos", "server_stub")
+    rooms = ("cli", "compat", "console", "client", "balancers", "protos", "server_stub")
     sources = {
         f"etcd_pinwheel/{path.relative_to(ROOT)}"
         for room in rooms

@@ -1,0 +1,143 @@
+"""Carries out the calls of stubs with a ``Client``: balanced, retried, and with a valid token.
+
+python-etcd3 returns etcd's own messages, so these calls take and return them, too. They fail as
+grpcio's do, with an RpcError.
+"""
+
+from __future__ import annotations
+
+import math
+import sys
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, Final
+
+from ...balancers.api import Need
+from ...client.calls.caller import Caller
+from ...client.errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound
+from ...client.flow import Flow, Metadata
+from ...client.methods import blocking
+from ...client.operations.txn import is_serializable, reads_only
+from ...client.policies.error_handler import Kind
+from ...client.sync.client import Client
+from ...protos import rpcs
+from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse, SnapshotResponse
+from ...protos.rpc import Rpc
+
+REACH_SECONDS: Final = 5.0
+"""How long a call waits for a member. python-etcd3 does not wait at all, and its programs expect to
+learn soon that etcd is down; this is enough for an election."""
+DEFAULT_SECONDS: Final = 60.0
+"""The limit of a call without a timeout: its retries have to end."""
+
+_SLOW: Final = frozenset({rpcs.KV_COMPACT, rpcs.MAINTENANCE_DEFRAGMENT, rpcs.MAINTENANCE_HASH})
+"""These take as long as the store is large, so they have no limit, and are not repeated."""
+_LOCAL: Final = frozenset(
+    {rpcs.MAINTENANCE_DEFRAGMENT, rpcs.MAINTENANCE_HASH, rpcs.MAINTENANCE_STATUS}
+)
+
+
+def send(call: Caller, rpc: Rpc[Any, Any], request: Any, timeout: float | None) -> Flow[Any]:
+    """Send a request, and return the reply."""
+    if timeout is None:
+        timeout = math.inf if rpc in _SLOW else DEFAULT_SECONDS
+    need = Need.ANY_MEMBER if _is_local(rpc, request) else Need.QUORUM
+    kind = _kind_of(rpc, request)
+    return call(rpc, request, timeout, need=need, kind=kind, reach_seconds=REACH_SECONDS)
+
+
+def _is_local(rpc: Rpc[Any, Any], request: Any) -> bool:
+    """Return whether a member answers a request from its own data."""
+    if rpc is rpcs.KV_RANGE:
+        return bool(request.serializable)
+    if rpc is rpcs.KV_TXN:
+        return reads_only(request) and is_serializable(request)
+    if rpc is rpcs.CLUSTER_MEMBER_LIST:
+        return not request.linearizable
+    return rpc in _LOCAL
+
+
+def _kind_of(rpc: Rpc[Any, Any], request: Any) -> Kind | None:
+    """Return whether a request may be repeated; None: as its RPC usually."""
+    if rpc is rpcs.KV_TXN:
+        return Kind.REPEATABLE if reads_only(request) else Kind.NON_REPEATABLE
+    if rpc in _SLOW or (rpc is rpcs.LEASE_LEASE_GRANT and request.ID):
+        return Kind.NON_REPEATABLE
+    return None
+
+
+def log_in(call: Caller) -> Flow[Metadata | None]:
+    """Return the metadata with a valid token; None: the client has no user."""
+    token = yield from call.token_of_stream(rpcs.AUTH_AUTHENTICATE)
+    return None if token is None else token.metadata
+
+
+def as_grpc(error: EtcdError) -> Exception:
+    """Return what grpcio would have raised instead."""
+    if isinstance(error, InvalidArgument):
+        return error
+    if isinstance(error, ClientClosed):
+        return ValueError(str(error))
+    from .rpc_error import RpcError  # with it comes grpcio, which most programs never need
+
+    return RpcError(error)
+
+
+class Calls(Client):
+    """A client that also sends requests as they are."""
+
+    _send = blocking(send)
+    _log_in = blocking(log_in)
+
+    def function_of(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
+        """Return the function of a stub. It ignores metadata and credentials: it has its own."""
+        if rpc is rpcs.LEASE_LEASE_KEEP_ALIVE:
+            return self._renew
+        if rpc is rpcs.MAINTENANCE_SNAPSHOT:
+            return self._snapshot
+        if rpc.server_streaming:
+            raise AttributeError(f"{rpc.name} needs a stub that is made with the client's channel")
+
+        def function(request: Any, timeout: float | None = None, *_: Any, **__: Any) -> Any:
+            try:
+                return self._send(rpc, request, timeout)
+            except EtcdError as error:
+                raise as_grpc(error) from error
+
+        return function
+
+    def metadata(self) -> Metadata | None:
+        """Return the metadata with the present token; None: the client has no user."""
+        try:
+            return self._log_in()
+        except EtcdError as error:
+            raise as_grpc(error) from error
+
+    def _renew(
+        self,
+        requests: Iterable[LeaseKeepAliveRequest],
+        timeout: float | None = None,
+        *_: Any,
+        **__: Any,
+    ) -> Iterator[LeaseKeepAliveResponse]:
+        for request in requests:
+            try:
+                ttl = self.leases.keep_alive_once(request.ID, timeout=timeout)
+            except LeaseNotFound:
+                ttl = 0
+            except EtcdError as error:
+                raise as_grpc(error) from error
+            yield LeaseKeepAliveResponse(ID=request.ID, TTL=ttl)
+
+    def _snapshot(
+        self, request: object, timeout: float | None = None, *_: Any, **__: Any
+    ) -> Iterator[SnapshotResponse]:
+        try:
+            for chunk in self.maintenance.snapshot_chunks(timeout=timeout):
+                yield SnapshotResponse(blob=chunk)
+        except EtcdError as error:
+            raise as_grpc(error) from error
+
+    def __del__(self) -> None:
+        """Close without a warning: programs for python-etcd3 seldom close their clients."""
+        if hasattr(self, "_given") and not sys.is_finalizing():
+            self.close(timeout=0)

@@ -1,0 +1,164 @@
+"""The conditions and operations of transactions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, Final, Self, TypeAlias
+
+from ...protos.etcdserverpb import Compare, RequestOp, TxnRequest
+from .messages import Text, delete_request, put_request, range_request
+from .utils import to_bytes
+
+_SIGNS: Final = {
+    None: "?",
+    Compare.EQUAL: "==",
+    Compare.NOT_EQUAL: "!=",
+    Compare.LESS: "<",
+    Compare.GREATER: ">",
+}
+
+
+class BaseCompare:
+    """Something about a key, or each key of a range. An operator makes it a condition."""
+
+    def __init__(self, key: Text, range_end: Text | None = None) -> None:
+        self.key = key
+        self.range_end = range_end
+        self.op: Compare.CompareResult | None = None
+        self.value: Any = None
+
+    def __eq__(self, other: object) -> Self:  # type: ignore[override]
+        return self._is(Compare.EQUAL, other)
+
+    def __ne__(self, other: object) -> Self:  # type: ignore[override]
+        return self._is(Compare.NOT_EQUAL, other)
+
+    def __lt__(self, other: object) -> Self:
+        return self._is(Compare.LESS, other)
+
+    def __gt__(self, other: object) -> Self:
+        return self._is(Compare.GREATER, other)
+
+    def _is(self, op: Compare.CompareResult, value: object) -> Self:
+        self.op, self.value = op, value
+        return self
+
+    def build_message(self) -> Compare:
+        """Return etcd's message. Raises ValueError if it was not compared with anything."""
+        if self.op is None:
+            raise ValueError(f"a condition needs one of ==, !=, < and >: {self!r}")
+        key, end = to_bytes(self.key), to_bytes(self.range_end or b"")
+        message = Compare(key=key, range_end=end, result=self.op)
+        self.build_compare(message)
+        return message
+
+    def build_compare(self, compare: Compare) -> None:
+        """Put into the message what is compared, and with what; each subclass does."""
+        raise NotImplementedError
+
+    def __repr__(self) -> str:
+        keys = repr(self.key) if self.range_end is None else f"{self.key!r}, {self.range_end!r}"
+        return f"{type(self).__name__}({keys}) {_SIGNS[self.op]} {self.value!r}"
+
+
+class Value(BaseCompare):
+    def build_compare(self, compare: Compare) -> None:
+        compare.target, compare.value = Compare.VALUE, to_bytes(self.value)
+
+
+class Version(BaseCompare):
+    def build_compare(self, compare: Compare) -> None:
+        compare.target, compare.version = Compare.VERSION, int(self.value)
+
+
+class Create(BaseCompare):
+    def build_compare(self, compare: Compare) -> None:
+        compare.target, compare.create_revision = Compare.CREATE, int(self.value)
+
+
+class Mod(BaseCompare):
+    def build_compare(self, compare: Compare) -> None:
+        compare.target, compare.mod_revision = Compare.MOD, int(self.value)
+
+
+class Put:
+    """Writes a key."""
+
+    def __init__(self, key: Text, value: Text, lease: Any = None, prev_kv: bool = False) -> None:
+        self.key = key
+        self.value = value
+        self.lease = lease
+        self.prev_kv = prev_kv
+
+
+class Get:
+    """Reads a key or a range."""
+
+    def __init__(self, key: Text, range_end: Text | None = None) -> None:
+        self.key = key
+        self.range_end = range_end
+
+
+class Delete:
+    """Deletes a key or a range."""
+
+    def __init__(self, key: Text, range_end: Text | None = None, prev_kv: bool = False) -> None:
+        self.key = key
+        self.range_end = range_end
+        self.prev_kv = prev_kv
+
+
+class Txn:
+    """A transaction within another one."""
+
+    def __init__(
+        self,
+        compare: Iterable[BaseCompare],
+        success: Iterable[Operation] | None = None,
+        failure: Iterable[Operation] | None = None,
+    ) -> None:
+        self.compare = compare
+        self.success = success
+        self.failure = failure
+
+    def build_message(self) -> TxnRequest:
+        """Return etcd's message."""
+        return TxnRequest(
+            compare=[each.build_message() for each in self.compare],
+            success=requests_of(self.success),
+            failure=requests_of(self.failure),
+        )
+
+
+Operation: TypeAlias = Put | Get | Delete | Txn
+
+
+class Transactions:
+    """``client.transactions``: the classes above, by the names that programs use."""
+
+    value = Value
+    version = Version
+    create = Create
+    mod = Mod
+    put = Put
+    get = Get
+    delete = Delete
+    txn = Txn
+
+
+def requests_of(ops: Iterable[Operation] | None) -> list[RequestOp]:
+    """Return etcd's messages of some operations. Raises TypeError for anything else."""
+    return [] if ops is None else [_request_of(op) for op in ops]
+
+
+def _request_of(op: Operation) -> RequestOp:
+    match op:
+        case Put():
+            return RequestOp(request_put=put_request(op.key, op.value, op.lease, op.prev_kv))
+        case Get():
+            return RequestOp(request_range=range_request(op.key, op.range_end))
+        case Delete():
+            return RequestOp(request_delete_range=delete_request(op.key, op.range_end, op.prev_kv))
+        case Txn():
+            return RequestOp(request_txn=op.build_message())
+    raise TypeError(f"an operation is like client.transactions.put(key, value), not {op!r}")
