@@ -1,4 +1,4 @@
-"""Other projects' Python clients for etcd, each in its own virtual environment.
+"""Other projects' clients for etcd: Python's, each in its own virtual environment, and Go's.
 
 They cannot share ours: python-etcd3's generated code needs a protobuf that is years older. An
 environment is created under ``.venvs/`` when it is first used, with our release of grpcio, so that
@@ -15,6 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import grpc
+
+from benchmarks.real_etcd import BUILT
 
 ENVIRONMENTS = Path(__file__).resolve().parents[1] / ".venvs"
 
@@ -66,6 +68,31 @@ def interpreter(peer: Peer) -> Path:
         raise PeerUnavailable(f"{peer.name}: {reason(error)}") from error
     made_from.write_text(contents)
     return python
+
+
+def go_program(source: Path) -> Path:
+    """Return a program that uses clientv3 of the newest etcd, which is built if necessary.
+
+    Raises PeerUnavailable without Go, or if it cannot be built.
+    """
+    home = ENVIRONMENTS / f"{source.stem}-{BUILT['3.7']}"
+    program, copy = home / source.stem, home / source.name
+    if program.exists() and copy.read_bytes() == source.read_bytes():
+        return program
+    shutil.rmtree(home, ignore_errors=True)
+    home.mkdir(parents=True)
+    shutil.copy(source, copy)
+    steps = (
+        ("mod", "init", source.stem),
+        ("get", f"go.etcd.io/etcd/client/v3@v{BUILT['3.7']}"),
+        ("build", "-mod=mod", "-o", program.name),
+    )
+    try:
+        for step in steps:
+            subprocess.run(["go", *step], cwd=home, check=True, capture_output=True, text=True)
+    except (subprocess.CalledProcessError, OSError) as error:
+        raise PeerUnavailable(f"clientv3: {reason(error)}") from error
+    return program
 
 
 def install(python: Path, requirements: list[str]) -> None:

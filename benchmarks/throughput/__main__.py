@@ -14,7 +14,7 @@ from rich.progress import Progress
 from benchmarks import pages, report
 from benchmarks.report import Table
 from benchmarks.throughput import overhead, servers, tables
-from benchmarks.throughput.contenders import TASKS, THREADS
+from benchmarks.throughput.contenders import GO, TASKS, THREADS
 from benchmarks.throughput.run import Bench, Plan
 from benchmarks.throughput.turn import Turn, Turns
 from etcd_pinwheel.client.balancing import BUILT_IN
@@ -68,6 +68,7 @@ def plan_of(options: argparse.Namespace) -> Plan:
         callers=options.callers or plan.callers,
         servers=options.servers or plan.servers,
         runtimes=[runtimes[name] for name in options.runtimes or runtimes],
+        has_go=not options.no_peers,
     )
 
 
@@ -78,6 +79,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     facts = report.machine()
     bench, turns = measure(plan, console)
     facts["cores busy with other things during a turn"] = disturbance(turns)
+    facts |= bench.releases.get(GO.name, {})
     picks = overhead.picks_us(plan.rounds)
     goals = [*tables.goals(Turns(turns), plan), *overhead.picks_goals(picks)]
     sections = [
@@ -135,7 +137,12 @@ def lay_out(turns: Turns, plan: Plan, bench: Bench) -> list[Table]:
         for server in plan.servers
         if server in bench.servers
     ]
-    return [*clients, tables.servers_table(turns, plan)]
+    beside_go = [
+        tables.go_table(turns, server, plan)
+        for server in plan.servers
+        if (server, GO.name) in bench.workers
+    ]
+    return [*clients, *beside_go, tables.servers_table(turns, plan)]
 
 
 if __name__ == "__main__":

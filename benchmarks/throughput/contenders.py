@@ -39,6 +39,11 @@ class Contender:
         return Contender(f"{self.name.partition(':')[0]}:{policy}:{transport}", title)
 
     @property
+    def policy(self) -> str:
+        """That of our client."""
+        return self.name.split(":")[1]
+
+    @property
     def is_on_grpcio(self) -> bool:
         """Whether it is our client over grpcio."""
         return self.name.endswith(":grpcio")
@@ -47,6 +52,8 @@ class Contender:
         """Return the command that starts it. Raises PeerUnavailable."""
         if self is WIRE:
             return [sys.executable, "-m", "benchmarks.throughput.wire", target]
+        if self is GO:
+            return [str(peers.go_program(WORKER.with_name("clientv3.go"))), target]
         python = peers.interpreter(self.peer) if self.peer else Path(sys.executable)
         # -P: else our modules would hide those of the libraries that it imports
         name, *how = self.name.split(":")
@@ -58,6 +65,8 @@ OURS = Contender("pinwheel", "etcd-pinwheel").under("round_robin")
 BARE_AIO = Contender("bare-aio", "bare grpc.aio stub")
 OURS_AIO = Contender("pinwheel-aio", "etcd-pinwheel").under("round_robin")
 WIRE = Contender("wire", "light load")
+GO = Contender("clientv3", "clientv3")
+"""etcd's own client, whose callers are goroutines: both runtimes are compared with it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +83,11 @@ class Runtime:
     @property
     def contenders(self) -> tuple[Contender, ...]:
         return (self.floor, self.ours, *self.variants, *self.others)
+
+    @property
+    def on_own_transport(self) -> tuple[Contender, ...]:
+        """Our client over its own HTTP/2, with each policy."""
+        return tuple(each for each in (self.ours, *self.variants) if not each.is_on_grpcio)
 
 
 THREADS = Runtime(

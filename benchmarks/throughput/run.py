@@ -12,6 +12,7 @@ from benchmarks.peers import PeerUnavailable
 from benchmarks.throughput import servers
 from benchmarks.throughput.contenders import (
     BARE_AIO,
+    GO,
     TASKS,
     THREADS,
     WIRE,
@@ -44,6 +45,7 @@ class Plan:
     operations: Sequence[str] = ("put", "get")
     servers: Sequence[str] = (servers.ETCD, servers.OURS)
     runtimes: Sequence[Runtime] = (THREADS, TASKS)
+    has_go: bool = True
 
     @property
     def rows(self) -> Sequence[tuple[str, int]]:
@@ -52,7 +54,8 @@ class Plan:
 
     @property
     def contenders(self) -> Sequence[Contender]:
-        return [contender for runtime in self.runtimes for contender in runtime.contenders]
+        in_python = [contender for runtime in self.runtimes for contender in runtime.contenders]
+        return [*in_python, GO] if self.has_go else in_python
 
     def cells(self, number: int) -> Iterator[Cell]:
         """Yield a round's turns in order; each round starts with another client."""
@@ -145,5 +148,5 @@ class Bench:
 
     @property
     def releases(self) -> Mapping[str, Mapping[str, str]]:
-        """The releases of grpcio and protobuf that each client uses."""
+        """The releases of the libraries that each client uses."""
         return {name: worker.releases for (_, name), worker in self.workers.items()}

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from statistics import geometric_mean
 
 from benchmarks.report import Goal, Table
-from benchmarks.throughput.contenders import BARE_AIO, TASKS, THREADS, WIRE, Contender, Runtime
+from benchmarks.throughput.contenders import BARE_AIO, GO, TASKS, THREADS, WIRE, Contender, Runtime
 from benchmarks.throughput.run import CLIENTS, CROWD, SERVERS, Plan
 from benchmarks.throughput.servers import ECHO, ETCD, OURS
 from benchmarks.throughput.turn import Cell, Turn, Turns
@@ -48,22 +48,44 @@ def clients_table(turns: Turns, server: str, runtime: Runtime, plan: Plan) -> Ta
     header = ["", f"{runtime.floor.title}: CPU us", "calls/s"]
     for contender in others:
         header += [f"{contender.title}: CPU, x stub", "calls/s, x stub"]
-    rows = []
-    for operation, callers in plan.rows:
-        floor = Cell(CLIENTS, server, runtime.floor.name, operation, callers)
-        row = [f"{operation}, {callers} caller{'s' if callers > 1 else ''}"]
-        row += [number(turns.median(floor, cpu), ".0f"), number(turns.median(floor, rate), ",.0f")]
-        for contender in others:
-            cell = Cell(CLIENTS, server, contender.name, operation, callers)
-            row += [number(turns.ratio(cell, floor, each), ".2f") for each in (cpu, rate)]
-        rows.append(row)
     return Table(
         f"Clients, {runtime.name}, against {server}",
         header,
-        rows,
+        rows_beside(turns, server, runtime.floor, others, plan),
         "CPU: processor time of the client's process for a call. x stub: a multiple of the bare "
         "stub's value.",
     )
+
+
+def go_table(turns: Turns, server: str, plan: Plan) -> Table:
+    """Compare our client, with threads and with asyncio, with Go's on one server."""
+    header, ours = ["", f"{GO.title}: CPU us", "calls/s"], []
+    for runtime in plan.runtimes:
+        for contender in runtime.on_own_transport:
+            header += [f"{runtime.name}, {contender.policy}: CPU, x Go", "calls/s, x Go"]
+            ours.append(contender)
+    return Table(
+        f"Beside Go's client, against {server}",
+        header,
+        rows_beside(turns, server, GO, ours, plan),
+        "x Go: etcd-pinwheel's value as a multiple of clientv3's.",
+    )
+
+
+def rows_beside(
+    turns: Turns, server: str, reference: Contender, others: Sequence[Contender], plan: Plan
+) -> list[list[str]]:
+    """Return what a call of one client costs, and those of others as multiples of that."""
+    rows = []
+    for operation, callers in plan.rows:
+        base = Cell(CLIENTS, server, reference.name, operation, callers)
+        row = [f"{operation}, {callers} caller{'s' if callers > 1 else ''}"]
+        row += [number(turns.median(base, cpu), ".0f"), number(turns.median(base, rate), ",.0f")]
+        for contender in others:
+            cell = Cell(CLIENTS, server, contender.name, operation, callers)
+            row += [number(turns.ratio(cell, base, each), ".2f") for each in (cpu, rate)]
+        rows.append(row)
+    return rows
 
 
 def servers_table(turns: Turns, plan: Plan) -> Table:
@@ -96,7 +118,7 @@ def servers_row(turns: Turns, load: Contender, operation: str, server: str) -> l
 def goals(turns: Turns, plan: Plan) -> list[Goal]:
     """Return the goals of this project, with the measured values."""
     clients = (goal for runtime in plan.runtimes for goal in client_goals(turns, runtime, plan))
-    return [*clients, *server_goals(turns, plan)]
+    return [*clients, *go_goals(turns, plan), *server_goals(turns, plan)]
 
 
 def client_goals(turns: Turns, runtime: Runtime, plan: Plan) -> Iterator[Goal]:
@@ -121,6 +143,20 @@ def client_goals(turns: Turns, runtime: Runtime, plan: Plan) -> Iterator[Goal]:
     for other in runtime.others:
         mean = mean_ratio(turns, runtime.ours, other, plan.rows)
         yield Goal(f"CPU a call, {runtime.ours.title} : {other.title}", mean, at_most=1.0)
+
+
+def go_goals(turns: Turns, plan: Plan) -> Iterator[Goal]:
+    """Yield the goal beside Go's client, which is for every row: so the worst one counts."""
+    for runtime in plan.runtimes if plan.has_go else ():
+        for callers in plan.callers:
+            ratios = [
+                mean_ratio(turns, ours, GO, [(operation, callers)])
+                for ours in runtime.on_own_transport
+                for operation in plan.operations
+            ]
+            worst = None if None in ratios else max(filter(None, ratios))
+            text = f"CPU a call, {runtime.name} : {GO.title}, worst with callers: {callers}"
+            yield Goal(text, worst, at_most=1.0)
 
 
 def mean_ratio(

@@ -10,7 +10,7 @@ import pytest
 from benchmarks import report
 from benchmarks.throughput import __main__ as throughput
 from benchmarks.throughput import overhead, tables, telemetry
-from benchmarks.throughput.contenders import TASKS, THREADS, WIRE
+from benchmarks.throughput.contenders import GO, TASKS, THREADS, WIRE
 from benchmarks.throughput.run import CLIENTS, SERVERS, Plan
 from benchmarks.throughput.servers import ECHO, ETCD, OURS
 from benchmarks.throughput.turn import Cell, Turn, Turns
@@ -90,6 +90,23 @@ def test_clients_are_judged_by_the_mean_of_their_rows() -> None:
     }
     one_caller = found["CPU a call, etcd-pinwheel, round_robin : bare grpc stub, callers: 1"]
     assert one_caller.measured == pytest.approx((0.4 * 0.9) ** 0.5)
+
+
+def test_beside_go_the_worst_row_counts() -> None:
+    turns = []
+    for operation, callers in PLAN.rows:
+        costs = {each.name: 40 for each in THREADS.on_own_transport} | {GO.name: 50}
+        if (operation, callers) == ("get", 128):
+            costs[THREADS.ours.name] = 60
+        turns += [
+            turn(Cell(CLIENTS, ETCD, name, operation, callers), 0, cpu_us=cost)
+            for name, cost in costs.items()
+        ]
+    goals = [goal.measured for goal in tables.go_goals(Turns(turns), PLAN)]
+    assert goals == [pytest.approx(0.8), pytest.approx(1.2), None, None]
+    table = tables.go_table(Turns(turns), ETCD, PLAN)
+    assert table.rows[-1][:6] == ["get, 128 callers", "50", "1,000", "1.20", "1.00", "0.80"]
+    assert all(len(row) == len(table.header) for row in table.rows)
 
 
 def test_servers_are_compared_under_the_light_load() -> None:
