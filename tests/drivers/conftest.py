@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
-from etcd_pinwheel import Client
+from etcd_pinwheel import Client, LeaseNotFound
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
-from tests.certificates import Signed, sign
+from tests.certificates import sign
+from tests.drivers.secured import Secured
 from tests.real_etcds import ETCD
 
 
-@pytest.fixture(scope="package")
+@pytest.fixture(scope="module")
 def shared_endpoint() -> Iterator[str]:
     with LocalCluster("--unsafe-no-fsync", size=1) as cluster:
         yield cluster.endpoints[0]
@@ -25,32 +26,10 @@ def etcd(shared_endpoint: str) -> Iterator[Client]:
     """A client of the shared member, which has neither keys nor leases."""
     with Client(shared_endpoint) as client:
         for lease_id in client.leases.list():
-            client.leases.revoke(lease_id)
+            with suppress(LeaseNotFound):  # it has just expired
+                client.leases.revoke(lease_id)
         client.delete("", prefix=True)
         yield client
-
-
-@dataclass(frozen=True)
-class Secured:
-    """A real etcd with TLS, that knows the user "driver" and asks for a certificate."""
-
-    endpoint: str
-    ca: Path
-    signed: Signed
-    """The certificate for clients."""
-    root: Client
-    password: str = "p@ss/word"
-
-    def permit(self, *prefixes: str) -> None:
-        """Let the user read and write these prefixes and nothing else."""
-        auth = self.root.auth
-        for name in ("root", "driver"):
-            auth.add_user(name, self.password)
-            auth.add_role(name)
-            auth.grant_role(name, name)
-        for prefix in prefixes:
-            auth.grant_permission("driver", prefix, prefix=True)
-        auth.enable()
 
 
 @pytest.fixture

@@ -12,11 +12,12 @@ from urllib.parse import quote
 import pytest
 
 from etcd_pinwheel import Client, ConfigError, NotSent, PermissionDenied
-from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster, LocalMember
 from tests.client.waiting import sockets, wait_until
 from tests.drivers import pages
-from tests.drivers.conftest import Secured
 from tests.drivers.lost_answers import AnswerLoser
+from tests.drivers.secured import Secured
+from tests.real_etcds import ETCD
 
 # tooz imports eventlet where it is installed, and that changes the process which all tests share
 with pytest.MonkeyPatch.context() as patch:
@@ -259,7 +260,7 @@ def test_all_goes_on_when_the_leader_of_the_cluster_is_killed(start: Start) -> N
 
 def test_stop_ends_while_etcd_is_away(shared_endpoint: str, start: Start) -> None:
     with FaultProxy(shared_endpoint) as proxy:
-        one = start(b"one", f"{proxy.endpoint}?timeout=1")
+        one = start(b"one", f"{proxy.endpoint}?timeout=3")
         one.join_group_create(b"g")
         proxy.refuse()
         one.heart.start()
@@ -270,9 +271,19 @@ def test_stop_ends_while_etcd_is_away(shared_endpoint: str, start: Start) -> Non
     assert not one.heart.is_alive()
 
 
-def test_stop_leaves_nothing(etcd: Client, start: Start) -> None:
+@pytest.fixture
+def distant() -> Iterator[Client]:
+    """A connected client of a member whose threads and sockets are in another process."""
+    with LocalMember("--unsafe-no-fsync", binary=ETCD) as member, Client(member.endpoint) as etcd:
+        etcd.get("key")
+        yield etcd
+
+
+@pytest.mark.process
+@pytest.mark.differential
+def test_stop_leaves_nothing(distant: Client, start: Start) -> None:
     threads, connections = set(threading.enumerate()), sockets()
-    one = start(b"one")
+    one = start(b"one", distant.config.endpoints[0].target)
     one.heart.start()
     one.join_group_create(b"g")
     one.watch_elected_as_leader(b"g", lambda event: None)
@@ -283,10 +294,10 @@ def test_stop_leaves_nothing(etcd: Client, start: Start) -> None:
     one.stop()
 
     assert set(threading.enumerate()) <= threads
-    assert wait_until(lambda: sockets() <= connections)  # the member is in this process, too
-    keys = [kv.key for kv in etcd.get_prefix("") if not kv.key.startswith(b"tooz/once/")]
+    assert sockets() <= connections
+    keys = [kv.key for kv in distant.get_prefix("") if not kv.key.startswith(b"tooz/once/")]
     assert keys == [b"tooz/groups/g/", b"tooz/groups/not awaited/"]
-    assert all(kv.lease for kv in etcd.get_prefix("tooz/once/"))  # these expire
+    assert all(kv.lease for kv in distant.get_prefix("tooz/once/"))  # these expire
     assert not lock.release()
     with pytest.raises(ToozError, match="not started"):
         lock.acquire()

@@ -1,0 +1,123 @@
+"""A job behind torch's two interfaces, and torch's own rendezvous on them."""
+
+# pyright: reportMissingImports=false
+
+from __future__ import annotations
+
+import os
+import weakref
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import timedelta
+from typing import Final
+
+from torch.distributed import DistStoreError, Store
+from torch.distributed.elastic.rendezvous import (
+    RendezvousConnectionError,
+    RendezvousHandler,
+    RendezvousParameters,
+    dynamic_rendezvous,
+)
+
+from ...errors import EtcdError
+from ...keys import to_bytes
+from ...sync.client import Client
+from .job import Job
+from .options import Options
+
+NAME: Final = "etcd-pinwheel"
+"""That of the entry point; torch compares them."""
+
+
+def create_handler(parameters: RendezvousParameters) -> RendezvousHandler:
+    """Return the handler of an agent. Raises ValueError for a wrong option."""
+    options = Options.of(parameters.endpoint, parameters.config)
+    etcd = Client(config=options.client)  # it connects on its first call
+    job = Job(etcd, parameters.run_id, options)
+    # Else the first agent serves a TCPStore for all rounds, and tells its address only once: an
+    # agent that comes back waits for it in vain
+    os.environ.setdefault("TORCH_DISABLE_SHARE_RDZV_TCP_STORE", "1")
+    handler = dynamic_rendezvous.create_handler(JobStore(job), JobBackend(job), parameters)
+    weakref.finalize(handler, etcd.close)  # torch tells a back end nothing of its end
+    return handler
+
+
+@contextmanager
+def _raising(kind: type[Exception]) -> Iterator[None]:
+    """Raise one of torch's errors for each of the client's."""
+    try:
+        yield
+    except EtcdError as error:
+        raise kind(f"etcd: {error}") from error
+
+
+class JobBackend(dynamic_rendezvous.RendezvousBackend):  # type: ignore[misc]
+    """Keeps the state of a rendezvous."""
+
+    def __init__(self, job: Job) -> None:
+        self._job = job
+
+    @property
+    def name(self) -> str:
+        return NAME
+
+    @_raising(RendezvousConnectionError)
+    def get_state(self) -> tuple[bytes, int] | None:
+        return self._job.get_state()
+
+    @_raising(RendezvousConnectionError)
+    def set_state(self, state: bytes, token: int | None = None) -> tuple[bytes, int, bool] | None:
+        present, was_set = self._job.set_state(state, token)
+        return None if present is None else (present.encoded, present.token, was_set)
+
+
+class JobStore(Store):  # type: ignore[misc]
+    """Where agents exchange ranks and addresses, and wait for each other at the end."""
+
+    def __init__(self, job: Job) -> None:
+        super().__init__()
+        self._job = job
+
+    @_raising(DistStoreError)
+    def set(self, key: str, value: str | bytes) -> None:
+        self._job.set(key, to_bytes(value, "value"))
+
+    @_raising(DistStoreError)
+    def get(self, key: str) -> bytes:
+        return self._job.wait([key], _seconds(self.timeout))[0]
+
+    @_raising(DistStoreError)
+    def wait(self, keys: list[str], timeout: timedelta | None = None) -> None:
+        self._job.wait(keys, _seconds(self.timeout if timeout is None else timeout))
+
+    @_raising(DistStoreError)
+    def check(self, keys: list[str]) -> bool:
+        return self._job.has(keys)
+
+    @_raising(DistStoreError)
+    def add(self, key: str, amount: int) -> int:
+        return self._job.add(key, amount)
+
+    @_raising(DistStoreError)
+    def append(self, key: str, value: str | bytes) -> None:
+        self._job.append(key, to_bytes(value, "value"))
+
+    @_raising(DistStoreError)
+    def compare_set(self, key: str, expected: str | bytes, desired: str | bytes) -> bytes:
+        return self._job.compare_set(key, to_bytes(expected, "value"), to_bytes(desired, "value"))
+
+    @_raising(DistStoreError)
+    def delete_key(self, key: str) -> bool:
+        return self._job.delete(key)
+
+    @_raising(DistStoreError)
+    def num_keys(self) -> int:
+        return self._job.count()
+
+    # What torch's C++ looks for, when a PrefixStore hands a call on
+    deleteKey = delete_key  # noqa: N815
+    getNumKeys = num_keys  # noqa: N815
+
+
+def _seconds(timeout: timedelta) -> float | None:
+    return timeout.total_seconds() or None  # to torch, zero is no limit

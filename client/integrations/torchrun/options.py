@@ -1,0 +1,67 @@
+"""What ``--rdzv-endpoint`` and ``--rdzv-conf`` say, with the names of torch's ``etcd-v2``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from ....lazy_dataclasses import dataclass
+from ...config import Config, settle
+from ...errors import ConfigError
+
+DEFAULT_PREFIX: Final = "torchrun"
+DEFAULT_TTL_SECONDS: Final = 300
+DEFAULT_READ_TIMEOUT_SECONDS: Final = 60
+"""Long, since an agent whose call fails stops its workers."""
+
+SETTINGS: Final = {
+    "ca_cert": "ca",
+    "ssl_cert": "cert",
+    "ssl_cert_key": "key",
+    "server_name": "server_name",
+    "username": "username",
+    "password": "password",
+}
+"""Options, and the client's settings that they become."""
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """The settings of an agent."""
+
+    client: Config
+    prefix: str
+    """Ends with a slash."""
+    ttl_seconds: int
+    """How long the keys of a job outlive its last agent."""
+
+    @classmethod
+    def of(cls, endpoints: str | None, given: Mapping[str, Any]) -> Options:
+        """Read both flags. Raises ConfigError, a ValueError.
+
+        Unknown options are ignored: torch has its own among them, and more with each release.
+        """
+        prefix = str(given.get("prefix", DEFAULT_PREFIX)).rstrip("/") + "/"
+        settings = {setting: given[name] for name, setting in SETTINGS.items() if name in given}
+        settings |= {
+            "endpoints": _endpoints(endpoints or "localhost", given.get("protocol")),
+            "timeout": _seconds(given, "read_timeout", DEFAULT_READ_TIMEOUT_SECONDS),
+            # A barrier that counted an agent twice would open too early
+            "retry": "exactly_once",
+            "exactly_once_prefix": f"{prefix}once/",
+        }
+        return cls(settle(arguments=settings), prefix, _seconds(given, "ttl", DEFAULT_TTL_SECONDS))
+
+
+def _endpoints(written: str, protocol: str | None) -> list[str]:
+    if protocol is not None and protocol.lower() not in ("http", "https"):
+        raise ConfigError("protocol", f"http or https is needed, not {protocol!r}")
+    hosts = [host.strip() for host in written.split(",")]
+    return [f"{protocol}://{host}" if protocol and "://" not in host else host for host in hosts]
+
+
+def _seconds(given: Mapping[str, Any], name: str, default: int) -> int:
+    written = str(given.get(name, default))
+    if not written.isdecimal() or int(written) == 0:
+        raise ConfigError(name, f"a whole number of seconds from 1 on is needed, not {written!r}")
+    return int(written)
