@@ -69,7 +69,9 @@ def standings(members: Sequence[Member], answers: Collection[Answer]) -> Sequenc
     if not members:
         found = [
             Standing(
-                address_of(each.endpoint), None if each.is_unknown else "down", trouble=each.trouble
+                address_of(each.endpoint),
+                None if each.is_up or each.is_unknown else "down",
+                trouble=each.trouble,
             )
             for each in answers
         ]

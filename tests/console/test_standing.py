@@ -83,6 +83,7 @@ def test_members_of_the_same_name_are_told_apart_by_their_ids():
 def test_without_a_list_of_members_there_are_addresses():
     found = standings((), [Answer("http://10.0.0.1:2379", trouble="Connection refused")])
     assert [(each.name, each.role) for each in found] == [("10.0.0.1:2379", "down")]
+    assert [each.is_up for each in standings((), [answer(member(1, "alder"))])] == [True]
 
 
 def test_the_past_is_what_was_noted():
