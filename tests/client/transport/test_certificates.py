@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -27,6 +28,8 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def openssl(folder: Path, command: str) -> None:
+    if not shutil.which("openssl"):
+        pytest.skip("needs openssl")
     subprocess.run(["openssl", *command.split()], cwd=folder, check=True, capture_output=True)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -18,7 +19,10 @@ from etcd_pinwheel.server_stub.local import LocalMember, LocalMemberError
 pytestmark = [
     pytest.mark.process,
     pytest.mark.slow,
-    pytest.mark.skipif(sys.platform != "linux", reason="mounts a file system in memory"),
+    pytest.mark.skipif(
+        sys.platform != "linux" or not shutil.which("mount"),
+        reason="mounts a file system in memory",
+    ),
 ]
 
 
