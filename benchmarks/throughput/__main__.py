@@ -13,7 +13,7 @@ from rich.progress import Progress
 
 from benchmarks import pages, report
 from benchmarks.report import Table
-from benchmarks.throughput import overhead, servers, tables
+from benchmarks.throughput import hand_over, overhead, servers, tables
 from benchmarks.throughput.contenders import GO, TASKS, THREADS
 from benchmarks.throughput.run import Bench, Plan
 from benchmarks.throughput.turn import Turn, Turns
@@ -85,6 +85,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     sections = [
         *lay_out(Turns(turns), plan, bench),
         overhead.picks_table(picks),
+        hand_over.table(plan.callers, plan.rounds),
         report.goals_table(goals),
     ]
     report.show(console, sections)

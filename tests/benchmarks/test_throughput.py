@@ -9,7 +9,7 @@ import pytest
 
 from benchmarks import report
 from benchmarks.throughput import __main__ as throughput
-from benchmarks.throughput import overhead, tables, telemetry
+from benchmarks.throughput import hand_over, overhead, tables, telemetry
 from benchmarks.throughput.contenders import GO, TASKS, THREADS, WIRE
 from benchmarks.throughput.run import CLIENTS, SERVERS, Plan
 from benchmarks.throughput.servers import ECHO, ETCD, OURS
@@ -129,6 +129,12 @@ def test_tables_show_a_dash_for_what_was_not_measured() -> None:
     assert all(len(row) == len(table.header) for row in table.rows)
     servers = tables.servers_table(Turns([]), PLAN)
     assert all(len(row) == len(servers.header) for row in servers.rows)
+
+
+def test_hand_overs_are_measured_where_there_are_several_threads() -> None:
+    ((name, cost),) = hand_over.table((1, 4), rounds=1).rows
+    assert name == "4 threads"
+    assert float(cost) > 0
 
 
 def test_callers_start_at_different_keys() -> None:
