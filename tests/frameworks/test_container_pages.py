@@ -33,6 +33,7 @@ MANIFESTS = {
 }
 
 
+@pytest.mark.exhaustive
 def test_compose_accepts_the_file(tmp_path: Path) -> None:
     compose = shutil.which("docker-compose")
     if compose is None:
@@ -49,6 +50,7 @@ def test_compose_accepts_the_file(tmp_path: Path) -> None:
     assert "readonly" in read.stderr
 
 
+@pytest.mark.exhaustive
 def test_the_manifests_fit_the_schemas() -> None:
     schemas = pytest.importorskip("kubernetes_validate")
     assert MANIFESTS.keys() == {"Deployment", "Service", "StatefulSet"}
