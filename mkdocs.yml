@@ -79,6 +79,9 @@ nav:
           - guide/client/transports.md
           - guide/client/processes.md
           - guide/client/web-servers.md
+      - From another client:
+          - guide/elsewhere/index.md
+          - guide/elsewhere/python-etcd3.md
       - Balancers:
           - guide/balancers/index.md
           - guide/balancers/health-aware.md
@@ -124,6 +127,17 @@ nav:
       - recipes/jobs.md
       - recipes/barriers.md
       - recipes/comparison.md
+  - Frameworks:
+      - frameworks/index.md
+      - frameworks/fastapi.md
+      - frameworks/flask.md
+      - frameworks/django.md
+      - frameworks/celery.md
+      - frameworks/jupyter.md
+      - frameworks/docker.md
+      - frameworks/kubernetes.md
+      - frameworks/tooz.md
+      - frameworks/torchrun.md
   - API reference:
       - reference/index.md
       - reference/client.md

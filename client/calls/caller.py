@@ -164,8 +164,8 @@ class Caller:
         none. ``then`` makes the result of the reply. ``kind``: where this request differs from what
         its RPC usually is. ``repeat``: retry it like an idempotent call, whatever the error table
         says, because the caller can tell what a second attempt did; ``doubts`` then collects the
-        failures after which it may have been carried out. ``reach_seconds``: how long to wait for an
-        endpoint, if that is less than the timeout.
+        failures after which it may have been carried out. ``reach_seconds``: how long to wait for
+        an endpoint, if that is less than the timeout.
         """
         if self.key_prefix is not None:
             request = self.key_prefix.add_to(request)
