@@ -14,8 +14,8 @@ from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.flow import CallFailed, Send
 from etcd_pinwheel.client.operations import maintenance
 from etcd_pinwheel.client.streams.keep_alive import Renewal
+from etcd_pinwheel.client.sync.claim import ClaimLoss
 from etcd_pinwheel.client.sync.lease import LeaseLoss
-from etcd_pinwheel.client.sync.lock import ClaimLoss
 from etcd_pinwheel.client.transport.grpcio.channels import channel_setup
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs

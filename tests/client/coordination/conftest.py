@@ -7,13 +7,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from etcd_pinwheel.client.aio import claim_key, election, lock, watch
+from etcd_pinwheel.client.aio import claim, claim_key, election, lock, watch
 
 
 @pytest.fixture(scope="module")
 def virtual_time() -> Iterator[None]:
     """Let locks and elections go by the event loop's time, which may be virtual."""
     with pytest.MonkeyPatch.context() as patch:
-        for module in (claim_key, election, lock, watch):
+        for module in (claim, claim_key, election, lock, watch):
             patch.setattr(module, "monotonic", lambda: asyncio.get_running_loop().time())
         yield

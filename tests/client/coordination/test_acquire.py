@@ -9,7 +9,15 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, Client, InvalidArgument, NotSent, WaitTimedOut, put
+from etcd_pinwheel import (
+    AsyncClient,
+    Client,
+    ClientClosed,
+    InvalidArgument,
+    NotSent,
+    WaitTimedOut,
+    put,
+)
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 pytestmark = pytest.mark.process
@@ -78,22 +86,48 @@ def test_an_outage_is_an_error_and_the_lock_stays_usable(connect: Any, proxy: Fa
     assert lock.acquire(blocking=False)
 
 
-def test_a_holder_does_not_wait_for_itself(direct: Client) -> None:
+def test_a_block_does_not_wait_for_itself(direct: Client) -> None:
     with direct.lock("door", ttl=TTL) as lock:
-        with pytest.raises(InvalidArgument, match="release it first"), lock:
+        with pytest.raises(InvalidArgument, match="leave its block first"), lock:
             pass
         assert not lock.lost.is_set()
         lock.release()
-        assert lock.acquire()
-    assert not lock.locked()
+        assert not lock.acquire(blocking=False)
+        with pytest.raises(InvalidArgument, match="leave its block first"):
+            lock.acquire()
+    assert lock.acquire()
 
 
-def test_a_holder_takes_a_lost_lock_again(direct: Client) -> None:
+def test_a_lost_lock_is_taken_again_only_after_its_release(direct: Client) -> None:
+    """The same thread may be another job of a pool by then."""
     lock = direct.lock("door", ttl=TTL).open()
     direct.delete(lock.key)
     assert lock.lost.wait(SOON)
-    assert lock.acquire(timeout=SOON)
+    assert not lock.acquire(blocking=False)
+    with pytest.raises(InvalidArgument, match="release it first"):
+        lock.open()
+    lock.release()
+    assert lock.acquire(blocking=False)
     assert lock.holder().key == lock.key
+
+
+async def test_acquiring_waits_for_a_release_that_is_under_way(server: LocalMember) -> None:
+    async with AsyncClient(server.endpoint) as etcd:
+        lock = await etcd.lock("door", ttl=TTL).open()
+        assert await asyncio.gather(lock.release(), lock.acquire()) == [None, True]
+        assert not await lock.acquire(blocking=False)
+        await lock.release()
+        assert not await lock.locked()
+
+
+async def test_closing_the_client_ends_the_wait_for_a_shared_object(server: LocalMember) -> None:
+    async with AsyncClient(server.endpoint) as etcd:
+        lock = await etcd.lock("door", ttl=TTL).open()
+        waiting = asyncio.create_task(lock.acquire())
+        await etcd.get("door")
+    for attempt in (waiting, lock.acquire(blocking=False)):
+        with pytest.raises(ClientClosed):
+            await asyncio.wait_for(attempt, SOON)
 
 
 @pytest.mark.parametrize("ends_by", ["loss", "release"])
