@@ -9,11 +9,12 @@ from __future__ import annotations
 import math
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Final
+from functools import partial
+from typing import Any, Final, TypeVar
 
 from ...balancers.api import Need
 from ...client.calls.caller import Caller
-from ...client.errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound
+from ...client.errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, TimedOut
 from ...client.flow import Flow, Metadata
 from ...client.methods import blocking
 from ...client.operations.txn import is_serializable, reads_only
@@ -23,12 +24,15 @@ from ...protos import rpcs
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse, SnapshotResponse
 from ...protos.rpc import Rpc
 
+T = TypeVar("T")
+
 REACH_SECONDS: Final = 5.0
 """How long a call waits for a member. python-etcd3 does not wait at all, and its programs expect to
 learn soon that etcd is down; this is enough for an election."""
 DEFAULT_SECONDS: Final = 60.0
 """The limit of a call without a timeout: its retries have to end."""
 
+_OWN_STUB: Final = "needs a stub of its own, as etcdrpc.KVStub(client.channel) makes it"
 _SLOW: Final = frozenset({rpcs.KV_COMPACT, rpcs.MAINTENANCE_DEFRAGMENT, rpcs.MAINTENANCE_HASH})
 """These take as long as the store is large, so they have no limit, and are not repeated."""
 _LOCAL: Final = frozenset(
@@ -65,6 +69,20 @@ def _kind_of(rpc: Rpc[Any, Any], request: Any) -> Kind | None:
     return None
 
 
+def patiently(attempt: Callable[..., T], timeout: float | None) -> T:
+    """Make a request on a stream, with the limits of :func:`send`; it may be made twice.
+
+    Streams have only one limit, so a member that was reached and is slow gets a second attempt.
+    """
+    seconds = DEFAULT_SECONDS if timeout is None else timeout
+    try:
+        return attempt(timeout=min(seconds, REACH_SECONDS))
+    except TimedOut:
+        if seconds <= REACH_SECONDS:
+            raise
+    return attempt(timeout=seconds - REACH_SECONDS)
+
+
 def log_in(call: Caller) -> Flow[Metadata | None]:
     """Return the metadata with a valid token; None: the client has no user."""
     token = yield from call.token_of_stream(rpcs.AUTH_AUTHENTICATE)
@@ -89,17 +107,25 @@ class Calls(Client):
     _log_in = blocking(log_in)
 
     def function_of(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-        """Return the function of a stub. It ignores metadata and credentials: it has its own."""
+        """Return the function of a stub. Its calls are those of the client's own user."""
+        carry_out: Callable[[Any, float | None], Any]
         if rpc is rpcs.LEASE_LEASE_KEEP_ALIVE:
-            return self._renew
-        if rpc is rpcs.MAINTENANCE_SNAPSHOT:
-            return self._snapshot
-        if rpc.server_streaming:
-            raise AttributeError(f"{rpc.name} needs a stub that is made with the client's channel")
+            carry_out = self._renew
+        elif rpc is rpcs.MAINTENANCE_SNAPSHOT:
+            carry_out = self._snapshot
+        elif rpc.server_streaming:
+            raise AttributeError(f"{rpc.name} {_OWN_STUB}")
+        else:
+            carry_out = partial(self._send, rpc)
 
-        def function(request: Any, timeout: float | None = None, *_: Any, **__: Any) -> Any:
+        def function(
+            request: Any, timeout: float | None = None, metadata: Any = None, *_: Any, **__: Any
+        ) -> Any:
+            token = dict(metadata).get("token") if metadata else None
+            if token and ("token", token) not in (self.metadata() or ()):
+                raise ValueError(f"another token than the client's {_OWN_STUB}")
             try:
-                return self._send(rpc, request, timeout)
+                return carry_out(request, timeout)
             except EtcdError as error:
                 raise as_grpc(error) from error
 
@@ -113,24 +139,18 @@ class Calls(Client):
             raise as_grpc(error) from error
 
     def _renew(
-        self,
-        requests: Iterable[LeaseKeepAliveRequest],
-        timeout: float | None = None,
-        *_: Any,
-        **__: Any,
+        self, requests: Iterable[LeaseKeepAliveRequest], timeout: float | None
     ) -> Iterator[LeaseKeepAliveResponse]:
         for request in requests:
             try:
-                ttl = self.leases.keep_alive_once(request.ID, timeout=timeout)
+                ttl = patiently(partial(self.leases.keep_alive_once, request.ID), timeout)
             except LeaseNotFound:
                 ttl = 0
             except EtcdError as error:
                 raise as_grpc(error) from error
             yield LeaseKeepAliveResponse(ID=request.ID, TTL=ttl)
 
-    def _snapshot(
-        self, request: object, timeout: float | None = None, *_: Any, **__: Any
-    ) -> Iterator[SnapshotResponse]:
+    def _snapshot(self, request: object, timeout: float | None) -> Iterator[SnapshotResponse]:
         try:
             for chunk in self.maintenance.snapshot_chunks(timeout=timeout):
                 yield SnapshotResponse(blob=chunk)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import IO, Any
 
 from ...client.endpoints import PathLike
@@ -10,7 +11,7 @@ from ...client.errors import EtcdError
 from ...client.keys import FROM_KEY, prefix_end
 from ...protos import etcdserverpb as pb
 from . import messages
-from .calls import as_grpc
+from .calls import as_grpc, patiently
 from .endpoints import Endpoint as Endpoint
 from .endpoints import Options, addresses
 from .events import Event
@@ -35,8 +36,8 @@ Cancel = Callable[[], None]
 class MultiEndpointEtcd3Client(Session):
     """A client of several members; any number of threads may share one.
 
-    Reads take the options of :func:`.range_request`, watches those of :class:`.Responses`. A write
-    is never sent again if it may have been carried out.
+    Reads take the options of :func:`.range_request`, watches those of :meth:`.Responses.create`. A
+    write is never sent again if it may have been carried out.
     """
 
     transactions = Transactions()
@@ -45,6 +46,7 @@ class MultiEndpointEtcd3Client(Session):
     _build_get_range_request = staticmethod(messages.range_request)
     _build_put_request = staticmethod(messages.put_request)
     _build_delete_request = staticmethod(messages.delete_request)
+    _get_secure_creds = staticmethod(Session.get_secure_creds)
     _ops_to_requests = staticmethod(requests_of)
 
     # Reads
@@ -231,9 +233,7 @@ class MultiEndpointEtcd3Client(Session):
 
     @translated
     def _create_watch(self, key: Text, options: dict[str, Any]) -> Responses:
-        watch = Responses(self.pinwheel, self.timeout, key, **options)
-        watch.create()
-        return watch
+        return Responses.create(self.pinwheel, self.timeout, key, **options)
 
     @translated
     def _next_response(self, watch: Responses, timeout: float | None) -> WatchResponse | None:
@@ -250,8 +250,9 @@ class MultiEndpointEtcd3Client(Session):
         reply = self._ask(self.leasestub.LeaseGrant, pb.LeaseGrantRequest(TTL=ttl, ID=lease_id))
         lease = Lease(reply.ID, reply.TTL, self)
         if keep_alive:
+            keep = partial(self.pinwheel.leases.keep_alive, lease)
             try:
-                lease.kept = self.pinwheel.leases.keep_alive(lease, timeout=self.timeout).open()
+                lease.kept = patiently(lambda timeout: keep(timeout=timeout).open(), self.timeout)
             except EtcdError as error:
                 raise as_grpc(error) from error
         return lease
@@ -381,6 +382,7 @@ class Etcd3Client(MultiEndpointEtcd3Client):
             Endpoint(name, number, self.uses_secure_channel, tls, opts=grpc_options)
             for name, number in addresses(host, port)
         ]
+        self._url = ",".join(each.netloc for each in endpoints)
         super().__init__(endpoints, timeout, user, password, **settings)
 
 

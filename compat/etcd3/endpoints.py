@@ -107,7 +107,8 @@ def addresses(host: str | Iterable[str], port: int | str) -> list[tuple[str, int
 
     ``port`` is for those that have none.
     """
-    names = _RESOLVER.sub("", host).split(",") if isinstance(host, str) else host
+    is_one = isinstance(host, str) or not isinstance(host, Iterable)  # or an ip_address
+    names = _RESOLVER.sub("", str(host)).split(",") if is_one else map(str, host)
     found: list[tuple[str, int | str]] = []
     for name in filter(None, map(str.strip, names)):
         if whole := _WITH_PORT.fullmatch(name):

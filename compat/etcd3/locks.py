@@ -37,7 +37,8 @@ class Lock:
         self.lease: Lease | None = None
         self.revision = 0
         """The revision at which it was last taken, or seen to be another's."""
-        self._keep_alive = keep_alive
+        self._lease_options = {"keep_alive": True} if keep_alive else {}
+        """Empty as a rule: a subclass of the client may have a ``lease`` without options."""
 
     def acquire(self, timeout: float | None = 10) -> bool:
         """Take it; return False if another has it after ``timeout`` seconds. None: no limit."""
@@ -50,7 +51,7 @@ class Lock:
         return True
 
     def _try_acquire(self) -> bool:
-        lease = self.etcd_client.lease(self.ttl, keep_alive=self._keep_alive)
+        lease = self.etcd_client.lease(self.ttl, **self._lease_options)
         is_held: bool = False
         try:
             is_held, (result,) = self.etcd_client.transaction(
@@ -104,7 +105,8 @@ class Lock:
 
     def __enter__(self) -> Self:
         """Wait until it is held; python-etcd3 entered the block without it after 10 seconds."""
-        self.acquire(None)
+        while not self.acquire():
+            pass
         return self
 
     def __exit__(self, *_: object) -> None:

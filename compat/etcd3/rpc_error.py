@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import grpc
@@ -23,8 +24,12 @@ class RpcError(_Raised):
     """A failed call. ``error`` is the client's own, which says if a write may have happened."""
 
     def __init__(self, error: EtcdError) -> None:
-        self.args = (error,)
         self.error = error
+        self._state = SimpleNamespace(code=self.code(), details=self.details())
+        self.args = (self._state,)  # programs have found both in grpcio's
+
+    def __reduce__(self) -> tuple[type[RpcError], tuple[EtcdError]]:
+        return RpcError, (self.error,)
 
     def code(self) -> grpc.StatusCode:
         """Return the status code."""

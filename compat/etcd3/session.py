@@ -91,19 +91,23 @@ class Session:
         if (user is None) != (password is None):
             raise ValueError("user and password: both or none are needed")
         self.endpoints = {endpoint.netloc: endpoint for endpoint in endpoints or ()}
+        self._endpoints = list(self.endpoints.values())
+        """The same; subclasses for 0.12 have used the other name for lists of their own."""
+        self._channel: grpc.Channel | None = None
+        """One that the program has set."""
         self.timeout = timeout
         self.failover = failover
         given: dict[str, Any] = {
             # Where to connect, and as who, is the program's word alone, whatever the variables say
             **dict.fromkeys(("ca", "cert", "key", "server_name", "token")),
-            "username": user,
-            "password": password,
-            "grpc_options": grpc_options_of(self.endpoints.values()),
+            "username": _text(user),
+            "password": _text(password),
+            "grpc_options": grpc_options_of(self._endpoints),
             **settings,
         }
-        self.pinwheel = Calls([each.own for each in self.endpoints.values()], **given)
+        self.pinwheel = Calls([each.own for each in self._endpoints], **given)
         """The ``Client`` that makes the calls; it has everything that python-etcd3 lacks."""
-        self.endpoint_in_use = next(iter(self.endpoints.values()))
+        self.endpoint_in_use = self._endpoints[0]
         if user is not None:
             try:
                 self.pinwheel.metadata()
@@ -146,8 +150,14 @@ class Session:
     @property
     def channel(self) -> grpc.Channel:
         """A channel of grpcio's to a member that works, for the program's own stubs."""
+        if self._channel is not None:
+            return self._channel
         self._choose_endpoint()
         return self.endpoint_in_use.use()
+
+    @channel.setter
+    def channel(self, channel: grpc.Channel) -> None:
+        self._channel = channel
 
     @property
     def metadata(self) -> Metadata | None:
@@ -183,7 +193,7 @@ class Session:
         if "watcher" in vars(self):
             self.watcher.close()
         self.pinwheel.close()
-        for endpoint in self.endpoints.values():
+        for endpoint in self._endpoints:
             endpoint.close()
 
     def __enter__(self) -> Self:
@@ -212,8 +222,12 @@ class Session:
             is_down = view is not None and view.state is LinkState.FAILING
             return is_down, endpoint.is_failed(), endpoint is not self.endpoint_in_use
 
-        self.endpoint_in_use = min(self.endpoints.values(), key=doubts)
+        self.endpoint_in_use = min(self._endpoints, key=doubts)
         self.endpoint_in_use.last_failed = 0.0
+
+
+def _text(given: str | bytes | None) -> str | None:
+    return given.decode() if isinstance(given, bytes) else given
 
 
 def read_tls(ca: PathLike, key: PathLike | None, cert: PathLike | None) -> Tls:

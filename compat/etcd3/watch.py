@@ -1,18 +1,20 @@
 """Watches: responses to iterate over, or callbacks.
 
 Each is a watch of the ``Client``, so it resumes after a disconnect. As in python-etcd3, one thread
-calls all callbacks of a client, one after the other.
+calls all callbacks of a client, one after the other, and in the order of the revisions.
 """
 
 from __future__ import annotations
 
+import heapq
 import itertools
 import os
 import queue
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable
-from typing import Any, Final, TypeAlias
+from functools import partial
+from typing import Any, Final, Self, TypeAlias
 
 from ...client.arguments import patience
 from ...client.clock import monotonic
@@ -22,7 +24,7 @@ from ...client.streams.watcher import RawBatch
 from ...client.sync import watch
 from ...client.sync.drivers.waiting import shielded
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
-from .calls import Calls, as_grpc
+from .calls import Calls, as_grpc, patiently
 from .events import Event, new_event
 from .exceptions import RevisionCompactedError, WatchTimedOut
 from .messages import Text
@@ -39,6 +41,9 @@ class WatchResponse:
     def __init__(self, header: ResponseHeader, events: list[Event]) -> None:
         self.header = header
         self.events = events
+
+
+Outcome: TypeAlias = WatchResponse | Exception
 
 
 class Watch:
@@ -59,8 +64,17 @@ class Watch:
 class Responses(watch.Watch):
     """A watch whose user gets the server's responses, and python-etcd3's errors."""
 
-    def __init__(
-        self,
+    def __init__(self, calls: Calls, chosen: options.WatchOptions) -> None:
+        super().__init__(calls._streams, chosen)
+        self._calls = calls
+        """It closes when nothing refers to it any more."""
+        self._ahead: deque[RawBatch] = deque()
+        """The first revision of the next response, if it was taken to see where this one ends."""
+        self.on_news: Callable[[], object] | None = None
+
+    @classmethod
+    def create(
+        cls,
         calls: Calls,
         timeout: float | None,
         key: Text,
@@ -69,29 +83,20 @@ class Responses(watch.Watch):
         progress_notify: bool = False,
         filters: Iterable[Any] | None = None,
         prev_kv: bool = False,
-    ) -> None:
-        streams = calls._streams
-        chosen = options.watch(
-            streams.call,
+    ) -> Self:
+        """Create one on the server. Raises WatchTimedOut, RevisionCompactedError, RpcError."""
+        choose = partial(
+            options.watch,
+            calls._call,
             key or b"\0",  # as etcd reads it
             range_end,
             start_revision=int(start_revision or 0),
             progress_notify=bool(progress_notify),
             filters=[_FILTERS.get(each) or str(each).lower() for each in filters or ()],
             prev_kv=bool(prev_kv),
-            timeout=timeout,
         )
-        super().__init__(streams, chosen)
-        self._calls = calls
-        """It closes when nothing refers to it any more."""
-        self._ahead: deque[RawBatch] = deque()
-        """The first revision of the next response, if it was taken to see where this one ends."""
-        self.on_news: Callable[[], object] | None = None
-
-    def create(self) -> None:
-        """Create it on the server. Raises WatchTimedOut, RevisionCompactedError, RpcError."""
         try:
-            self.open()
+            return patiently(lambda timeout: cls(calls, choose(timeout=timeout)).open(), timeout)
         except EtcdError as error:
             raise _translated(error) from error
 
@@ -179,8 +184,7 @@ class Watcher:
     ) -> int:
         """Create a watch, and return its id."""
         how = range_end, start_revision, progress_notify, filters, prev_kv
-        responses = Responses(self._calls, self.timeout, key, *how)
-        responses.create()
+        responses = Responses.create(self._calls, self.timeout, key, *how)
         watch_id = next(self._ids)
         if self._process != os.getpid():
             self._begin()
@@ -211,34 +215,52 @@ class Watcher:
             self.cancel(watch_id)
 
     def _run(self) -> None:
+        heads: list[tuple[int, int, Outcome]] = []
+        """A heap with the next outcome of each watch that has one: revision, id, outcome."""
+        in_heap: set[int] = set()
         while True:
-            self._deliver(self._news.get())
+            if heads and self._news.empty():
+                _, watch_id, outcome = heapq.heappop(heads)
+                in_heap.remove(watch_id)
+                self._deliver(watch_id, outcome)
+            elif (watch_id := self._news.get()) not in in_heap and (found := self._take(watch_id)):
+                heapq.heappush(heads, (_revision_of(found), watch_id, found))
+                in_heap.add(watch_id)
             with self._lock:
                 if not self._watches:
                     self._is_running = False
                     return
 
-    def _deliver(self, watch_id: int) -> None:
-        """Call back with one response; the next one waits behind those of other watches."""
+    def _take(self, watch_id: int) -> Outcome | None:
+        """Return a watch's next outcome, if it has one now."""
+        if (found := self._watches.get(watch_id)) is None:
+            return None
+        try:
+            response = found[0].next_response(0)
+        except WatchTimedOut:
+            return None
+        except Exception as error:
+            return error
+        if response is None:
+            self.cancel(watch_id)
+        return response
+
+    def _deliver(self, watch_id: int, outcome: Outcome) -> None:
         if (found := self._watches.get(watch_id)) is None:
             return
-        responses, callback = found
-        outcome: WatchResponse | Exception | None
-        try:
-            outcome = responses.next_response(0)
-        except WatchTimedOut:
-            return
-        except Exception as error:
-            outcome = error
-        if isinstance(outcome, WatchResponse):
-            self._news.put(watch_id)
-        else:
+        if isinstance(outcome, Exception):
             self.cancel(watch_id)
-        if outcome is not None:
-            _call_back(callback, outcome)
+        self._news.put(watch_id)
+        _call_back(found[1], outcome)
 
 
-def _call_back(callback: Callback, outcome: WatchResponse | Exception) -> None:
+def _revision_of(outcome: Outcome) -> int:
+    if isinstance(outcome, Exception):
+        return 0
+    return int(outcome.events[0].mod_revision) if outcome.events else outcome.header.revision
+
+
+def _call_back(callback: Callback, outcome: Outcome) -> None:
     try:
         callback(outcome)
     except (Exception, SystemExit):  # the other watches need this thread

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import gc
+import pickle
 import queue
 import subprocess
 import sys
 import threading
 import weakref
 from concurrent.futures import ThreadPoolExecutor
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +19,7 @@ import pytest
 from certificates import sign
 from secured.etcds import ALICE, secured, wait_until
 
-from etcd_pinwheel import NotSent
+from etcd_pinwheel import NotSent, TimedOut
 from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.compat.etcd3 import calls, exceptions
 from etcd_pinwheel.compat.etcd3.endpoints import addresses
@@ -70,6 +72,7 @@ def test_install_does_not_replace_python_etcd3(monkeypatch: pytest.MonkeyPatch) 
         ("a, b:2,", [("a", 1), ("b", "2")]),
         (["a:2", "b"], [("a", "2"), ("b", 1)]),
         ("ipv4:10.0.0.1:2,10.0.0.2", [("10.0.0.1", "2"), ("10.0.0.2", 1)]),
+        (ip_address("::1"), [("[::1]", 1)]),
         ("dns:///etcd", [("etcd", 1)]),
         ("::1,[::2],[::3]:2", [("[::1]", 1), ("[::2]", 1), ("[::3]", "2")]),
         ("unix:socket", [("unix:socket", 1)]),
@@ -116,7 +119,45 @@ def test_what_python_etcd3_got_wrong(etcd: Any) -> None:
         etcd.delete_prefix("")
 
 
+@process
+def test_subclasses_go_on_working(member: LocalMember) -> None:
+    class Own(etcd3.Etcd3Client):
+        def __init__(self, host: str) -> None:
+            super().__init__(host)
+            self.endpoints = [self._url]
+            self.channel = grpc.insecure_channel(self._url)
+            self.kvstub = etcd3.etcdrpc.KVStub(self.channel)
+
+        def lease(self, ttl: int, lease_id: int | None = None) -> Any:
+            return super().lease(ttl + 1, lease_id)
+
+    class OwnLock(etcd3.Lock):
+        def acquire(self) -> bool:
+            return super().acquire(1)
+
+    with Own(member.endpoint) as etcd, etcd.channel, OwnLock("door", 60, etcd) as lock:
+        assert (lock.is_acquired(), lock.lease.ttl) == (True, 61)
+
+
 # Failures
+
+
+@pytest.mark.parametrize(
+    ("timeout", "error", "attempts"),
+    [(None, TimedOut, [5, 55]), (9, TimedOut, [5, 4]), (2, TimedOut, [2]), (None, NotSent, [5])],
+)
+def test_only_a_member_that_was_reached_gets_all_the_time(
+    timeout: Any, error: Any, attempts: Any
+) -> None:
+    made = []
+
+    def attempt(timeout: float) -> None:
+        made.append(timeout)
+        raise error("no answer", code=0)
+
+    with pytest.raises(error):
+        calls.patiently(attempt, timeout)
+    assert made == attempts
 
 
 @process
@@ -209,15 +250,19 @@ def test_a_token_is_renewed() -> None:
         (host,) = server.endpoints
         with pytest.raises(grpc.RpcError, match="invalid user ID or password"):
             etcd3.client(host, user="alice", password="wrong")
-        with etcd3.client(host, user="alice", password=ALICE["password"]) as etcd:
+        with etcd3.client(host, user=b"alice", password=ALICE["password"]) as etcd:
             server.outdate_tokens()
             etcd.put("a", "v")
             request = etcd3.etcdrpc.RangeRequest(key=b"a")
             own_stub = etcd3.etcdrpc.KVStub(etcd.channel)
             assert own_stub.Range(request, SOON, metadata=etcd.metadata).count == 1
+            assert etcd.kvstub.Range(request, SOON, metadata=etcd.metadata).count == 1
+            with pytest.raises(ValueError, match="another token"):
+                etcd.kvstub.Range(request, SOON, metadata=[("token", "root's")])
             with pytest.raises(grpc.RpcError) as caught:
                 etcd.watch("b")
-            assert caught.value.code() is grpc.StatusCode.PERMISSION_DENIED
+            copied = pickle.loads(pickle.dumps(caught.value))
+            assert copied.code() is copied.args[0].code is grpc.StatusCode.PERMISSION_DENIED
 
 
 @process
@@ -272,6 +317,25 @@ def test_one_thread_calls_back_in_order_and_survives_errors(etcd: Any, caplog: A
     thread.join(SOON)
     assert not thread.is_alive()
     assert "ZeroDivisionError" in caplog.text
+
+
+@process
+def test_slow_callbacks_get_the_events_of_all_watches_in_order(etcd: Any) -> None:
+    """Programs write their data, and then a key that says so."""
+    seen: queue.Queue[int] = queue.Queue()
+    all_written = threading.Event()
+
+    def callback(response: Any) -> None:
+        all_written.wait(SOON)
+        for event in response.events:
+            seen.put(event.mod_revision)
+
+    for key in "ab":
+        etcd.add_watch_callback(key, callback)
+    events, _ = etcd.watch("a", range_end="c")
+    written = [(etcd.put(key, "v"), next(events))[1].mod_revision for key in "abaabbba"]
+    all_written.set()
+    assert [seen.get(timeout=SOON) for _ in written] == written
 
 
 @process
