@@ -196,8 +196,9 @@ class JobKeys:
 
     def _due_of(self, key: bytes) -> float:
         """Return when a key of ``later/`` is due; ``math.inf`` for other keys."""
-        digits = key.removeprefix(self.later)[:_TIME_DIGITS]
-        return int(digits) / 1000 if key.startswith(self.later) and digits.isdigit() else math.inf
+        digits, dash, _ = key.removeprefix(self.later).partition(b"-")
+        is_time = dash and len(digits) == _TIME_DIGITS and digits.isdigit()
+        return int(digits) / 1000 if key.startswith(self.later) and is_time else math.inf
 
     def admit(self, due: Iterable[KeyValue]) -> Txn:
         """Move the first of these jobs from ``later/`` to ``jobs/``, unless another worker has."""

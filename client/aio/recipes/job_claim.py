@@ -139,8 +139,14 @@ class AsyncJobClaim:
 
     async def _admit_due(self, now: float) -> None:
         """Move all jobs that are due to the others, so that priorities hold among them all."""
-        while due := await self._kv.range(*self._keys.due_by(now), limit=DUE_JOBS):
-            await self._commit(self._keys.admit(due))
+        limit = DUE_JOBS
+        while due := await self._kv.range(*self._keys.due_by(now), limit=limit):
+            try:
+                await self._commit(self._keys.admit(due))
+            except Refused as error:
+                if len(due) == 1 or is_temporary(error):
+                    raise
+                limit = len(due) // 2  # this server takes less in one request than etcd usually
 
     async def _claim(self, job: KeyValue, now: float | None) -> bool:
         """Try to take a job; False: first admit those that are due by ``now``."""

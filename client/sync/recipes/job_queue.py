@@ -10,7 +10,7 @@ from typing import Any, Self
 
 from ...arguments import patience
 from ...clock import monotonic
-from ...errors import InvalidArgument
+from ...errors import InvalidArgument, PermissionDenied
 from ...job_keys import JobKeys, Taken, new_job_id
 from ...job_rules import (
     GIVEN_BACK,
@@ -105,7 +105,10 @@ class JobQueue:
 
     def count(self) -> int:
         """Count the jobs that are not done: free, taken, or not due yet; not those that failed."""
-        return self._kv.count(*self._keys.not_done)
+        try:
+            return self._kv.count(*self._keys.not_done)
+        except PermissionDenied:  # a producer that may use jobs/ alone schedules none
+            return self._kv.count(self._keys.jobs, prefix=True)
 
     def take(
         self,
@@ -236,16 +239,19 @@ class Job:
     def fail(self, error: BaseException | str) -> None:
         """Move the job to ``queue.failed`` now, whatever attempts it has left.
 
-        ``error``: why; it becomes its ``last_error``. Raises as :meth:`done` does.
+        ``error``: why; it becomes its ``last_error``. Raises InvalidArgument if it was done or
+        given back before, and ClaimLost if it was lost and another worker may be doing it.
         """
+        self._check_unsettled()
         self._remove(self._keys.fail(self._taken, self.attempts, error_text(error)))
 
     @shielded
     def requeue(self) -> None:
         """Move a job of ``queue.failed`` back to that queue, with its id and all attempts ahead.
 
-        Raises InvalidArgument for a job of another queue; otherwise as :meth:`done` does.
+        Raises InvalidArgument for a job of another queue; otherwise as :meth:`fail` does.
         """
+        self._check_unsettled()
         origin = self._keys.origin
         if origin is None:
             raise InvalidArgument("requeue() is for the jobs of queue.failed; call give_back()")
@@ -274,6 +280,10 @@ class Job:
         if self._claim.taken is None:
             raise InvalidArgument("open it first, e.g. by `with`")
         return self._claim.taken
+
+    def _check_unsettled(self) -> None:
+        if self._is_settled:
+            raise InvalidArgument(f"this worker does not have the job any more: {self!r}")
 
     def _remove(self, txn: Txn) -> None:
         self._is_settled = True

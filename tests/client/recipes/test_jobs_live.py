@@ -113,3 +113,42 @@ def test_jobs_move_once_while_connections_break(
                 job.give_back()
     assert sorted(seen) == [(job_id, attempt) for job_id in ids for attempt in (1, 2)]
     assert (queue.count(), queue.failed.count()) == (0, 5)
+
+
+def test_due_jobs_are_moved_within_the_limits_of_the_server() -> None:
+    with LocalMember("--max-txn-ops=8") as member, Client(member.endpoint) as etcd:
+        queue = etcd.queue("jobs")
+        for number in range(10):
+            etcd.put(f"jobs.queue/later/{1:015}-{number}", str(number))
+        with queue.take(ttl=60, timeout=SOON) as job:
+            assert job.text == "0"
+        assert etcd.count("jobs.queue/jobs/", prefix=True) == 9
+
+
+def test_a_stray_key_is_no_job(direct: Client) -> None:
+    direct.put("jobs.queue/later/1798253528", "typed by hand")
+    with pytest.raises(WaitTimedOut):
+        direct.queue("jobs").take(ttl=60, timeout=SHORT).open()
+
+
+def test_a_job_that_is_done_cannot_fail(direct: Client) -> None:
+    queue = direct.queue("jobs")
+    queue.put("x")
+    with queue.take(ttl=60) as job:
+        job.done()
+        with pytest.raises(InvalidArgument, match="does not have the job any more"):
+            job.fail("too late")
+
+
+def test_a_producer_needs_no_permission_beyond_its_jobs() -> None:
+    with LocalMember("--bcrypt-cost=4") as member:
+        with Client(member.endpoint) as admin:
+            admin.queue("jobs").put("x")
+            for name in ("root", "producer"):
+                admin.auth.add_role(name)
+                admin.auth.add_user(name, "secret")
+                admin.auth.grant_role(name, name)
+            admin.auth.grant_permission("producer", "jobs.queue/jobs/", prefix=True)
+            admin.auth.enable()
+        with Client(member.endpoint, username="producer", password="secret") as producer:
+            assert producer.queue("jobs").count() == 1
