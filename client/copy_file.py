@@ -12,7 +12,13 @@ from typing import Any
 
 def read_copy(path: Path) -> dict[str, Any]:
     """Return the JSON object of a file. Raises OSError, ValueError and TypeError."""
-    return dict(json.loads(path.read_text(encoding="utf-8")))
+    return dict(json.loads(_read(path)))  # json notices a byte-order mark, and UTF-16
+
+
+def _read(path: Path) -> bytes:
+    if path.exists() and not path.is_file():  # a pipe would block, and a device be replaced
+        raise OSError(f"{path} is not a regular file")
+    return path.read_bytes()
 
 
 def write_copy(path: Path, text: str) -> None:
@@ -21,9 +27,10 @@ def write_copy(path: Path, text: str) -> None:
     A reader finds the old text or the new one, also after a crash, and however many processes
     write. Only its owner can read the file.
     """
-    with suppress(OSError, ValueError):
-        if path.read_text(encoding="utf-8") == text:
+    with suppress(FileNotFoundError, PermissionError):
+        if _read(path) == text.encode():
             return
+    path = path.resolve()  # a link stays one
     path.parent.mkdir(parents=True, exist_ok=True)
     file, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:

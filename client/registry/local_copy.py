@@ -28,7 +28,7 @@ class InstancesCopy:
         """``prefix``: of the service's keys, with the client's namespace: it says whose it is."""
         if not isinstance(path, str | os.PathLike) or not Path(path).name:
             raise InvalidArgument(f"copy: the path of a file is needed, not {path!r}")
-        self.path = Path(path).absolute()  # the program may change its directory
+        self.path = Path(path).expanduser().absolute()  # the program may change its directory
         self._prefix = prefix
         self.latest: Mapping[str, Instance] = {}
         """What :meth:`save` writes. So a thread that is late does not write what is old."""

@@ -135,9 +135,8 @@ class Services(LiveView[Instance]):
     @shielded
     def close(self) -> None:
         """Stop following; iterations over changes end, and the last state stays readable."""
-        was_following = not self._watch_loop.is_over and not self._streams.is_forked
         super().close()
-        if was_following:
+        if not self._streams.is_forked:
             self._save()
 
     # The local copy
@@ -175,8 +174,12 @@ class Services(LiveView[Instance]):
         super()._start()
 
     def _on_trouble(self, error: EtcdError) -> None:
-        if self._copy is not None and self._contents.is_copy:
+        if self._copy is None or not self._contents.is_copy:
+            return
+        if is_temporary(error):
             events.local_copy_used(self._what, str(self._copy.path), str(error))
+        else:
+            events.recipe_failing(self._what, f"the local copy stays in use: {error}")
 
     def _keep_copy(self, changes: Changes[Instance]) -> None:
         """Save after changes; apart from the watch, which a slow disk must not hold up."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -70,6 +71,27 @@ def test_a_copy_is_not_rewritten_for_nothing(tmp_path: Path) -> None:
         assert path.stat().st_ino == first
         saved(path, A)
         assert path.stat().st_ino != first
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_copy_may_be_saved_by_an_editor(tmp_path: Path, encoding: str) -> None:
+    path = tmp_path / "web.json"
+    saved(path, A)
+    path.write_text(path.read_text(), encoding)
+    assert copied(path) == ["a"]
+
+
+def test_a_link_stays_one_and_a_pipe_is_left_alone(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / "link").symlink_to("web.json")
+    saved(Path("~/link"), A)
+    assert copied(tmp_path / "web.json") == ["a"]
+    os.mkfifo(pipe := tmp_path / "pipe")
+    with pytest.raises(OSError, match="not a regular file"):
+        saved(pipe, A)
+    assert pipe.is_fifo()
 
 
 def of_web(**fields: Any) -> str:
@@ -248,3 +270,37 @@ def test_a_channel_reaches_the_instances_of_a_copy(proxy: FaultProxy, tmp_path: 
                 assert stub.Check(health_pb2.HealthCheckRequest(), timeout=SOON).status == 1
         finally:
             server.stop(None).wait()
+
+
+@pytest.mark.process
+def test_the_copy_is_saved_also_if_the_client_is_closed_first(
+    server: LocalMember, direct: Client, tmp_path: Path
+) -> None:
+    etcd, path = Client(server.endpoint), tmp_path / "web.json"
+    with etcd.services("web", copy=path) as web:
+        for count, name in enumerate("ab", 1):
+            direct.register("web", f"{name}:80", id=name, drain=0).open()
+            web.wait_for(lambda instances, count=count: len(instances) == count, timeout=SOON)
+        etcd.close()
+    assert copied(path) == ["a", "b"]
+
+
+@pytest.mark.process
+def test_a_refusal_after_the_start_from_a_copy_is_reported(
+    tmp_path: Path, logged: list[dict[str, Any]]
+) -> None:
+    saved(path := tmp_path / "web.json", A)
+    with LocalMember("--bcrypt-cost=4") as member, FaultProxy(member.endpoint) as proxy:
+        with Client(member.endpoint) as admin:
+            admin.auth.add_user("root", "secret")
+            admin.auth.grant_role("root", "root")
+            admin.auth.enable()
+        proxy.refuse()
+        with (
+            Client(proxy.endpoint, timeout=0.2, reconnect_backoff_max=0.1) as etcd,
+            etcd.services("web", copy=path) as web,
+        ):
+            proxy.heal()
+            assert wait_until(lambda: events(logged, "recipe_failing"), SOON)
+            assert web.source == "copy"
+    assert "user name is empty" in events(logged, "recipe_failing")[0]
