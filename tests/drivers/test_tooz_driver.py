@@ -80,7 +80,7 @@ def options_of(rest: str, **arguments: Any) -> Options:
 @pytest.mark.parametrize(
     ("rest", "urls"),
     [
-        ("", ["http://localhost:2379"]),
+        ("", ["http://127.0.0.1:2379"]),
         ("a,b:1/ignored?api_version=v3", ["http://a:2379", "http://b:1"]),
         ("[::1]:1,[::2]:2", ["http://[::1]:1", "http://[::2]:2"]),
         ("me:secret@a,b?protocol=https", ["https://a:2379", "https://b:2379"]),
@@ -89,6 +89,11 @@ def options_of(rest: str, **arguments: Any) -> Options:
 )
 def test_endpoints(rest: str, urls: list[str]) -> None:
     assert [each.url for each in options_of(rest).client.endpoints] == urls
+
+
+def test_without_hosts_the_environment_decides(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ETCD_PINWHEEL_ENDPOINTS", "a:1")
+    assert [each.url for each in options_of("").client.endpoints] == ["http://a:1"]
 
 
 def test_times_default_to_the_timeout_and_arguments_come_first() -> None:
@@ -225,6 +230,31 @@ def test_a_member_comes_back_after_its_lease_has_expired(etcd: Client, start: St
     assert one.get_groups().get() == [b"kept", b"left"]
     one.run_watchers()
     assert len(elections) == 2
+
+
+def test_a_member_may_join_again_itself_and_leads_no_group_it_left(
+    etcd: Client, start: Start
+) -> None:
+    one = start(b"one")
+    one.join_group_create(b"group")
+    expire(etcd, "tooz/groups/group/one")
+    one.join_group(b"group", {"load": 2}).get()
+    assert one.get_member_capabilities(b"group", b"one").get() == {"load": 2}
+    one.watch_elected_as_leader(b"group", lambda event: event.member_id)
+    assert one.run_watchers() == [b"one"]
+    one.leave_group(b"group").get()
+    assert one.get_leader(b"group").get() is None
+
+
+def test_a_thread_whose_lock_was_broken_leaves_the_next_one_alone(start: Start) -> None:
+    lock = start(b"one").get_lock(b"door")
+    assert lock.acquire()
+    assert lock.break_()
+    with ThreadPoolExecutor(1) as other:
+        assert other.submit(lock.acquire).result()
+        assert (lock.is_still_owner(), lock.release()) == (False, False)
+        assert other.submit(lock.is_still_owner).result()
+    assert lock.release(), "any thread may release it"
 
 
 def test_a_lost_answer_does_not_make_a_member_its_own_rival(etcd: Client, start: Start) -> None:

@@ -78,7 +78,7 @@ def test_the_page_has_all_options() -> None:
 @pytest.mark.parametrize(
     ("endpoints", "given", "urls"),
     [
-        ("", {}, ["http://localhost:2379"]),
+        ("", {}, ["http://127.0.0.1:2379"]),
         ("a, [::1]:1", {"join_timeout": "5"}, ["http://a:2379", "http://[::1]:1"]),
         ("a,https://b", {"protocol": "HTTPS"}, ["https://a:2379", "https://b:2379"]),
     ],

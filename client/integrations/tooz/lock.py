@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from itertools import takewhile
+from threading import Thread, current_thread
 from typing import Final, NamedTuple
 from urllib.parse import quote
 
@@ -34,6 +35,7 @@ class _Hold(NamedTuple):
     conditions: tuple[Compare, ...]
     """True in etcd as long as it is held."""
     ending: ExitStack
+    thread: Thread
 
     def is_held(self) -> bool:
         """Ask etcd, unless it is known to be lost."""
@@ -89,7 +91,7 @@ class PinwheelLock(locking.Lock):
             conditions: tuple[Compare, ...] = (claim.condition,)
             if not shared:
                 conditions += (self._take_holder_key(etcd, claim, deadline),)
-            return _Hold(etcd, claim, conditions, stack.pop_all())
+            return _Hold(etcd, claim, conditions, stack.pop_all(), current_thread())
 
     def _take_holder_key(self, etcd: Client, claim: Lock, deadline: float) -> Compare:
         """Wait until no process with etcd3gw has it; return the condition that this one has."""
@@ -113,8 +115,8 @@ class PinwheelLock(locking.Lock):
         If etcd is away this raises, and the lock is released in the background.
         """
         try:
-            hold = self._holds.pop()
-        except IndexError:
+            self._holds.remove(hold := self._own_holds()[0])
+        except (IndexError, ValueError):
             return False
         with hold.ending:
             return hold.is_held()
@@ -136,16 +138,24 @@ class PinwheelLock(locking.Lock):
     @tooz_errors()
     def is_still_owner(self) -> bool:
         """Ask etcd whether it is still held."""
-        return any(hold.is_held() for hold in self._holds.copy())
+        return any(hold.is_held() for hold in self._own_holds())
 
     @property
     def acquired(self) -> bool:
         """Whether it is held, as far as this process knows."""
-        return any(not hold.claim.lost for hold in self._holds.copy())
+        return any(not hold.claim.lost for hold in self._own_holds())
 
     def heartbeat(self) -> bool:
         """Return :attr:`acquired`. There is nothing to do: the client renews the lease."""
         return self.acquired
+
+    def _own_holds(self) -> list[_Hold]:
+        """Return those of this thread, oldest first; if it has none, it acts for the others.
+
+        After a loss another thread may hold the lock, through the same object.
+        """
+        holds = self._holds.copy()
+        return [hold for hold in holds if hold.thread is current_thread()] or holds
 
 
 def _left(deadline: float) -> float | None:

@@ -9,6 +9,7 @@ from urllib.parse import SplitResult, parse_qs, unquote
 from ....lazy_dataclasses import dataclass
 from ...config import Config, settle
 from ...errors import ConfigError
+from ..text_options import endpoints_of, whole_seconds
 
 DEFAULT_SECONDS: Final = 30
 """For a call, a lock and a membership, as in tooz's other drivers."""
@@ -49,14 +50,14 @@ class Options:
         for name in parse_qs(url.query, keep_blank_values=True):
             if name not in NAMES:
                 raise ConfigError(name, f"no such option; there are {', '.join(NAMES)}")
-        timeout_seconds = _seconds(given, "timeout", DEFAULT_SECONDS)
+        timeout_seconds = whole_seconds(given, "timeout", DEFAULT_SECONDS)
         settings = {setting: given[name] for name, setting in _TLS.items() if name in given}
         if url.username:
             settings["username"] = unquote(url.username)
         if url.password:
             settings["password"] = unquote(url.password)
         settings |= {
-            "endpoints": _endpoints(url, given.get("protocol")),
+            **endpoints_of(url.netloc.rpartition("@")[2], given.get("protocol")),
             "timeout": timeout_seconds,
             # Else a lost answer would turn a creation into GroupAlreadyExist, or into an error
             "retry": "exactly_once",
@@ -64,23 +65,6 @@ class Options:
         }
         return cls(
             settle(arguments=settings),
-            _seconds(given, "lock_timeout", timeout_seconds),
-            _seconds(given, "membership_timeout", timeout_seconds),
+            whole_seconds(given, "lock_timeout", timeout_seconds),
+            whole_seconds(given, "membership_timeout", timeout_seconds),
         )
-
-
-def _endpoints(url: SplitResult, protocol: str | None) -> list[str]:
-    hosts = (url.netloc.rpartition("@")[2] or "localhost").split(",")
-    if protocol not in (None, "http", "https"):
-        raise ConfigError("protocol", f"http or https is needed, not {protocol!r}")
-    return [f"{protocol}://{host}" if protocol else host for host in hosts]
-
-
-def _seconds(given: Mapping[str, Any], name: str, default: int) -> int:
-    written = given.get(name, default)
-    try:
-        if (seconds := int(written)) > 0:
-            return seconds
-    except (TypeError, ValueError):
-        pass
-    raise ConfigError(name, f"a whole number of seconds from 1 on is needed, not {written!r}")

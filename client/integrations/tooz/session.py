@@ -101,7 +101,13 @@ class Session:
 
     def join(self, group_id: bytes, capabilities: bytes) -> None:
         """Raises GroupNotCreated and MemberAlreadyExist."""
-        self._publish(Group.join, group_id, capabilities)
+        with self._mutex:  # or a new lease would join it just before this does
+            before = self._capabilities.pop(group_id, None)
+            try:
+                self._publish(Group.join, group_id, capabilities)
+            finally:
+                if before is not None:
+                    self._capabilities.setdefault(group_id, before)
 
     def update(self, group_id: bytes, capabilities: bytes) -> None:
         """Raises MemberNotJoined."""
@@ -120,6 +126,7 @@ class Session:
         with self._mutex:
             self._capabilities.pop(group_id, None)
             Group(self.etcd, group_id).leave(self._member_id)
+        self.stand_down(group_id)
 
     # Leaderships
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from ....lazy_dataclasses import dataclass
 from ...config import Config, settle
-from ...errors import ConfigError
+from ..text_options import endpoints_of, whole_seconds
 
 DEFAULT_PREFIX: Final = "torchrun"
 DEFAULT_TTL_SECONDS: Final = 300
@@ -44,24 +44,12 @@ class Options:
         prefix = str(given.get("prefix", DEFAULT_PREFIX)).rstrip("/") + "/"
         settings = {setting: given[name] for name, setting in SETTINGS.items() if name in given}
         settings |= {
-            "endpoints": _endpoints(endpoints or "localhost", given.get("protocol")),
-            "timeout": _seconds(given, "read_timeout", DEFAULT_READ_TIMEOUT_SECONDS),
+            **endpoints_of(endpoints, given.get("protocol")),
+            "timeout": whole_seconds(given, "read_timeout", DEFAULT_READ_TIMEOUT_SECONDS),
             # A barrier that counted an agent twice would open too early
             "retry": "exactly_once",
             "exactly_once_prefix": f"{prefix}once/",
         }
-        return cls(settle(arguments=settings), prefix, _seconds(given, "ttl", DEFAULT_TTL_SECONDS))
-
-
-def _endpoints(written: str, protocol: str | None) -> list[str]:
-    if protocol is not None and protocol.lower() not in ("http", "https"):
-        raise ConfigError("protocol", f"http or https is needed, not {protocol!r}")
-    hosts = [host.strip() for host in written.split(",")]
-    return [f"{protocol}://{host}" if protocol and "://" not in host else host for host in hosts]
-
-
-def _seconds(given: Mapping[str, Any], name: str, default: int) -> int:
-    written = str(given.get(name, default))
-    if not written.isdecimal() or int(written) == 0:
-        raise ConfigError(name, f"a whole number of seconds from 1 on is needed, not {written!r}")
-    return int(written)
+        return cls(
+            settle(arguments=settings), prefix, whole_seconds(given, "ttl", DEFAULT_TTL_SECONDS)
+        )
