@@ -5,16 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import cached_property, wraps
 from pathlib import Path
-from typing import (
-    TYPE_CHECKING,
-    Any,
-    Concatenate,
-    Final,
-    NoReturn,
-    ParamSpec,
-    Self,
-    TypeVar,
-)
+from typing import TYPE_CHECKING, Any, Concatenate, Final, NoReturn, ParamSpec, Self, TypeVar
 
 from ...client.endpoint_view import LinkState
 from ...client.endpoints import PathLike, Tls
@@ -73,6 +64,7 @@ class Session:
 
     endpoint_in_use: Endpoint
     """The endpoint of ``channel``. Other calls go where the balancer sends them."""
+    watcher: Watcher
 
     def __init__(
         self,
@@ -108,6 +100,7 @@ class Session:
         self.pinwheel = Calls([each.own for each in self._endpoints], **given)
         """The ``Client`` that makes the calls; it has everything that python-etcd3 lacks."""
         self.endpoint_in_use = self._endpoints[0]
+        self.watcher = self.get_watcher()
         if user is not None:
             try:
                 self.pinwheel.metadata()
@@ -138,10 +131,6 @@ class Session:
     @cached_property
     def auth_stub(self) -> Any:
         return self.authstub
-
-    @cached_property
-    def watcher(self) -> Watcher:
-        return self.get_watcher()
 
     def get_watcher(self) -> Watcher:
         """Return a new owner of watches with callbacks."""
@@ -190,8 +179,7 @@ class Session:
 
     def close(self) -> None:
         """End the watches and the connections. Leases and locks stay until they expire."""
-        if "watcher" in vars(self):
-            self.watcher.close()
+        self.watcher.close()
         self.pinwheel.close()
         for endpoint in self._endpoints:
             endpoint.close()
