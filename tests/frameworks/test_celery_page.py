@@ -13,7 +13,7 @@ from etcd_pinwheel import Client
 from tests.client.waiting import wait_until
 
 from .pages import Page
-from .programs import SOON, Shell, stop
+from .programs import SOON, Shell
 
 pytestmark = pytest.mark.process
 
@@ -80,5 +80,7 @@ def test_a_task_runs_once_at_a_time_and_to_its_end(
 @pytest.mark.exhaustive
 def test_a_cold_shutdown_releases_the_lock(etcd: Client, worker: subprocess.Popen[bytes]) -> None:
     assert etcd.count("exports/ann/", prefix=True) == 1
-    stop(worker, signal.SIGQUIT)
-    assert etcd.count("", prefix=True) == 0
+    worker.send_signal(signal.SIGQUIT)
+    # Its end is not awaited: the pool hangs if it has killed a process that held its queue's lock.
+    # The task's other lease lives longer than this waits, so it is not gone by expiring
+    assert wait_until(lambda: etcd.count("", prefix=True) == 0, SOON / 2)

@@ -123,7 +123,7 @@ def test_a_watch_whose_tokens_are_all_refused_ends(connect: Connect, face: str) 
         with refused, alice.watch("a", timeout=SOON):
             raise AssertionError("let in")
         assert guard.carried[0] == "t1"
-        assert 2 < guard.given < 30  # the pauses grow from 20 ms
+        assert 2 <= guard.given < 30  # one more is certain; then the pauses grow from 20 ms
 
 
 def test_a_watch_ends_when_the_password_was_changed(connect: Connect) -> None:
