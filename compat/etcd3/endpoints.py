@@ -76,7 +76,9 @@ class Endpoint:
         options = list(self.options.items())
         if self.own.tls is None:
             return grpc.insecure_channel(self.netloc, options)
-        return grpc.secure_channel(self.netloc, grpc_credentials(self.own.tls), options)
+        from ...client.transport.grpcio.channels import credentials_of
+
+        return grpc.secure_channel(self.netloc, credentials_of(self.own.tls), options)
 
     def use(self) -> grpc.Channel:
         """Return its channel. Raises ValueError while it counts as failed."""
@@ -127,14 +129,6 @@ def grpc_options_of(given: Iterable[Endpoint]) -> dict[str, Any]:
         for name, value in endpoint.options.items()
         if name not in _NOT_NEEDED and name != _NAME_OVERRIDE
     }
-
-
-def grpc_credentials(tls: Tls) -> grpc.ChannelCredentials:
-    """Return TLS settings as grpcio takes them."""
-    from ...client.transport.certificates import read_certificates
-
-    pems = read_certificates(tls)
-    return grpc.ssl_channel_credentials(pems.ca, pems.key, pems.cert)
 
 
 def _tls_of(credentials: Any) -> Tls:

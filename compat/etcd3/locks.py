@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Any, Self
 
 from ...client.clock import monotonic
+from ...client.sync.drivers.threads import wait_seconds
 from ...protos.etcdserverpb import LeaseKeepAliveResponse, WatchCreateRequest
 from .exceptions import RevisionCompactedError, WatchTimedOut
 from .leases import Lease
@@ -73,7 +74,7 @@ class Lock:
         events, cancel = self.etcd_client.watch(
             self.key, start_revision=self.revision + 1, filters=[WatchCreateRequest.NOPUT]
         )
-        timer = threading.Timer(min(seconds, threading.TIMEOUT_MAX), cancel)
+        timer = threading.Timer(wait_seconds(seconds), cancel)
         timer.daemon = True
         try:
             timer.start()

@@ -60,7 +60,7 @@ def channel_setup(config: Config, endpoint: Endpoint) -> ChannelSetup:
         options["grpc.ssl_target_name_override"] = name
         options["grpc.default_authority"] = name
     options |= config.grpc_options
-    credentials = None if tls is None else _credentials(tls)
+    credentials = None if tls is None else credentials_of(tls)
     asked = options.get("grpc.ssl_target_name_override", endpoint.target.rpartition(":")[0])
     return ChannelSetup(endpoint.target, tuple(options.items()), credentials, str(asked))
 
@@ -104,7 +104,8 @@ def _name_of_unix(endpoint: Endpoint) -> str | None:
     return "localhost" if endpoint.url.startswith("unixs:") else None
 
 
-def _credentials(tls: Tls) -> grpc.ChannelCredentials:
+def credentials_of(tls: Tls) -> grpc.ChannelCredentials:
+    """Return TLS settings as grpcio takes them. Raises ConfigError."""
     pems = read_certificates(tls)
     return grpc.ssl_channel_credentials(pems.ca, pems.key, pems.cert)
 
