@@ -19,10 +19,10 @@ from ..flags import is_etcdctl
 from ..session import Session
 from ..signals import handling, terminable
 
-Claim: TypeAlias = Lock | Leadership
+Held: TypeAlias = Lock | Leadership
 
 
-def hold(session: Session, entry: Claim, work: Callable[[Claim], int] | None = None) -> int:
+def hold(session: Session, entry: Held, work: Callable[[Held], int] | None = None) -> int:
     """Wait for a lock or a leadership, and keep it until Ctrl-C, SIGTERM or the end of some work.
 
     Returns the exit code. These signals end only the wait with an error: to give up what one has
@@ -48,7 +48,7 @@ def show(session: Session, key: bytes) -> None:
     session.out.reply(session.etcd.request(KV_RANGE, RangeRequest(key=key)))
 
 
-def run_command(command: Sequence[str], lock: Claim) -> int:
+def run_command(command: Sequence[str], lock: Held) -> int:
     """Run a command while a lock is held; return its exit code, as a shell shows it."""
     variables = {"ETCD_LOCK_KEY": os.fsdecode(lock.key), "ETCD_LOCK_REV": str(lock.fence)}
     stdin = subprocess.DEVNULL if is_etcdctl() else None
