@@ -24,10 +24,11 @@ import psutil  # type: ignore[import-untyped]
 from benchmarks import pages, report
 from benchmarks.cluster.samples import Sample, Samples
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import Table
 from benchmarks.throughput.wire import Unexpected, take_turn
 from benchmarks.throughput.worker import KEYS, VALUE, Tally, finished
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.reporting import hardware
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateRequest
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -188,7 +189,7 @@ def main(argv: Sequence[str] | None = None) -> None:
         "--write-docs", action="store_true", help="bring docs/benchmarks/access.md up to date"
     )
     options = parser.parse_args(argv)
-    facts: Mapping[str, str] = report.machine()
+    facts: Mapping[str, str] = hardware.machine()
     taken = list(measure(options.rounds, options.seconds))
     console = report.console()
     sections = tables(Samples(taken))

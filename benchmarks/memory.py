@@ -27,8 +27,10 @@ from pathlib import Path
 import psutil
 
 from benchmarks import pages, report
-from benchmarks.report import Goal, Table
+from benchmarks.report import Goal
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.reporting import hardware
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalMember
 
 MB = 1_000_000
@@ -190,7 +192,7 @@ def main() -> None:
 
 def measure(options: argparse.Namespace) -> None:
     """Measure in new processes and report the results."""
-    facts = report.machine()
+    facts = hardware.machine()
     shape = {name: getattr(options, name) for name in ("keys", "key_bytes", "value_bytes")}
     flags = [
         part

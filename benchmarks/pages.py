@@ -11,7 +11,9 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.headlines import headlines
-from benchmarks.report import ROOT, Table, facts_in_words
+from benchmarks.report import ROOT
+from etcd_pinwheel.benchmarks.reporting.hardware import facts_in_words
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 PAGES: Final = ROOT / "docs" / "benchmarks"
 BEGIN: Final = "<!-- measured: begin -->"

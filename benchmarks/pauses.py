@@ -27,7 +27,8 @@ import grpc
 
 from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import Table
+from etcd_pinwheel.benchmarks.reporting import hardware
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import (
     CompactionRequest,
@@ -312,7 +313,7 @@ def main() -> None:
     if options.probe:
         probe(options.probe)
         return
-    facts = report.machine()
+    facts = hardware.machine()
     sides = {ETCD: etcd_binary(), OURS: None}
     measured = {
         side: measure(options.keys, options.members, binary, options.operation)

@@ -4,59 +4,17 @@ from __future__ import annotations
 
 import json
 import os
-import platform
-import re
-import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from importlib.metadata import version
 from pathlib import Path
 
-import rich.table
 from rich.console import Console
+
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 ROOT = Path(__file__).resolve().parents[1]
 RESULTS = ROOT / "results"
-NARROW = 60
-"""The longest first column that is not wrapped, in characters."""
-
-
-@dataclass(frozen=True, slots=True)
-class Table:
-    """Rows under a header; columns of numbers are aligned to the right."""
-
-    title: str
-    header: Sequence[str]
-    rows: Sequence[Sequence[str]]
-    note: str = ""
-
-    @property
-    def _is_narrow(self) -> bool:
-        """Whether the first column leaves enough room for the others."""
-        return max((len(row[0]) for row in self.rows), default=0) <= NARROW
-
-    def _is_text(self, column: int) -> bool:
-        return not column or any(row[column][:1].isalpha() for row in self.rows)
-
-    def rich(self) -> rich.table.Table:
-        table = rich.table.Table(title=self.title, caption=self.note or None, title_justify="left")
-        for index, name in enumerate(self.header):
-            longest_word = max((len(word) for word in name.split()), default=0)
-            table.add_column(
-                name,
-                justify="left" if self._is_text(index) else "right",
-                no_wrap=not index and self._is_narrow,
-                min_width=longest_word,
-            )
-        for row in self.rows:
-            table.add_row(*row)
-        return table
-
-    def markdown(self) -> str:
-        rules = ["---" if self._is_text(at) else "---:" for at in range(len(self.header))]
-        lines = [f"| {' | '.join(cells)} |" for cells in (self.header, rules, *self.rows)]
-        return "\n".join([f"**{self.title}**", "", *lines, *(["", self.note] if self.note else [])])
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,29 +62,6 @@ def goals_table(goals: Sequence[Goal]) -> Table:
     return Table("Goals", ("goal", "measured", "limit", "verdict"), rows)
 
 
-def machine() -> dict[str, str]:
-    """Describe the machine and the versions, with the date."""
-    loads = ", ".join(f"{load:.1f}" for load in os.getloadavg())
-    return {
-        "date": datetime.now(UTC).strftime("%Y-%m-%d %H:%M UTC"),
-        "cpu": f"{os.cpu_count()} x {processor()}",
-        "system": f"{platform.system()} {platform.release()}",
-        "load before the run": loads,
-        "python": sys.version.split()[0],
-        "grpcio": version("grpcio"),
-        "protobuf": version("protobuf"),
-    }
-
-
-def processor() -> str:
-    """Return the processor's name, or its architecture if the kernel does not give one."""
-    try:
-        named = re.search(r"model name\s*:\s*(.+)", Path("/proc/cpuinfo").read_text())
-    except OSError:
-        named = None
-    return named[1] if named else platform.machine()
-
-
 COMPILED = {"PYTHONDONTWRITEBYTECODE": ""}
 """The environment of local members that start as usual, not by compiling the whole server."""
 
@@ -134,12 +69,6 @@ COMPILED = {"PYTHONDONTWRITEBYTECODE": ""}
 def compiling_to(folder: str) -> dict[str, str]:
     """Return the environment of new interpreters that keep compiled modules in a folder."""
     return {**os.environ, "PYTHONPYCACHEPREFIX": folder, "PYTHONDONTWRITEBYTECODE": ""}
-
-
-def facts_in_words(facts: Mapping[str, str]) -> str:
-    """Describe a run in one sentence, the date first."""
-    others = (f"{name}: {value}" for name, value in facts.items() if name != "date")
-    return f"Measured {'; '.join([facts.get('date', 'at an unknown time'), *others])}."
 
 
 def console(width: int = 140) -> Console:

@@ -18,8 +18,10 @@ from typing import Final
 
 from benchmarks.pages import replace_measured, section
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import ROOT, Table, console, machine, show
+from benchmarks.report import ROOT, console, show
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.reporting.hardware import machine
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember
 from etcd_pinwheel.server_stub.local.loop_thread import LoopThread
 from etcd_pinwheel.server_stub.local.proxy import Connection, Proxy

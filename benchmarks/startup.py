@@ -26,7 +26,9 @@ import grpc
 
 from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import Goal, Table
+from benchmarks.report import Goal
+from etcd_pinwheel.benchmarks.reporting import hardware
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 SIZE = 3
 KINDS: Mapping[str, Mapping[str, Any]] = {
@@ -127,7 +129,7 @@ def main() -> None:
     if options.one:
         print(json.dumps(start_once(options.one)))
         return
-    facts = report.machine()
+    facts = hardware.machine()
     measured = start_in_turn(options.runs)
     console = report.console()
     sections = [*tables(measured), report.goals_table(goals(measured))]

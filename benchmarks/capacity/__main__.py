@@ -28,6 +28,7 @@ from benchmarks.throughput.wire import (
 )
 from benchmarks.throughput.worker import KEYS
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.server_stub.local import LocalMember
 
 PAGE = "../guide/operations/capacity"
@@ -74,7 +75,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = parser.parse_args(argv)
     strace()  # or end now, not after all other measurements
     console = report.console()
-    facts = report.machine()
+    facts = hardware.machine()
     with console.status("calling"):
         taken = list(measure(member, LOADS, options.rounds, options.seconds))
         for disk, start in DISKS.items():

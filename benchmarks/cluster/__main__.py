@@ -18,6 +18,7 @@ from benchmarks.cluster.run import Bench, Plan
 from benchmarks.cluster.samples import Sample, Samples
 from benchmarks.cluster.sides import ETCD, OURS, side
 from benchmarks.earlier import server_of
+from etcd_pinwheel.benchmarks.reporting import hardware
 
 FULL = Plan(rounds=5, seconds=1.0, fanout_puts=20, sizes=(1_000, 10_000, 100_000, 1_000_000))
 QUICK = Plan(rounds=1, seconds=0.3, fanout_puts=5, sizes=(1_000, 10_000))
@@ -55,7 +56,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     console = report.console()
     if options.beside:
         return compare(options.beside, replace(plan, watchers=(), sizes=()), console)
-    facts = report.machine()
+    facts = hardware.machine()
     taken = measure(plan, console)
     samples = Samples(taken)
     goals = tables.goals(samples)

@@ -16,7 +16,8 @@ from benchmarks.cluster.run import (
 )
 from benchmarks.cluster.samples import Samples
 from benchmarks.cluster.sides import ETCD, OURS
-from benchmarks.report import Goal, Table
+from benchmarks.report import Goal
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 PUT_LIMIT, GET_LIMIT = 0.5, 0.35
 """Least share of etcd's calls a second."""

@@ -31,6 +31,7 @@ from benchmarks.failover.reasons import TOO_BUSY, explained, in_words
 from benchmarks.failover.run import Contender, Results, contenders_of, run_fault, without
 from benchmarks.failover.settings import Setting
 from benchmarks.real_etcd import etcd_binary
+from etcd_pinwheel.benchmarks.reporting import hardware
 
 REPEATS = 3
 EVERY_MS = 40.0
@@ -151,7 +152,7 @@ def main(argv: Sequence[str] | None = None, console: Console | None = None) -> i
     try:
         binary = binary_of(options)
         campaign = Campaign(
-            facts={**report.machine(), **versions(binary)},
+            facts={**hardware.machine(), **versions(binary)},
             server="etcd-pinwheel's server" if options.etcd is None else "etcd",
             settings=chosen_settings(options),
             faults=chosen_faults(options),

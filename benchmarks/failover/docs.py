@@ -12,6 +12,7 @@ from benchmarks.failover.campaign import Campaign
 from benchmarks.failover.claims import Finding
 from benchmarks.failover.keep import as_json
 from benchmarks.failover.reasons import explained, in_words
+from etcd_pinwheel.benchmarks.reporting import hardware
 
 OTHER_CLIENTS = "failover-clients"
 
@@ -90,4 +91,4 @@ def numbers_section(campaign: Campaign) -> str:
 def _about(campaign: Campaign) -> str:
     times = "once" if campaign.repeats == 1 else f"{campaign.repeats} times"
     facts = {**campaign.facts, "server": campaign.server, "each run": times}
-    return report.facts_in_words(facts)
+    return hardware.facts_in_words(facts)

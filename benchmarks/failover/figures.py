@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from benchmarks.failover.record import PUT, Recording, WatchEvent
-from etcd_pinwheel.cli.tools.failover.figures import Call, percentile_ms
+from etcd_pinwheel.loadgen.stats import Call, percentile_ms
 
 BEFORE, DOWN, AFTER = "before", "during", "after"
 PHASES = (BEFORE, DOWN, AFTER)

@@ -20,8 +20,8 @@ from benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, STOP, Job
 from benchmarks.failover.observe import EndpointStates, Sockets, collect_events
 from benchmarks.failover.record import GET, PUT, LeaseRecord, Recording, Stored, WatchEvent
 from etcd_pinwheel import AsyncClient, EtcdError
-from etcd_pinwheel.cli.tools.failover.open_loop import OpenLoop
 from etcd_pinwheel.client.config import Config
+from etcd_pinwheel.loadgen.open_loop import OpenLoop
 
 VALUE = b"v" * 64
 SETTLE_SECONDS = 1.0

@@ -16,7 +16,7 @@ from benchmarks.failover.figures import (
 )
 from benchmarks.failover.record import GET, PUT, Sample
 from benchmarks.failover.run import Outcome
-from etcd_pinwheel.cli.tools.failover.figures import (
+from etcd_pinwheel.loadgen.stats import (
     SLOW_SECONDS,
     Call,
     Figures,

@@ -18,7 +18,8 @@ from benchmarks.failover.run import Contender, Results, contenders_of
 from benchmarks.failover.settings import EXACTLY_ONCE, HEALTH_AWARE, ROUND_ROBIN, Setting
 from benchmarks.failover.tables import milliseconds
 from benchmarks.peers import Peer, PeerUnavailable
-from benchmarks.report import Goal, Table
+from benchmarks.report import Goal
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 EVERY_MS: Final = 10.0
 GO: Final = {

@@ -17,7 +17,7 @@ from typing import Any
 
 from benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, Job
 from benchmarks.failover.record import PUT, Recording
-from etcd_pinwheel.cli.tools.failover.open_loop import OpenLoop
+from etcd_pinwheel.loadgen.open_loop import OpenLoop
 
 VALUE = b"v" * 64
 DEADLINE_SECONDS = 3.0

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
-from etcd_pinwheel.cli.tools.failover.figures import Call
+from etcd_pinwheel.loadgen.stats import Call
 
 PUT, GET = "put", "get"
 """The kinds of calls."""

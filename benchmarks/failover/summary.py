@@ -9,7 +9,7 @@ from benchmarks.failover.claims import Finding
 from benchmarks.failover.faults import HANG
 from benchmarks.failover.measures import BAD_SHARE_DURING
 from benchmarks.failover.settings import POLICIES, Setting
-from benchmarks.report import Table
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 INTRODUCTION = "A follower hangs. Calls that fail or take more than 250 ms meanwhile:"
 TITLE = INTRODUCTION.removesuffix(":")

@@ -21,7 +21,7 @@ from benchmarks.failover.measures import (
 from benchmarks.failover.reasons import LATE_SECONDS
 from benchmarks.failover.run import Outcome, Results
 from benchmarks.failover.settings import Setting
-from benchmarks.report import Table
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 OPERATIONS = ("put", "get")
 COUNTED = (SOCKETS_BEFORE, SOCKETS_AFTER, FIRST_ELSEWHERE, ANSWERED_BY_VICTIM, RETRIES)

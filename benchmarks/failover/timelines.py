@@ -8,14 +8,14 @@ from typing import Final
 
 from matplotlib.axes import Axes
 
-from benchmarks import plots
 from benchmarks.failover import faults
 from benchmarks.failover.campaign import Campaign
 from benchmarks.failover.faults import Fault
 from benchmarks.failover.measures import BAD_SHARE_DURING, calls_of
 from benchmarks.failover.run import Outcome
 from benchmarks.failover.settings import ALL, POLICIES
-from benchmarks.plots import BLUE, FAULT, GROUND, ORANGE, RED, TEAL, VIOLET
+from etcd_pinwheel.benchmarks.reporting import plots
+from etcd_pinwheel.benchmarks.reporting.plots import BLUE, FAULT, GROUND, ORANGE, RED, TEAL, VIOLET
 
 TELLING: Final = {
     faults.HANG: "A follower hangs",

@@ -14,6 +14,7 @@ from benchmarks import pages, report
 from benchmarks.fleet import timelines
 from benchmarks.fleet.run import FAULTS, Fleet, Outcome, Run
 from benchmarks.fleet.tables import callers_table, members_table, title
+from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.client.balancing import BUILT_IN
 
 
@@ -46,7 +47,7 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
 def main(argv: Sequence[str] | None = None) -> int:
     options = arguments(argv)
     console = report.console()
-    facts = report.machine()
+    facts = hardware.machine()
     fleet = Fleet(
         clients=options.clients,
         members=options.members,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from benchmarks.fleet.run import Outcome
-from benchmarks.report import Table
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 
 def callers_table(outcomes: Sequence[Outcome]) -> Table:

@@ -8,9 +8,9 @@ from typing import Final
 
 from matplotlib.axes import Axes
 
-from benchmarks import plots
 from benchmarks.fleet.run import Outcome
-from benchmarks.plots import BLUE, FAULT, ORANGE, PALE, RED, TEAL, VIOLET
+from etcd_pinwheel.benchmarks.reporting import plots
+from etcd_pinwheel.benchmarks.reporting.plots import BLUE, FAULT, ORANGE, PALE, RED, TEAL, VIOLET
 
 MEMBERS: Final = {"the struck member": RED, "the others, least to most": BLUE}
 

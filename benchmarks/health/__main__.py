@@ -17,6 +17,7 @@ from benchmarks.health.faults import FAULTS, SLOW_SYNC_MS, Fault
 from benchmarks.health.metrics import draw
 from benchmarks.health.run import AS_IN_PRODUCTION, QUICK, record
 from benchmarks.real_etcd import etcd_binary
+from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.server_stub.local import LocalMemberError
 
 OPERATIONS: Final = report.ROOT / "docs" / "guide" / "operations"
@@ -43,7 +44,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     console = report.console()
     binary = etcd_binary() if options.etcd else None
     name, server = ("etcd", "etcd") if options.etcd else ("bundled", "the bundled server")
-    facts = report.machine()
+    facts = hardware.machine()
     chosen = [each for each in FAULTS if not options.only or each.name in options.only]
     for fault in list(chosen):
         why = "" if fault.is_possible else f"{fault.program} is not installed"

@@ -11,10 +11,10 @@ from typing import Final
 
 from matplotlib.axes import Axes
 
-from benchmarks import plots
 from benchmarks.health.faults import Fault
 from benchmarks.health.scrape import Recording, Scrape, by_member, quantile, total
-from benchmarks.plots import BLUE, FAULT, ORANGE, PALE, RED, TEAL
+from etcd_pinwheel.benchmarks.reporting import plots
+from etcd_pinwheel.benchmarks.reporting.plots import BLUE, FAULT, ORANGE, PALE, RED, TEAL
 
 WINDOW: Final = 4
 """Rates and percentiles are of so many scrapes."""

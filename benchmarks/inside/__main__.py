@@ -13,7 +13,8 @@ from benchmarks.inside.replacement import Replacement, replace_member
 from benchmarks.inside.run import Typical, measure
 from benchmarks.inside.steps import LEADER, VOTER
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import Table
+from etcd_pinwheel.benchmarks.reporting import hardware
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 OPERATIONS: Final = report.ROOT / "docs" / "guide" / "operations"
 MEGABYTES: Final = (0, 100)
@@ -34,7 +35,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     if shutil.which("tcpdump") is None:
         console.print("tcpdump is needed to see the messages between the members")
         return 1
-    facts = report.machine()
+    facts = hardware.machine()
     servers = {"etcd": etcd_binary(), "bundled": None}
     typical = {name: list(measure(binary, options.calls)) for name, binary in servers.items()}
     replaced = {

@@ -9,11 +9,11 @@ from typing import Final
 
 from matplotlib.axes import Axes
 
-from benchmarks import plots
 from benchmarks.inside.capture import CLIENT
 from benchmarks.inside.run import Typical
 from benchmarks.inside.steps import ASKED, LEADER, VOTER, Path
-from benchmarks.plots import BLUE, TEAL
+from etcd_pinwheel.benchmarks.reporting import plots
+from etcd_pinwheel.benchmarks.reporting.plots import BLUE, TEAL
 
 NAMES: Final = {CLIENT: "client", ASKED: "follower", LEADER: "leader", VOTER: "follower"}
 

@@ -14,7 +14,8 @@ from benchmarks.membership.cases import CASES, Case
 from benchmarks.membership.testbed import Record, testbed
 from benchmarks.membership.timelines import draw
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import Table
+from etcd_pinwheel.benchmarks.reporting import hardware
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 UNCHECKED = ("--strict-reconfig-check=false",)
 """The check prevents the cases that are to be seen."""
@@ -40,7 +41,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     binary = etcd_binary() if options.etcd else None
     newcomer = etcd_binary() if options.etcd != options.mixed else None
     chosen = [each for each in CASES if not options.only or each.name in options.only]
-    facts = report.machine()
+    facts = hardware.machine()
     runs: Runs = {}
     with Progress(console=console, transient=True) as progress:
         task = progress.add_task("cases", total=3 * len(chosen))

@@ -9,9 +9,9 @@ from typing import Final
 
 from matplotlib.axes import Axes
 
-from benchmarks import plots
 from benchmarks.membership.testbed import Record
-from benchmarks.plots import INK, ORANGE, PALE, RED
+from etcd_pinwheel.benchmarks.reporting import plots
+from etcd_pinwheel.benchmarks.reporting.plots import INK, ORANGE, PALE, RED
 
 TOGETHER: Final = 0.35
 """Things that were done within this share of a run have one label."""

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from benchmarks import pages, report
 from benchmarks.parameters import elections, history, quota, snapshots
+from etcd_pinwheel.benchmarks.reporting import hardware
 
 PAGE = "../guide/operations/setup"
 
@@ -24,7 +25,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     )
     options = parser.parse_args(argv)
     console = report.console()
-    facts = report.machine()
+    facts = hardware.machine()
     with console.status("updating keys"):
         sizes = history.measure(options.seconds)
     with console.status("killing leaders"):

@@ -10,9 +10,9 @@ from statistics import median
 from typing import Final
 
 from benchmarks.parameters.servers import ETCD, OURS, cluster
-from benchmarks.report import Table
 from benchmarks.steady import SteadyCalls
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 WRITE_EVERY_SECONDS: Final = 0.02
 WRITE_TIMEOUT_SECONDS: Final = 2.0

@@ -9,11 +9,11 @@ from itertools import product
 from pathlib import Path
 from typing import Final
 
-from benchmarks import plots
 from benchmarks.parameters.servers import ETCD, OURS, member
-from benchmarks.plots import BLUE, ORANGE
-from benchmarks.report import Table
 from etcd_pinwheel import Client, put
+from etcd_pinwheel.benchmarks.reporting import plots
+from etcd_pinwheel.benchmarks.reporting.plots import BLUE, ORANGE
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalMember
 
 KEYS: Final = 100

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from benchmarks.parameters.servers import ETCD, OURS, member
-from benchmarks.report import Table
 from etcd_pinwheel import CallError, Client
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 QUOTA_BYTES: Final = 16 * 1024 * 1024
 VALUE: Final = b"v" * 100_000

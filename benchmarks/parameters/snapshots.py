@@ -11,8 +11,8 @@ from typing import Final
 import psutil  # type: ignore[import-untyped]
 
 from benchmarks.parameters.servers import ETCD, OURS, member
-from benchmarks.report import Table
 from benchmarks.throughput.wire import put_of, take_turn
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalMember
 
 COUNTS: Final = (1_000, 100_000)

@@ -23,12 +23,13 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from benchmarks import pages, plots, report
+from benchmarks import pages, report
 from benchmarks.peers import PYTHON_ETCD3, interpreter
-from benchmarks.plots import BLUE, FAULT, ORANGE
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import Table
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.reporting import hardware, plots
+from etcd_pinwheel.benchmarks.reporting.plots import BLUE, FAULT, ORANGE
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalCluster
 
 HERE: Final = Path(__file__).parent
@@ -231,7 +232,7 @@ def main() -> None:
         "etcd-pinwheel": [sys.executable, "-m", "benchmarks.registry.ours"],
         "by hand": [str(interpreter(PYTHON_ETCD3)), str(HERE / "by_hand.py")],
     }
-    facts = report.machine()
+    facts = hardware.machine()
     measured = {kind: measure(command, options.instances) for kind, command in commands.items()}
     console = report.console()
     sections = tables(measured)

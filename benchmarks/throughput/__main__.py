@@ -12,11 +12,12 @@ from rich.console import Console
 from rich.progress import Progress
 
 from benchmarks import pages, report
-from benchmarks.report import Table
 from benchmarks.throughput import hand_over, overhead, servers, tables
 from benchmarks.throughput.contenders import GO, TASKS, THREADS
 from benchmarks.throughput.run import Bench, Plan
 from benchmarks.throughput.turn import Turn, Turns
+from etcd_pinwheel.benchmarks.reporting import hardware
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.client.balancing import BUILT_IN
 
 FULL = Plan(rounds=5, seconds=0.6, warm_up_seconds=0.1)
@@ -76,7 +77,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = arguments(argv)
     plan = plan_of(options)
     console = report.console()
-    facts = report.machine()
+    facts = hardware.machine()
     bench, turns = measure(plan, console)
     facts["cores busy with other things during a turn"] = disturbance(turns)
     facts |= bench.releases.get(GO.name, {})

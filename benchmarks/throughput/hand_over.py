@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterable
 from statistics import median
 
-from benchmarks.report import Table
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 HAND_OVERS = 6400
 

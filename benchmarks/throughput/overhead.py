@@ -16,9 +16,10 @@ from random import Random
 from typing import Any
 
 from benchmarks import report
-from benchmarks.report import Goal, Table
+from benchmarks.report import Goal
 from benchmarks.throughput.worker import KEYS, VALUE
 from etcd_pinwheel.balancers import Need
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
 from etcd_pinwheel.client.assembly import assemble
 from etcd_pinwheel.client.balancing import BUILT_IN

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from statistics import geometric_mean
 
-from benchmarks.report import Goal, Table
+from benchmarks.report import Goal
 from benchmarks.throughput.contenders import BARE_AIO, GO, TASKS, THREADS, WIRE, Contender, Runtime
 from benchmarks.throughput.run import CLIENTS, CROWD, SERVERS, Plan
 from benchmarks.throughput.servers import ECHO, ETCD, OURS
 from benchmarks.throughput.turn import Cell, Turn, Turns
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 GRPCIO_LIMIT = 1.15
 """Most processor time of a call by our client over grpcio, as a multiple of the bare stub's."""

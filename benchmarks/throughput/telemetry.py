@@ -20,10 +20,11 @@ from opentelemetry.sdk.trace.sampling import ALWAYS_OFF, ALWAYS_ON, Sampler
 from prometheus_client import CollectorRegistry
 
 from benchmarks import pages, report
-from benchmarks.report import Table
 from benchmarks.throughput.turn import rotated
 from benchmarks.throughput.worker import KEYS, VALUE
 from etcd_pinwheel import AsyncClient, Client
+from etcd_pinwheel.benchmarks.reporting import hardware
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalMember
 
 ROUNDS: Final = 30
@@ -130,7 +131,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--calls", type=int, default=CALLS, help="of each turn")
     parser.add_argument("--write-docs", action="store_true")
     options = parser.parse_args(argv)
-    facts = report.machine()
+    facts = hardware.machine()
     with LocalMember("--unsafe-no-fsync") as member:
         with Client(member.endpoint) as etcd:
             for key in KEYS:

@@ -12,6 +12,7 @@ import argparse
 from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
 from benchmarks.transports import processes, writes
+from etcd_pinwheel.benchmarks.reporting import hardware
 
 
 def main() -> None:
@@ -21,7 +22,7 @@ def main() -> None:
     parser.add_argument("--repeats", type=int, default=3, help="of each fault")
     parser.add_argument("--write-docs", action="store_true", help="bring its page up to date")
     options = parser.parse_args()
-    facts = report.machine()
+    facts = hardware.machine()
     console = report.console()
     measured = processes.measure(etcd_binary(), options.runs)
     sections = processes.tables(measured)

@@ -12,7 +12,8 @@ from statistics import median
 from typing import Final
 
 from benchmarks import peers, report
-from benchmarks.report import Goal, Table
+from benchmarks.report import Goal
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalCluster
 
 HTTP2, GRPCIO = "http2", "grpcio"

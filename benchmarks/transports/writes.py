@@ -14,9 +14,9 @@ from benchmarks.failover.figures import audit
 from benchmarks.failover.measures import sums_of
 from benchmarks.failover.run import Results, contenders_of, run_fault
 from benchmarks.failover.settings import Setting
-from benchmarks.report import Table
 from benchmarks.transports.processes import GRPCIO, HTTP2
 from etcd_pinwheel import ConnectionLost, OutcomeUnknown
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 FAULTS: Final = (
     faults.KILL_FOLLOWER,

@@ -16,6 +16,7 @@ from benchmarks import pages, report
 from benchmarks.zookeeper import coordination, outages
 from benchmarks.zookeeper.servers import JAR, Servers, bundled, etcd, zookeeper
 from benchmarks.zookeeper.systems import System, with_etcd, with_zookeeper
+from etcd_pinwheel.benchmarks.reporting import hardware
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +48,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         raise SystemExit("ZooKeeper is needed: apt-get install zookeeper")
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it tells of every lost connection
     console = report.console()
-    facts = report.machine()
+    facts = hardware.machine()
     measured: dict[str, list[dict[str, float]]] = {name: [] for name in KINDS}
     for _ in range(options.rounds):
         for name, kind in KINDS.items():

@@ -10,8 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Final
 
-from benchmarks.report import Table
 from benchmarks.zookeeper.systems import System
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 TURN_SECONDS: Final = 1.0
 CALLERS: Final = 32

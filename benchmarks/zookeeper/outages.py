@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from statistics import median
 from typing import Final
 
-from benchmarks.report import Table
 from benchmarks.steady import SteadyCalls
 from benchmarks.zookeeper.coordination import CALLERS, WARM_UP_SECONDS, together
 from benchmarks.zookeeper.servers import Servers
 from benchmarks.zookeeper.systems import PATIENCE_SECONDS, System
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 WRITE_EVERY_SECONDS: Final = 0.02
 SETTLE_SECONDS: Final = 2.0

@@ -7,7 +7,7 @@ from typing import Any
 
 from benchmarks.failover.record import GET, PUT, Recording
 from benchmarks.failover.run import Outcome
-from etcd_pinwheel.cli.tools.failover.figures import Call
+from etcd_pinwheel.loadgen.stats import Call
 
 
 def put(

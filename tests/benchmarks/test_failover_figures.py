@@ -28,7 +28,7 @@ from benchmarks.failover.record import (
     WatchEvent,
 )
 from benchmarks.failover.run import Outcome
-from etcd_pinwheel.cli.tools.failover.figures import figures, longest_gap, percentile_ms
+from etcd_pinwheel.loadgen.stats import figures, longest_gap, percentile_ms
 from tests.benchmarks.failover_runs import get, outcome, put, steady
 
 SPAN = Span(struck=5.0, undone=10.0)

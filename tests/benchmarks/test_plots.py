@@ -7,10 +7,10 @@ from xml.etree import ElementTree
 
 import pytest
 
-from benchmarks import plots
 from benchmarks.membership.testbed import Record
 from benchmarks.membership.timelines import draw
-from etcd_pinwheel.cli.tools.failover.figures import Call
+from etcd_pinwheel.benchmarks.reporting import plots
+from etcd_pinwheel.loadgen.stats import Call
 
 CALLS = [
     *(Call(at / 10, at / 10 + 0.01) for at in range(10)),

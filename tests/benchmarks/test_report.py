@@ -8,7 +8,8 @@ import pytest
 
 from benchmarks.headlines import HEADLINES, Cell, figure, headlines
 from benchmarks.pages import BEGIN, END, PAGES, replace_measured, section
-from benchmarks.report import ROOT, Goal, Table, goals_table
+from benchmarks.report import ROOT, Goal, goals_table
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 
 def test_a_table_is_markdown_with_numbers_to_the_right() -> None:

@@ -1,5 +1,1 @@
-"""``failover``: how clients with different balancers fare while something fails.
-
-load.py runs the clients, open_loop.py makes their calls; figures.py and incidents.py say what came
-of them.
-"""
+"""``pinwheel failover``: measure clients against your own cluster while you inject a fault."""

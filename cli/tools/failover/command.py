@@ -15,13 +15,13 @@ from uuid import uuid4
 import click
 
 from ....client.errors import CallError, PermissionDenied
+from ....loadgen.stats import Figures, figures
 from ...exits import BadArguments, Failure, code_of, explained
 from ...flags import DURATION, Verb
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ...signals import Terminated
 from ..screen import COLUMNS, shortened, wants_json
-from .figures import Figures, figures
 from .incidents import most_telling
 from .load import READ, Load, Plan, Results
 

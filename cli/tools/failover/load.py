@@ -18,9 +18,9 @@ from ....client.config import Config
 from ....client.errors import EtcdError
 from ....client.results import PutResult, RangeResult
 from ....lazy_dataclasses import dataclass
-from .figures import Call
+from ....loadgen.open_loop import OpenLoop
+from ....loadgen.stats import Call
 from .incidents import Incident, add, incident
-from .open_loop import OpenLoop
 
 READ, WRITE = "read", "write"
 VALUE: Final = b"v" * 64

@@ -10,12 +10,12 @@ import pytest
 from etcd_pinwheel import Client
 from etcd_pinwheel.cli.tools.failover import load
 from etcd_pinwheel.cli.tools.failover.command import _end, live_line
-from etcd_pinwheel.cli.tools.failover.figures import Call, cut_short, figures
 from etcd_pinwheel.cli.tools.failover.incidents import add, incident, most_telling
 from etcd_pinwheel.cli.tools.failover.load import READ, WRITE, Plan, Results, told_whose
-from etcd_pinwheel.cli.tools.failover.open_loop import OpenLoop
 from etcd_pinwheel.client import events
 from etcd_pinwheel.client.config import Config
+from etcd_pinwheel.loadgen.open_loop import OpenLoop
+from etcd_pinwheel.loadgen.stats import Call, cut_short, figures
 
 
 def test_figures():

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 from typing import Final
 
-from ....lazy_dataclasses import dataclass
+from ..lazy_dataclasses import dataclass
 
 SLOW_SECONDS: Final = 0.25
 """A call that took longer was slow, even if it succeeded."""

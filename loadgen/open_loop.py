@@ -11,7 +11,7 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from .figures import Call, cut_short
+from .stats import Call, cut_short
 
 
 class OpenLoop:

@@ -1,0 +1,1 @@
+"""Tables, charts and the hardware description that all benchmarks share."""

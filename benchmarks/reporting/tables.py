@@ -1,0 +1,48 @@
+"""Result tables, rendered for the terminal or as Markdown."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import rich.table
+
+NARROW = 60
+"""The longest first column that is not wrapped, in characters."""
+
+
+@dataclass(frozen=True, slots=True)
+class Table:
+    """Rows under a header; columns of numbers are aligned to the right."""
+
+    title: str
+    header: Sequence[str]
+    rows: Sequence[Sequence[str]]
+    note: str = ""
+
+    @property
+    def _is_narrow(self) -> bool:
+        """Whether the first column leaves enough room for the others."""
+        return max((len(row[0]) for row in self.rows), default=0) <= NARROW
+
+    def _is_text(self, column: int) -> bool:
+        return not column or any(row[column][:1].isalpha() for row in self.rows)
+
+    def rich(self) -> rich.table.Table:
+        table = rich.table.Table(title=self.title, caption=self.note or None, title_justify="left")
+        for index, name in enumerate(self.header):
+            longest_word = max((len(word) for word in name.split()), default=0)
+            table.add_column(
+                name,
+                justify="left" if self._is_text(index) else "right",
+                no_wrap=not index and self._is_narrow,
+                min_width=longest_word,
+            )
+        for row in self.rows:
+            table.add_row(*row)
+        return table
+
+    def markdown(self) -> str:
+        rules = ["---" if self._is_text(at) else "---:" for at in range(len(self.header))]
+        lines = [f"| {' | '.join(cells)} |" for cells in (self.header, rules, *self.rows)]
+        return "\n".join([f"**{self.title}**", "", *lines, *(["", self.note] if self.note else [])])

@@ -1,0 +1,1 @@
+"""The benchmarks that are installed with the package. Their source is in ``benchmarks/``."""
