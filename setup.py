@@ -1,24 +1,66 @@
-"""Builds the page of a package index from README.md; pyproject.toml has everything else.
+"""The parts of the build that pyproject.toml cannot express.
 
-The README's links lead to files of the repository. An index has only the README, so there they
-must be absolute: they start with the URL that ``[project.urls]`` gives as ``Source``. Without one,
-links become text and pictures are left out.
+The source directories are at the top of the repository and are installed inside ``etcd_pinwheel``.
+``src/etcd_pinwheel`` has symlinks to them for type checkers and editors. The build does not use
+the symlinks, because zip archives and Git's default settings on Windows turn them into text files.
 """
 
 from __future__ import annotations
 
 import re
 import shutil
+import sys
 import tomllib
 from pathlib import Path
 
 from setuptools import setup
+from setuptools.command.build_py import build_py
 
+ROOT = Path(__file__).parent
+SOURCE_DIRECTORIES = (
+    "balancers",
+    "benchmarks/failover",
+    "benchmarks/reporting",
+    "cli",
+    "client",
+    "compat",
+    "console",
+    "loadgen",
+    "protos",
+    "server_stub",
+)
+CHECKOUT_ONLY = ("etcd_pinwheel.benchmarks.failover", "__main__")
+"""``python -m benchmarks.failover`` can update the docs, so it needs the repository."""
 LINK = re.compile(r"(!?)\[([^]]*)\]\((?!https?:|#)([^)]+)\)")
 
 
+class BuildPy(build_py):
+    """A ``build_py`` that rejects incomplete packages and leaves out ``CHECKOUT_ONLY``."""
+
+    def find_package_modules(self, package: str, package_dir: str) -> list[tuple[str, str, str]]:
+        if not Path(package_dir, "__init__.py").is_file():
+            sys.exit(f"error: cannot build {package}: {package_dir}/__init__.py is missing")
+        modules = super().find_package_modules(package, package_dir)
+        return [module for module in modules if module[:2] != CHECKOUT_ONLY]
+
+
+def package_directories() -> dict[str, str]:
+    """Return setuptools' ``package_dir``."""
+    linked = all((ROOT / "src/etcd_pinwheel" / each).is_dir() for each in SOURCE_DIRECTORIES)
+    if linked and "editable_wheel" in sys.argv:
+        # This gives a plain path entry instead of an import hook, which editors cannot follow.
+        return {"": "src"}
+    return {"": "src"} | {
+        f"etcd_pinwheel.{each.replace('/', '.')}": each for each in SOURCE_DIRECTORIES
+    }
+
+
 def index_page(readme: str, source: str | None) -> str:
-    """Return the README with links that work outside the repository."""
+    """Return the README for a package index, where relative links do not work.
+
+    Links are prefixed with ``source``, the repository's URL. Without it, links become plain text
+    and images are removed.
+    """
 
     def link(found: re.Match[str]) -> str:
         is_picture, text, path = found.groups()
@@ -30,13 +72,14 @@ def index_page(readme: str, source: str | None) -> str:
 
 
 if __name__ == "__main__":
-    here = Path(__file__).parent
-    # Of an earlier "pip install .": modules that have moved since would be installed again
-    shutil.rmtree(here / "build" / "lib", ignore_errors=True)
-    project = tomllib.loads((here / "pyproject.toml").read_text("utf-8"))["project"]
+    # An earlier "pip install ." leaves its modules here, including ones that were since deleted.
+    shutil.rmtree(ROOT / "build" / "lib", ignore_errors=True)
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     setup(
+        package_dir=package_directories(),
+        cmdclass={"build_py": BuildPy},
         long_description=index_page(
-            (here / "README.md").read_text("utf-8"), project.get("urls", {}).get("Source")
+            (ROOT / "README.md").read_text("utf-8"), project.get("urls", {}).get("Source")
         ),
         long_description_content_type="text/markdown",
     )
