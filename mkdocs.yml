@@ -63,59 +63,59 @@ validation:
 nav:
   - Home: index.md
   - Guide:
-      - Start: guide/start.md
+      - Start: getting-started/quickstart.md
       - Client:
-          - guide/client/index.md
-          - guide/client/configuration.md
-          - guide/client/operations.md
-          - guide/client/retries.md
-          - guide/client/errors.md
-          - guide/client/watches.md
-          - guide/client/leases.md
-          - guide/client/locks.md
-          - guide/client/endpoints.md
-          - guide/client/users.md
-          - guide/client/monitoring.md
-          - guide/client/transports.md
-          - guide/client/processes.md
-          - guide/client/web-servers.md
+          - client/index.md
+          - client/configuration.md
+          - client/operations.md
+          - client/retries.md
+          - client/errors.md
+          - client/watches.md
+          - client/leases.md
+          - client/locks.md
+          - client/endpoints.md
+          - client/users.md
+          - client/monitoring.md
+          - client/transports.md
+          - client/processes.md
+          - client/web-servers.md
       - From another client:
-          - guide/elsewhere/index.md
-          - guide/elsewhere/python-etcd3.md
+          - integrations/other-clients.md
+          - integrations/python-etcd3.md
       - Balancers:
-          - guide/balancers/index.md
-          - guide/balancers/health-aware.md
-          - guide/balancers/clientv3.md
-          - guide/balancers/custom.md
+          - load-balancing/index.md
+          - load-balancing/health-aware.md
+          - load-balancing/clientv3.md
+          - load-balancing/custom.md
       - Server:
-          - guide/server/index.md
-          - guide/server/flags.md
-          - guide/server/clusters.md
-          - guide/server/with-etcd.md
-          - guide/server/learners.md
-          - guide/server/consistency.md
-          - guide/server/storage.md
-          - guide/server/network.md
-          - guide/server/security.md
-          - guide/server/http.md
-          - guide/server/metrics.md
-          - guide/server/differences.md
-      - Console: guide/console.md
-      - Command line: guide/command-line.md
+          - server/index.md
+          - server/flags.md
+          - server/clusters.md
+          - server/with-etcd.md
+          - server/learners.md
+          - server/consistency.md
+          - server/storage.md
+          - server/network.md
+          - server/security.md
+          - server/http.md
+          - server/metrics.md
+          - server/differences.md
+      - Console: tools/console.md
+      - Command line: tools/command-line.md
       - Running etcd:
-          - guide/operations/index.md
-          - guide/operations/setup.md
-          - guide/operations/monitoring.md
-          - guide/operations/inside.md
-          - guide/operations/two-sites.md
-          - guide/operations/migration.md
-          - guide/operations/capacity.md
-          - guide/operations/registry.md
-          - guide/operations/languages.md
-          - guide/operations/zookeeper.md
-          - guide/operations/configuration-centre.md
-      - Testing: guide/testing.md
-      - Simulation: guide/simulation.md
+          - operations/index.md
+          - operations/setup.md
+          - operations/monitoring.md
+          - operations/inside.md
+          - operations/two-sites.md
+          - operations/migration.md
+          - operations/capacity.md
+          - operations/registry.md
+          - operations/languages.md
+          - operations/zookeeper.md
+          - operations/configuration-centre.md
+      - Testing: server/testing.md
+      - Simulation: development/simulation.md
   - Recipes:
       - recipes/index.md
       - recipes/services.md
@@ -128,16 +128,16 @@ nav:
       - recipes/barriers.md
       - recipes/comparison.md
   - Frameworks:
-      - frameworks/index.md
-      - frameworks/fastapi.md
-      - frameworks/flask.md
-      - frameworks/django.md
-      - frameworks/celery.md
-      - frameworks/jupyter.md
-      - frameworks/docker.md
-      - frameworks/kubernetes.md
-      - frameworks/tooz.md
-      - frameworks/torchrun.md
+      - integrations/index.md
+      - integrations/fastapi.md
+      - integrations/flask.md
+      - integrations/django.md
+      - integrations/celery.md
+      - integrations/jupyter.md
+      - integrations/docker.md
+      - integrations/kubernetes.md
+      - integrations/tooz.md
+      - integrations/torchrun.md
   - API reference:
       - reference/index.md
       - reference/client.md

@@ -1,7 +1,7 @@
 """What a cluster over three sites costs: calls at each site, with etcd's own members far apart.
 
 ``python -m benchmarks.sites`` takes about a minute, and with ``--write-docs`` updates
-docs/guide/operations/two-sites.md. Proxies between the members deliver everything later. Each
+docs/operations/two-sites.md. Proxies between the members deliver everything later. Each
 client is at the site of the member that it asks. The members do not wait for their disks: the
 numbers are the network's share.
 """
@@ -26,7 +26,7 @@ from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember
 from etcd_pinwheel.server_stub.local.loop_thread import LoopThread
 from etcd_pinwheel.server_stub.local.proxy import Connection, Proxy
 
-PAGE: Final = ROOT / "docs" / "guide" / "operations" / "two-sites.md"
+PAGE: Final = ROOT / "docs" / "operations" / "two-sites.md"
 CALLS: Final = 60
 REVISIONS: Final = 300
 SCENARIOS: Final = (

@@ -2,7 +2,7 @@
 
 To make a policy of your own, use this module and :mod:`etcd_pinwheel.balancers`. A client takes a
 :class:`BalancingPolicy` as it is, or the name of an entry point in the group
-``etcd_pinwheel.balancers``. docs/guide/balancers/custom.md has an example.
+``etcd_pinwheel.balancers``. docs/load-balancing/custom.md has an example.
 """
 
 from __future__ import annotations

@@ -46,7 +46,7 @@ EXACTLY_ONCE_PREFIX: Final = "__etcd_pinwheel/once/"
 class Config:
     """All settings of a client; times are in seconds.
 
-    docs/guide/client/configuration.md explains them.
+    docs/client/configuration.md explains them.
     """
 
     endpoints: tuple[Endpoint, ...] = (Endpoint("127.0.0.1:2379"),)

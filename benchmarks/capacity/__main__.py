@@ -31,7 +31,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.server_stub.local import LocalMember
 
-PAGE = "../guide/operations/capacity"
+PAGE = "../operations/capacity"
 MANY = 128
 
 
@@ -70,7 +70,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser.add_argument(
         "--write-docs",
         action="store_true",
-        help="bring docs/guide/operations/capacity.md up to date",
+        help="bring docs/operations/capacity.md up to date",
     )
     options = parser.parse_args(argv)
     strace()  # or end now, not after all other measurements

@@ -20,7 +20,7 @@ from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.server_stub.local import LocalMemberError
 
-OPERATIONS: Final = report.ROOT / "docs" / "guide" / "operations"
+OPERATIONS: Final = report.ROOT / "docs" / "operations"
 RECORDED: Final = report.ROOT / "tests" / "operations" / "recorded"
 BETWEEN_STARTS_SECONDS: Final = 10.0
 

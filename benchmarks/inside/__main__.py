@@ -16,7 +16,7 @@ from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
-OPERATIONS: Final = report.ROOT / "docs" / "guide" / "operations"
+OPERATIONS: Final = report.ROOT / "docs" / "operations"
 MEGABYTES: Final = (0, 100)
 
 
@@ -24,7 +24,7 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.inside", description=__doc__)
     parser.add_argument("--calls", type=int, default=200, help="of each kind (%(default)s)")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/guide/operations/inside.md up to date"
+        "--write-docs", action="store_true", help="bring docs/operations/inside.md up to date"
     )
     return parser.parse_args(argv)
 

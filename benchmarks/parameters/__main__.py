@@ -12,7 +12,7 @@ from benchmarks import pages, report
 from benchmarks.parameters import elections, history, quota, snapshots
 from etcd_pinwheel.benchmarks.reporting import hardware
 
-PAGE = "../guide/operations/setup"
+PAGE = "../operations/setup"
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -21,7 +21,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser.add_argument("--seconds", type=int, default=40, help="of updates to a store")
     parser.add_argument("--entries", type=int, default=15_000, help="written between two starts")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/guide/operations/setup.md up to date"
+        "--write-docs", action="store_true", help="bring docs/operations/setup.md up to date"
     )
     options = parser.parse_args(argv)
     console = report.console()

@@ -1,7 +1,7 @@
 """python-etcd3's interface: ``from etcd_pinwheel.compat import etcd3`` replaces ``import etcd3``.
 
 It is that of release 0.12 and of the master branch after it. Modules, classes and arguments have
-python-etcd3's names. docs/guide/elsewhere/python-etcd3.md lists what differs.
+python-etcd3's names. docs/integrations/python-etcd3.md lists what differs.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # Alerts for etcd 3.4 and later, and for etcd-pinwheel's server. Each cluster is a job whose name begins with "etcd".
-# docs/guide/operations/monitoring.md says what to do about each.
+# docs/operations/monitoring.md says what to do about each.
 groups:
   - name: etcd-members
     rules:

@@ -56,5 +56,5 @@ def test_flags_that_ask_for_tls(has_tls, tmp_path):
         "etcdctl --insecure-transport=false fails",  # nobody vouches for the certificate
         "pinwheel --insecure-transport=false fails",
         f"etcdctl --insecure-skip-tls-verify {usual if has_tls else 'fails'}",
-        f"pinwheel --insecure-skip-tls-verify {usual}",  # docs/guide/command-line.md says why
+        f"pinwheel --insecure-skip-tls-verify {usual}",  # docs/tools/command-line.md says why
     ], done.stderr

@@ -23,7 +23,7 @@ from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.server_stub.local import LocalCluster
 
 HERE = Path(__file__).parent
-PAGE = HERE.parents[1] / "docs" / "guide" / "elsewhere" / "python-etcd3.md"
+PAGE = HERE.parents[1] / "docs" / "integrations" / "python-etcd3.md"
 
 SOURCES = {
     "etcd3==0.12.0": "89a704cb389bf0a010a1fa050ce19342d23bf6371ebda1c21cfe8ff3ed488726",

@@ -9,7 +9,7 @@ from playwright.sync_api import sync_playwright
 
 from tests.cli.tools.running_console import console
 
-PICTURE = Path(__file__).parents[2] / "docs" / "guide" / "console.png"
+PICTURE = Path(__file__).parents[2] / "docs" / "tools" / "console.png"
 SETTLE_MS = 40_000
 """Until the shop has a past to show."""
 

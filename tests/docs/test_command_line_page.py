@@ -14,7 +14,7 @@ from etcd_pinwheel.cli.program import program, run
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.promises.programs import former_programs
 
-PAGE = (Path(__file__).parents[2] / "docs" / "guide" / "command-line.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs" / "tools" / "command-line.md").read_text()
 FORMER = former_programs().get("docs/guide/command-line.md")
 """The code on the page of an earlier release, if it has changed."""
 

@@ -13,7 +13,9 @@ index_page = runpy.run_path(str(ROOT / "setup.py"))["index_page"]
 
 def test_links_and_pictures_lead_to_the_repository() -> None:
     page = index_page(README, "https://example.org/etcd-pinwheel")
-    assert "](https://example.org/etcd-pinwheel/blob/HEAD/docs/guide/start.md)" in page
+    assert (
+        "](https://example.org/etcd-pinwheel/blob/HEAD/docs/getting-started/quickstart.md)" in page
+    )
     assert re.search(r"!\[.+\]\(https://example\.org/etcd-pinwheel/raw/HEAD/docs/.+\.svg\)", page)
     assert not re.search(r"\]\((?!https:)", page)
 

@@ -14,7 +14,7 @@ from benchmarks.peers import AETCD, PYTHON_ETCD3_MASTER, Peer, interpreter
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
 
-PAGE = Path(__file__).parents[2] / "docs" / "guide" / "elsewhere" / "index.md"
+PAGE = Path(__file__).parents[2] / "docs" / "integrations" / "other-clients.md"
 
 CLIENTS = {
     "python-etcd3": "__import__('pyetcd').client()",

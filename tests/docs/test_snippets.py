@@ -22,9 +22,22 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from tests.promises.programs import former_programs
 
 ROOT = Path(__file__).parents[2]
-GUIDE = sorted(
-    page for part in ("guide", "recipes") for page in (ROOT / "docs" / part).rglob("*.md")
+DOCS = ROOT / "docs"
+SECTIONS = (
+    "getting-started",
+    "client",
+    "load-balancing",
+    "recipes",
+    "server",
+    "operations",
+    "tools",
 )
+GUIDE = [
+    *sorted(page for section in SECTIONS for page in (DOCS / section).glob("*.md")),
+    DOCS / "integrations" / "other-clients.md",
+    DOCS / "integrations" / "python-etcd3.md",
+]
+"""The other integration pages need their frameworks: tests/frameworks and tests/drivers."""
 HOME = ROOT / "README.md", ROOT / "docs" / "index.md"
 PAGES = {str(page.relative_to(ROOT)): page.read_text() for page in (*HOME, *GUIDE)}
 RELEASED_PAGES = {
@@ -139,6 +152,6 @@ def test_claims_are_made() -> None:
         claims[Path(page).parent.name] += len(CLAIM.findall(text))
     assert claims[""] >= 2  # the README
     assert claims["client"] > 20
-    assert claims["balancers"] >= 4
+    assert claims["load-balancing"] >= 4
     assert claims["server"] >= 1
     assert claims["recipes"] > 15

@@ -1,6 +1,6 @@
 """The tables of the pages for users are those of the code.
 
-``python tests/docs/test_tables.py`` updates the flags in docs/guide/server/flags.md.
+``python tests/docs/test_tables.py`` updates the flags in docs/server/flags.md.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ from etcd_pinwheel.server_stub.config.flags import FLAGS
 from etcd_pinwheel.server_stub.local import LocalMember
 
 ROOT = Path(__file__).parents[2]
-GUIDE = ROOT / "docs" / "guide"
-FLAG_PAGE = GUIDE / "server" / "flags.md"
+DOCS = ROOT / "docs"
+FLAG_PAGE = DOCS / "server" / "flags.md"
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
 BEGIN, END = "<!-- flags: begin -->\n", "<!-- flags: end -->"
 
@@ -66,7 +66,7 @@ def test_settings() -> None:
         [f"`{field.name}`", TYPES[str(field.type)], f"`{_default(defaults, field.name)}`"]
         for field in fields(Config)
     ]
-    told = rows_under(GUIDE / "client" / "configuration.md", "Setting")
+    told = rows_under(DOCS / "client" / "configuration.md", "Setting")
     assert [[name, kind, default] for name, _, kind, default in told] == expected
     assert all(meaning for _, meaning, _, _ in told)
 
@@ -91,7 +91,7 @@ def test_verdicts() -> None:
         [f"`{cause.name.lower()}`", WORDS[repeatable], WORDS[other]]
         for cause, (repeatable, other) in HEALTH_AWARE_TABLE.rows.items()
     ]
-    told = rows_under(GUIDE / "client" / "retries.md", "Cause")
+    told = rows_under(DOCS / "client" / "retries.md", "Cause")
     assert [[cause, repeatable, other] for cause, _, repeatable, other in told] == expected
 
 
@@ -100,7 +100,7 @@ def test_events() -> None:
     emitted = re.findall(r'_(?:emit|report|tell|log)\(\s*"(\w+)",\s*"(\w+)"', source)
     expected = {f"`{name}`" + " (a warning)" * (level == "warning") for level, name in emitted}
     assert {
-        event for event, _, _ in rows_under(GUIDE / "client" / "monitoring.md", "Event")
+        event for event, _, _ in rows_under(DOCS / "client" / "monitoring.md", "Event")
     } == expected
 
 
@@ -123,11 +123,11 @@ def test_verdicts_of_the_policies() -> None:
         [f"`{cause.name.lower()}`", *(cell(table.rows[cause]) for table in tables)]
         for cause in Cause
     ]
-    assert rows_under(GUIDE / "balancers" / "index.md", "Failure") == expected
+    assert rows_under(DOCS / "load-balancing" / "index.md", "Failure") == expected
 
 
 def test_options_of_health_aware() -> None:
-    page = GUIDE / "balancers" / "health-aware.md"
+    page = DOCS / "load-balancing" / "health-aware.md"
     told = rows_under(page, "Option of `health_aware`")
     defaults = HealthAwareOptions()
     assert [(name, default) for name, default, _ in told] == [
@@ -137,7 +137,7 @@ def test_options_of_health_aware() -> None:
 
 def test_every_public_name_is_on_the_page() -> None:
     """Errors and the operations' results; what is made of them is said by their docstrings."""
-    text = (GUIDE / "client" / "errors.md").read_text()
+    text = (DOCS / "client" / "errors.md").read_text()
     named = set(re.findall(r"\b[A-Z]\w+\b", text))
     left_out = {"EtcdError", "CallError", "Header", "Alarm", "Op"}
     missing = {
@@ -208,7 +208,7 @@ def test_metrics() -> None:
 
     with LocalMember() as member, urlopen(f"{member.client_url}/metrics") as reply:
         exposed = set(re.findall(r"^# TYPE (etcd_\w+)", reply.read().decode(), re.M))
-    told = set(re.findall(r"`(etcd_\w+)`", (GUIDE / "server" / "metrics.md").read_text()))
+    told = set(re.findall(r"`(etcd_\w+)`", (DOCS / "server" / "metrics.md").read_text()))
     assert told == {name for name in exposed if not name.endswith("_created")}
 
 

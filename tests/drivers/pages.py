@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-PAGES = Path(__file__).parents[2] / "docs" / "frameworks"
+PAGES = Path(__file__).parents[2] / "docs" / "integrations"
 ADDRESSES = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"
 
 

@@ -137,7 +137,7 @@ class Image:
 def copy_clone(target: Path) -> None:
     """Copy what a fresh clone has, less what pip does not look at."""
     others = (".*", "__pycache__", "*.egg-info")
-    folders = {"build", "dist", "results", "tests", "docs", "benchmarks", "examples"}
+    folders = {"build", "dist", "results", "tests", "docs", "examples"}
 
     def left_out(folder: str, names: list[str]) -> set[str]:
         found = shutil.ignore_patterns(*others)(folder, names)

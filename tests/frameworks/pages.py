@@ -1,4 +1,4 @@
-"""The files and commands that the pages of ``docs/frameworks`` show."""
+"""The files and commands that the pages of ``docs/integrations`` show."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ FILE_NAME = re.compile(r"# (\S+)\n")
 
 
 class Page:
-    """A page, by its path from ``docs/frameworks`` without the suffix."""
+    """A page, by its path from ``docs/integrations`` without the suffix."""
 
     def __init__(self, name: str) -> None:
-        self._text = (ROOT / "docs" / "frameworks" / f"{name}.md").read_text()
+        self._text = (ROOT / "docs" / "integrations" / f"{name}.md").read_text()
         self.blocks: list[str] = BLOCK.findall(self._text)
         self.files = {name[1]: code for code in self.blocks if (name := FILE_NAME.match(code))}
 

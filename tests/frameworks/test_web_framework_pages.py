@@ -19,7 +19,7 @@ from .programs import SOON, Shell, get, stop
 pytestmark = pytest.mark.process
 
 FASTAPI, FLASK, DJANGO = Page("fastapi"), Page("flask"), Page("django")
-GUNICORN_HOOKS = Page("../guide/client/web-servers").files["gunicorn.conf.py"]
+GUNICORN_HOOKS = Page("../client/web-servers").files["gunicorn.conf.py"]
 
 
 def answer(address: str) -> dict[str, Any]:

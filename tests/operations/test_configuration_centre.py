@@ -16,7 +16,7 @@ from etcd_pinwheel.server_stub.local import LocalMember
 
 pytestmark = pytest.mark.process
 
-PAGE = Path(__file__).parents[2] / "docs" / "guide" / "operations" / "configuration-centre.md"
+PAGE = Path(__file__).parents[2] / "docs" / "operations" / "configuration-centre.md"
 
 SAID = """\
 starts with 10

@@ -19,7 +19,7 @@ from tests.node_packages import with_etcd3
 
 ROOT = Path(__file__).parents[2]
 PROGRAMS = EXAMPLES / "languages"
-PAGE = ROOT / "docs" / "guide" / "operations" / "languages.md"
+PAGE = ROOT / "docs" / "operations" / "languages.md"
 
 FILES = {"go": "main.go", "java": "Main.java", "js": "node.js", "bash": "curl.sh"}
 SAID = "colour is blue\ncolour became green\nonline for 60 seconds\n"

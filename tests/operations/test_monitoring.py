@@ -74,7 +74,7 @@ def test_the_dashboard_can_be_imported() -> None:
 
 
 def test_the_guide_explains_every_alert() -> None:
-    page = (ROOT / "docs" / "guide" / "operations" / "monitoring.md").read_text()
+    page = (ROOT / "docs" / "operations" / "monitoring.md").read_text()
     alerts = re.findall(r"- alert: (\w+)", (MONITORING / "alerts.yml").read_text())
     assert re.findall(r"^\| `(Etcd\w+)` \|", page, re.MULTILINE) == alerts
 

@@ -28,7 +28,7 @@ pytestmark = [
     pytest.mark.skipif(sys.platform != "linux", reason="needs more addresses than 127.0.0.1"),
 ]
 
-FOLDER = Path(__file__).parents[2] / "docs" / "guide" / "operations"
+FOLDER = Path(__file__).parents[2] / "docs" / "operations"
 PAGES = "\n".join((FOLDER / name).read_text() for name in ("setup.md", "inside.md"))
 TOOLS = CURRENT.folder
 PROGRAMS = {

@@ -1,6 +1,6 @@
 """The seeds that detect each planted bug: how to find and store them.
 
-The tests use ``mutant_seeds.json``; the table in docs/guide/simulation.md is generated from it.
+The tests use ``mutant_seeds.json``; the table in docs/development/simulation.md is generated from it.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from .mutants import MUTANTS, mutated
 from .run import run
 
 SEEDS_PATH = Path(__file__).with_name("mutant_seeds.json")
-DOCUMENT = Path(__file__).parents[2] / "docs" / "guide" / "simulation.md"
+DOCUMENT = Path(__file__).parents[2] / "docs" / "development" / "simulation.md"
 _BEGIN, _END = "<!-- mutants: begin -->\n", "<!-- mutants: end -->\n"
 
 

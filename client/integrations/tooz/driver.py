@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWithExecutor):
-    """Groups, leaders and locks in etcd; docs/frameworks/tooz.md has the options of its URL.
+    """Groups, leaders and locks in etcd; docs/integrations/tooz.md has the options of its URL.
 
     tooz's ``CoordinationDriver`` says what each method does. Ids may be text, and come back as
     bytes.

@@ -30,7 +30,7 @@ from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 from ..waiting import wait_until
 
-PAGE = Path(__file__).parents[3] / "docs" / "guide" / "client" / "processes.md"
+PAGE = Path(__file__).parents[3] / "docs" / "client" / "processes.md"
 NEVER = 600.0
 """A timeout that no test survives waiting for."""
 

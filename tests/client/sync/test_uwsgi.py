@@ -22,7 +22,7 @@ from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from ..waiting import wait_until
 from ..web import answer_of
 
-PAGE = Path(__file__).parents[3] / "docs" / "guide" / "client" / "web-servers.md"
+PAGE = Path(__file__).parents[3] / "docs" / "client" / "web-servers.md"
 UWSGI = Path(sys.executable).with_name("uwsgi")
 SOON = 60.0
 

@@ -40,7 +40,7 @@ def put(*attempts: tuple[str, Code]) -> CallRecord:
 
 
 def test_the_table_of_the_guide() -> None:
-    told = rows_under(ROOT / "docs" / "guide" / "client" / "monitoring.md", "Metric")
+    told = rows_under(ROOT / "docs" / "client" / "monitoring.md", "Metric")
     assert [[name, kind, labels] for name, kind, labels, _ in told] == [
         [f"`{metric.name}`", metric.kind, ", ".join(f"`{label}`" for label in metric.labels)]
         for metric in METRICS

@@ -1,4 +1,4 @@
-"""Writes docs/guide/server/differences.md from the table.
+"""Writes docs/server/differences.md from the table.
 
 python tests/differential/lockstep/document.py
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-DOCUMENT = Path(__file__).parents[3] / "docs" / "guide" / "server" / "differences.md"
+DOCUMENT = Path(__file__).parents[3] / "docs" / "server" / "differences.md"
 
 INTRODUCTION = """\
 # Known differences from etcd

@@ -12,7 +12,7 @@ import pytest
 pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.process
 
-PAGE = Path(__file__).parents[3] / "docs" / "guide" / "testing.md"
+PAGE = Path(__file__).parents[3] / "docs" / "server" / "testing.md"
 FILE = re.compile(r"^```python\n(# (\S+\.py)\n.*?)^```$", re.MULTILINE | re.DOTALL)
 QUIET = ("-p", "no:cacheprovider", "-p", "no:asyncio", "-W", "error")
 
