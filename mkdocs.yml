@@ -62,109 +62,104 @@ validation:
 
 nav:
   - Home: index.md
-  - Guide:
-      - Start: getting-started/quickstart.md
-      - Client:
-          - client/index.md
-          - client/configuration.md
-          - client/operations.md
-          - client/retries.md
-          - client/errors.md
-          - client/watches.md
-          - client/leases.md
-          - client/locks.md
-          - client/endpoints.md
-          - client/users.md
-          - client/monitoring.md
-          - client/transports.md
-          - client/processes.md
-          - client/web-servers.md
-      - From another client:
-          - integrations/other-clients.md
-          - integrations/python-etcd3.md
-      - Balancers:
-          - load-balancing/index.md
-          - load-balancing/health-aware.md
-          - load-balancing/clientv3.md
-          - load-balancing/custom.md
-      - Server:
-          - server/index.md
-          - server/flags.md
-          - server/clusters.md
-          - server/with-etcd.md
-          - server/learners.md
-          - server/consistency.md
-          - server/storage.md
-          - server/network.md
-          - server/security.md
-          - server/http.md
-          - server/metrics.md
-          - server/differences.md
-      - Console: tools/console.md
-      - Command line: tools/command-line.md
-      - Running etcd:
-          - operations/index.md
-          - operations/setup.md
-          - operations/monitoring.md
-          - operations/inside.md
-          - operations/two-sites.md
-          - operations/migration.md
-          - operations/capacity.md
-          - operations/registry.md
-          - operations/languages.md
-          - operations/zookeeper.md
-          - operations/configuration-centre.md
-      - Testing: server/testing.md
-      - Simulation: development/simulation.md
+  - Getting started:
+      - Installation: getting-started/installation.md
+      - Quickstart: getting-started/quickstart.md
+      - Choosing a balancer: getting-started/choosing-a-balancer.md
+      - Running the failover benchmark: getting-started/failover-benchmark.md
+  - Client:
+      - client/index.md
+      - Configuration: client/configuration.md
+      - Keys and transactions: client/operations.md
+      - Watches: client/watches.md
+      - Leases: client/leases.md
+      - Locks and elections: client/locks.md
+      - Timeouts and retries: client/retries.md
+      - Errors: client/errors.md
+      - Connections and endpoint discovery: client/endpoints.md
+      - Authentication: client/users.md
+      - Observability: client/monitoring.md
+      - Threads, forks and signals: client/processes.md
+      - Web servers: client/web-servers.md
+      - Transports: client/transports.md
+  - Load balancing:
+      - load-balancing/index.md
+      - clientv3 balancers: load-balancing/clientv3.md
+      - Health-aware balancer: load-balancing/health-aware.md
+      - Custom balancers: load-balancing/custom.md
   - Recipes:
       - recipes/index.md
-      - recipes/services.md
-      - recipes/settings.md
-      - recipes/mirror.md
-      - recipes/make-mirror.md
-      - recipes/transactions.md
-      - recipes/leader.md
-      - recipes/jobs.md
-      - recipes/barriers.md
-      - recipes/comparison.md
-  - Frameworks:
+      - Service discovery: recipes/services.md
+      - Service discovery alternatives: recipes/comparison.md
+      - Dynamic configuration: recipes/settings.md
+      - Watch cache: recipes/mirror.md
+      - Leader election and scheduled jobs: recipes/leader.md
+      - Job queues: recipes/jobs.md
+      - Counters and atomic updates: recipes/transactions.md
+      - Barriers and group membership: recipes/barriers.md
+      - Cluster mirroring: recipes/make-mirror.md
+  - Integrations:
       - integrations/index.md
-      - integrations/fastapi.md
-      - integrations/flask.md
-      - integrations/django.md
-      - integrations/celery.md
-      - integrations/jupyter.md
-      - integrations/docker.md
-      - integrations/kubernetes.md
-      - integrations/tooz.md
-      - integrations/torchrun.md
-  - API reference:
-      - reference/index.md
-      - reference/client.md
-      - reference/async-client.md
-      - reference/recipes.md
-      - reference/async-recipes.md
-      - reference/configuration.md
-      - reference/transactions.md
-      - reference/results.md
-      - reference/errors.md
-      - reference/balancers.md
-      - reference/balancing.md
-      - reference/testing.md
-      - reference/console.md
+      - FastAPI: integrations/fastapi.md
+      - Flask: integrations/flask.md
+      - Django: integrations/django.md
+      - Celery: integrations/celery.md
+      - Jupyter: integrations/jupyter.md
+      - Docker and Compose: integrations/docker.md
+      - Kubernetes: integrations/kubernetes.md
+      - tooz: integrations/tooz.md
+      - torchrun: integrations/torchrun.md
+      - Migrating from python-etcd3: integrations/python-etcd3.md
+      - Migrating from other clients: integrations/other-clients.md
+  - Bundled server:
+      - server/index.md
+      - Testing with pytest: server/testing.md
+      - Clusters: server/clusters.md
+      - Learners: server/learners.md
+      - Mixed clusters and migration: server/with-etcd.md
+      - Storage: server/storage.md
+      - Consistency: server/consistency.md
+      - TLS and authentication: server/security.md
+      - Networking: server/network.md
+      - HTTP and JSON API: server/http.md
+      - Server metrics: server/metrics.md
+      - Server flags: server/flags.md
+      - Differences from etcd: server/differences.md
+  - Operating etcd:
+      - operations/index.md
+      - Monitoring and alerting: operations/monitoring.md
+      - Request paths and member replacement: operations/inside.md
+      - Multi-site deployments: operations/two-sites.md
+      - Data migration: operations/migration.md
+      - Setup and key parameters: operations/setup.md
+      - Capacity planning: operations/capacity.md
+      - Service discovery internals: operations/registry.md
+      - Clients in other languages: operations/languages.md
+      - etcd versus ZooKeeper: operations/zookeeper.md
+      - etcd versus Apollo and Nacos: operations/configuration-centre.md
+  - Tools:
+      - Command line: tools/command-line.md
+      - Web console: tools/console.md
   - Benchmarks:
       - benchmarks/index.md
-      - A member fails: benchmarks/failover.md
-      - The same on etcd: benchmarks/failover-etcd.md
-      - Other clients: benchmarks/failover-clients.md
-      - Thousands of clients: benchmarks/fleet.md
-      - A service registry: benchmarks/registry.md
-      - Beside ZooKeeper: benchmarks/zookeeper.md
-      - Cost of a call: benchmarks/throughput.md
-      - The client's transport: benchmarks/transports.md
-      - Three members: benchmarks/cluster.md
-      - A new member: benchmarks/membership.md
-      - Users and JSON: benchmarks/access.md
-      - Large operations: benchmarks/large-operations.md
-      - Memory: benchmarks/memory.md
-      - Start-up: benchmarks/startup.md
+      - Failover: benchmarks/failover.md
+      - Client cost: benchmarks/client.md
+      - Server performance: benchmarks/server.md
+      - Large fleets: benchmarks/fleet.md
+  - Reference:
+      - reference/index.md
+      - Client API: reference/client.md
+      - AsyncClient API: reference/async-client.md
+      - Recipes API: reference/recipes.md
+      - Async recipes API: reference/async-recipes.md
+      - Configuration API: reference/configuration.md
+      - Transactions API: reference/transactions.md
+      - Result types: reference/results.md
+      - Exceptions: reference/errors.md
+      - Balancer API: reference/balancers.md
+      - Balancing policy API: reference/balancing.md
+      - Testing API: reference/testing.md
+      - Console API: reference/console.md
+      - Upgrade guide: reference/upgrading.md
+  - Development:
+      - Simulation testing: development/simulation.md

@@ -11,7 +11,7 @@ from pathlib import Path
 DOCUMENT = Path(__file__).parents[3] / "docs" / "server" / "differences.md"
 
 INTRODUCTION = """\
-# Known differences from etcd
+# Differences from etcd
 
 The server follows the behaviour of etcd 3.7. The tests compare it with a real one, answer by
 answer. This table is the complete list of what may differ: a difference that is not in it fails a
