@@ -1,8 +1,8 @@
 """Keeps old import paths working, such as ``etcd_pinwheel.client.async_client.AsyncClient``.
 
-Editors insert such imports. If a module that defined public names has moved, an import creates it
-again from the modules that define these names today. So the table has no targets to keep up to
-date.
+Editors insert such imports. A module in ``FORMER_HOMES`` is rebuilt on import from the modules that
+define its public names today, so that table has no targets to keep up to date. A module in
+``MOVED_MODULES`` is an alias of the module at its new path.
 """
 
 from __future__ import annotations
@@ -47,6 +47,12 @@ FORMER_HOMES: Final = {
 }
 """The public names that each module defined."""
 
+MOVED_MODULES: Final = {
+    "cli.tools.failover.figures": "loadgen.stats",
+    "cli.tools.failover.open_loop": "loadgen.open_loop",
+}
+"""The new path of each module that moved as a whole."""
+
 
 class FormerPaths:
     """The last finder on ``sys.meta_path``, so it costs nothing until an import would fail."""
@@ -55,7 +61,7 @@ class FormerPaths:
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         package, _, module = name.partition(".")
-        if package != __package__ or module not in FORMER_HOMES:
+        if package != __package__ or not (module in FORMER_HOMES or module in MOVED_MODULES):
             return None
         from importlib.machinery import ModuleSpec
 
@@ -66,8 +72,12 @@ class FormerPaths:
         """Leave it to Python to make the module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        """Fill the module with its public names and the other names of their present modules."""
+        """Alias a moved module, or fill the module from those that define its names today."""
         _, _, former_home = module.__name__.partition(".")
+        if new_path := MOVED_MODULES.get(former_home):
+            # The import system returns whatever sys.modules holds after exec_module
+            sys.modules[module.__name__] = import_module(f"{__package__}.{new_path}")
+            return
         values = {name: _public(name) for name in FORMER_HOMES[former_home].split()}
         for home in {value.__module__ for value in values.values()}:
             if home.startswith(f"{__package__}."):
