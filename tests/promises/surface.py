@@ -1,6 +1,8 @@
 """The public surface of a release, as data: names, signatures, settings, commands, flags, fixtures.
 
-    python -m tests.promises.surface acd6e9b    # writes tests/promises/surface-acd6e9b.json
+    python -m tests.promises.surface 68782b6    # writes tests/promises/surface-68782b6.json
+
+Freeze releases only. The recorder reads the revision's own code, exported with ``git archive``.
 
 A class is a table: ``class`` lists its public bases, ``()`` is its constructor, and the other rows
 are attributes with their types and methods with their signatures. Inherited rows are in the table
@@ -20,42 +22,69 @@ import subprocess
 import sys
 import tempfile
 import textwrap
-import tomllib
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
+from functools import cached_property
 from importlib import import_module
 from pathlib import Path
 from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any, TypeAlias, get_args, get_origin, get_overloads
 
+from .interfaces import NAME_LISTS, project_table
 from .spelling import Names, Spelling, evaluate, is_ours, names_of
 
 Table: TypeAlias = dict[str, Any]
 
+COMPAT = "etcd_pinwheel.compat.etcd3"
+COMPAT_SUBMODULES = {
+    f"{COMPAT}.client": "Alarm Endpoint Etcd3Client EtcdTokenCallCredentials KVMetadata "
+    "MultiEndpointEtcd3Client Status Transactions client",
+    f"{COMPAT}.events": "DeleteEvent Event PutEvent new_event",
+    f"{COMPAT}.exceptions": "ConnectionFailedError ConnectionTimeoutError Etcd3Exception "
+    "InternalServerError NoServerAvailableError PreconditionFailedError RevisionCompactedError "
+    "WatchTimedOut",
+    f"{COMPAT}.leases": "Lease",
+    f"{COMPAT}.locks": "Lock",
+    f"{COMPAT}.members": "Member",
+    f"{COMPAT}.transactions": "BaseCompare Create Delete Get Mod Put Txn Value Version",
+    f"{COMPAT}.utils": "increment_last_byte lease_to_id prefix_range_end "
+    "response_to_event_iterator to_bytes",
+    f"{COMPAT}.watch": "Watch WatchResponse Watcher",
+}
+"""python-etcd3's names in each submodule. These modules have no ``__all__``."""
+COMPAT_INTERNAL = {"kept", "let_expire", "options", "own"}
+"""Attributes of the compat classes that python-etcd3 lacks and only this package uses."""
 MODULES = (
     "etcd_pinwheel",
     "etcd_pinwheel.balancers",
     "etcd_pinwheel.client.errors",
     "etcd_pinwheel.client.generations",
     "etcd_pinwheel.server_stub.local",
+    "etcd_pinwheel.client.balancing",
+    "etcd_pinwheel.console",
+    COMPAT,
+    *COMPAT_SUBMODULES,
 )
+"""The public modules. Append new ones: the first module that exports an object names it."""
 SYNTAX = {
     *("__enter__", "__exit__", "__aenter__", "__aexit__", "__await__", "__call__"),
     *("__iter__", "__next__", "__aiter__", "__anext__", "__len__", "__getitem__", "__contains__"),
     *("__bool__", "__eq__", "__ne__", "__lt__", "__gt__"),
 }
 """Methods behind syntax, which are public where a class of the package defines them."""
-RENAMED = {"BalancingPolicy", "policy_of"}
-"""Newer names of what the frozen tables write by its former one, which is kept beside it."""
+ALIASES = {"BalancingPolicy", "client", "policy_of"}
+"""Second names of objects that the frozen tables record under another name."""
 INTERNAL = {"end", "forget", "tell"}
 """Methods that only the package calls, although their names have no underscore."""
 
 OVERLOAD = " overload "
 """Between a method's name and the number of one of the ways to call it, for type checkers."""
-SHOWN = re.compile(r"from (etcd_pinwheel[\w.]*) import ([\w, ]+)|\b(etcd_pinwheel[\w.]*)\.(\w+)")
-"""An import in an example or a page, or the whole path of a name."""
+SHOWN = re.compile(
+    r"from (etcd_pinwheel[\w.]*) import (\([^)]*\)|[\w, ]+)|\b(etcd_pinwheel[\w.]*)\.(\w+)"
+)
+"""An import statement or a fully qualified name in an example or a page."""
 
 
 def read_modules() -> Table:
@@ -63,7 +92,7 @@ def read_modules() -> Table:
     modules = {name: import_module(name) for name in MODULES}
     public = {}
     for module in reversed(modules.values()):  # the shortest name wins
-        for name in sorted(public_names(module), key=lambda name: name not in RENAMED):
+        for name in sorted(public_names(module), key=lambda name: name not in ALIASES):
             public[id(getattr(module, name))] = prefix_of(module.__name__) + name
     reader = Reader(Spelling(public))
     return {name: reader.module(module) for name, module in modules.items()}
@@ -71,6 +100,8 @@ def read_modules() -> Table:
 
 def public_names(module: ModuleType) -> list[str]:
     """Return ``__all__``, or the public names that come from the package."""
+    if listed := COMPAT_SUBMODULES.get(module.__name__):
+        return sorted(name for name in listed.split() if hasattr(module, name))
     names = getattr(module, "__all__", None) or [
         name for name in dir(module) if name[0] != "_" and is_ours(getattr(module, name))
     ]
@@ -93,6 +124,8 @@ class Reader:
 
     def _named(self, module: ModuleType, name: str) -> Table | str:
         value = getattr(module, name)
+        if inspect.ismodule(value):
+            return "module"
         written = self._spelling.public[id(value)]
         if written != prefix_of(module.__name__) + name:
             if inspect.isclass(value) and written.rpartition(".")[2] != name:
@@ -124,15 +157,17 @@ class Reader:
             for each in ours
             for name, annotation in reversed(list(attributes_of(each)))
         }
+        internal = INTERNAL | COMPAT_INTERNAL if kind.__module__.startswith(COMPAT) else INTERNAL
         for name in sorted({name for each in ours for name in vars(each)} | attributes.keys()):
-            if name in {*table, *INTERNAL} or (name[0] == "_" and name not in SYNTAX):
+            if name in {*table, *internal} or (name[0] == "_" and name not in SYNTAX):
                 continue
             value = inspect.getattr_static(kind, name, None)
             if name in attributes:
                 table[name] = self._type(*attributes[name], path)
-            elif isinstance(value, property):
-                returned = inspect.signature(value.fget).return_annotation
-                table[name] = self._type(returned, names_of(value.fget.__module__), path)
+            elif isinstance(value, property | cached_property):
+                getter = value.fget if isinstance(value, property) else value.func
+                returned = inspect.signature(getter).return_annotation
+                table[name] = self._type(returned, names_of(getter.__module__), path)
             elif callable(method := getattr(kind, name)):
                 table |= self._method(method, name, path)
         return table
@@ -171,6 +206,9 @@ class Reader:
             returned = inspect.signature(found).return_annotation if is_ours(found) else Any
             found = evaluate(returned, names)
         found = _arguments_of_bases(path[-1]).get(found, found)
+        if self._is_private(found) and found.__module__.startswith(COMPAT):
+            # Etcd3Client.pinwheel is a private subclass that is documented as a Client
+            found = next(base for base in found.__mro__ if not self._is_private(base))
         if self._is_private(found) and found not in path:
             return self._class(found, path)
         return self._spelling.type(found)
@@ -243,7 +281,11 @@ def homes() -> Table:
     found: dict[str, set[str]] = {}
     for module in map(import_module, MODULES):
         for name in public_names(module):
-            found.setdefault(_home(name, getattr(module, name)), set()).add(name)
+            value = getattr(module, name)
+            if not inspect.ismodule(value) and hasattr(
+                sys.modules[home := _home(name, value)], name
+            ):
+                found.setdefault(home, set()).add(name)
     return {home: " ".join(sorted(names)) for home, names in sorted(found.items())}
 
 
@@ -270,12 +312,21 @@ def shown_paths() -> Table:
     ]
     found: dict[str, set[str]] = {}
     for page in pages:
-        for module, names, prefix, name in SHOWN.findall(page.read_text("utf-8")):
-            for each in names.split(", ") if names else [name]:
-                with suppress(AttributeError, ImportError):  # other things are called so, too
-                    resolve_name(f"{module or prefix}.{each}")
-                    found.setdefault(module or prefix, set()).add(each)
+        for module, name in paths_in(page.read_text("utf-8")):
+            with suppress(AttributeError, ImportError):  # loggers and TOML tables match, too
+                resolve_name(f"{module}.{name}")
+                found.setdefault(module, set()).add(name)
     return {home: " ".join(sorted(names)) for home, names in sorted(found.items())}
+
+
+def paths_in(text: str) -> Iterator[tuple[str, str]]:
+    """Yield the module and name of everything that a text imports or names by its full path."""
+    for module, imported, prefix, name in SHOWN.findall(text):
+        if prefix:
+            yield prefix, name
+        for clause in re.sub(r"#.*|[()]", "", imported).split(","):
+            if words := clause.split():  # "name" or "name as alias"
+                yield module, words[0]
 
 
 def variables() -> Table:
@@ -320,8 +371,7 @@ def fixtures() -> Table:
 
 def entry_points() -> Table:
     """Return the entry points that an installation has."""
-    package = Path(import_module("etcd_pinwheel").__file__ or "").parent
-    project = tomllib.loads((package.parents[1] / "pyproject.toml").read_text())["project"]
+    project = project_table()
     return {"console_scripts": project["scripts"], **project["entry-points"]}
 
 
@@ -345,6 +395,7 @@ def everything() -> Table:
         "pytest fixtures": fixtures(),
         "shown paths": shown_paths(),
         "variables": variables(),
+        **{kind: list_names() for kind, list_names in NAME_LISTS.items()},
     }
 
 

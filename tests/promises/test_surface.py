@@ -20,12 +20,15 @@ from etcd_pinwheel.former_paths import FORMER_HOMES
 from . import surface
 from .breakage import breakage
 from .commands import commands
+from .interfaces import NAME_LISTS
 from .typed_program import typed_program
 
+PACKAGE = "etcd_pinwheel"
 ROOT = Path(__file__).parents[2]
+HERE = Path(__file__).parent
 RELEASES = {
     path.stem.removeprefix("surface-"): json.loads(path.read_text())
-    for path in Path(__file__).parent.glob("surface-*.json")
+    for path in sorted(HERE.glob("surface-*.json"))
 }
 each_release = pytest.mark.parametrize("release", RELEASES)
 
@@ -59,14 +62,26 @@ def present() -> dict[str, Any]:
     return surface.read_modules()
 
 
+def modules_of(release: str) -> dict[str, Any]:
+    """Return the tables of the modules that were public in a release."""
+    return {name: table for name, table in RELEASES[release].items() if name.startswith(PACKAGE)}
+
+
 @each_release
 def test_names_and_signatures_are_kept(release: str) -> None:
-    promised = {name: RELEASES[release][name] for name in surface.MODULES}
-    assert [line for line in breakage(promised, present()) if line not in CORRECTED] == []
+    problems = breakage(modules_of(release), present())
+    assert [line for line in problems if line not in CORRECTED] == []
+
+
+@pytest.mark.parametrize("kind", NAME_LISTS)
+def test_listed_names_are_kept(kind: str) -> None:
+    promised = {name for release in RELEASES.values() for name in release.get(kind, ())}
+    assert promised, f"no release records {kind}"
+    assert promised - set(NAME_LISTS[kind]()) == set()
 
 
 def test_corrections_are_needed() -> None:
-    lines = {line for each in RELEASES.values() for line in breakage(each, {**each, **present()})}
+    lines = {line for release in RELEASES for line in breakage(modules_of(release), present())}
     assert CORRECTED.keys() <= lines
 
 
@@ -137,8 +152,7 @@ def test_type_checkers_accept_the_calls_of_each_release(tmp_path: Path) -> None:
             promised["etcd_pinwheel"].get(name, {}).pop(attribute, None)
         (tmp_path / f"uses_{release}.py").write_text(typed_program(promised))
     broken = {"Member": {"id": "str", "of": "(name: str) -> Member"}, "get": "(key: int) -> Op"}
-    others = {name: {} for name in surface.MODULES}
-    (tmp_path / "broken.py").write_text(typed_program({**others, "etcd_pinwheel": broken}))
+    (tmp_path / "broken.py").write_text(typed_program({"etcd_pinwheel": broken}))
     done = subprocess.run(
         [sys.executable, "-m", "mypy", "--strict", "--config-file", "", *tmp_path.iterdir()],
         cwd=ROOT,
@@ -176,6 +190,23 @@ def test_paths_that_pages_have_shown_can_be_imported(release: str) -> None:
     for module, names in RELEASES[release].get("shown paths", {}).items():
         for name in names.split():
             assert resolve_name(f"{module}.{name}") is not None
+
+
+@pytest.mark.parametrize(
+    ("text", "names"),
+    [
+        ("from etcd_pinwheel import Client, put", ["Client", "put"]),
+        ("from etcd_pinwheel import Client    # was: import etcd3", ["Client"]),
+        ("from etcd_pinwheel import Client as Etcd, put", ["Client", "put"]),
+        (
+            "from etcd_pinwheel import (\n    Client,  # sync, blocking\n    put,\n)",
+            ["Client", "put"],
+        ),
+        ("Use `etcd_pinwheel.Client`.", ["Client"]),
+    ],
+)
+def test_the_recorder_finds_imported_names(text: str, names: list[str]) -> None:
+    assert list(surface.paths_in(text)) == [(PACKAGE, name) for name in names]
 
 
 @each_release

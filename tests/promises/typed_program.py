@@ -11,19 +11,20 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from .surface import MODULES, OVERLOAD, Table, prefix_of
+from .surface import COMPAT, MODULES, OVERLOAD, Table, prefix_of
 
 HEAD: Final = """
 # mypy: disable-error-code=type-arg
 import abc, datetime, enum, os, pathlib, random, signal
 import grpc, opentelemetry.trace, prometheus_client.registry
+import starlette.applications, starlette.requests
 from collections.abc import *
 from types import *
 from typing import *
 
 from etcd_pinwheel import *
-from etcd_pinwheel import balancers
-from etcd_pinwheel.client import errors, generations
+from etcd_pinwheel import balancers, console
+from etcd_pinwheel.client import balancing, errors, generations
 from etcd_pinwheel.server_stub import local
 """
 UNKNOWN: Final = "errors.Code"
@@ -31,17 +32,23 @@ UNKNOWN: Final = "errors.Code"
 
 
 def typed_program(surface: Table) -> str:
-    """Write the program for the public modules of a surface."""
+    """Write the program for the public modules of a surface.
+
+    ``compat.etcd3`` is left out because python-etcd3, whose interface it copies, is untyped.
+    """
     lines = [HEAD]
     for module in MODULES:
-        for name, row in surface[module].items():
+        if module.startswith(COMPAT):
+            continue
+        for name, row in surface.get(module, {}).items():
             written = prefix_of(module) + name
             if isinstance(row, dict):
                 lines += [f"def _(it: {written}) -> None:", *_uses("it", row, written)]
                 if constructor := row.get("()"):
                     lines += _use(written, constructor.replace("-> None", f"-> {written}"), written)
-            elif row.rpartition(".")[2] == name:  # the same class as there
-                lines += [f"_{next(_number)}: type[{row}] = {written}"]
+            elif row.rpartition(".")[2] == name:  # re-exported from that module
+                is_class = name[0].isupper() and not name.isupper()
+                lines += [f"def _(it: {written}) -> {row}: return it" if is_class else written]
             elif row.startswith("= "):
                 lines += [f"def _(it: {written}) -> {row[2:]}: return it"]
             else:
