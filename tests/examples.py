@@ -1,8 +1,14 @@
-"""Where the examples are that tests run: today's, or those of the directory ``EXAMPLES``."""
+"""The location of the examples and integration pages that tests run.
+
+tests/promises sets the environment variables ``EXAMPLES`` and ``INTEGRATION_DOCS`` to run the same
+tests on the files of an earlier release.
+"""
 
 from __future__ import annotations
 
 import os
 from pathlib import Path
 
-EXAMPLES = Path(os.environ.get("EXAMPLES") or Path(__file__).parents[1] / "examples")
+_ROOT = Path(__file__).parents[1]
+EXAMPLES = Path(os.environ.get("EXAMPLES") or _ROOT / "examples")
+INTEGRATION_DOCS = Path(os.environ.get("INTEGRATION_DOCS") or _ROOT / "docs")

@@ -12,11 +12,22 @@ import pytest
 from etcd_pinwheel.cli.output.output import FORMATS
 from etcd_pinwheel.cli.program import program, run
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.promises.programs import former_programs
+from tests.promises.programs import archived_pages, untested
 
 PAGE = (Path(__file__).parents[2] / "docs" / "tools" / "command-line.md").read_text()
-FORMER = former_programs().get("docs/guide/command-line.md")
-"""The code on the page of an earlier release, if it has changed."""
+
+
+def first_session(page: str) -> str:
+    """Return the page's first console block, the only one that needs nothing but a member."""
+    block = re.search(r"```console\n(.*?)```", page, re.S)
+    assert block
+    return block[1]
+
+
+ARCHIVED = {
+    release: text for release, path, text in archived_pages() if path.endswith("/command-line.md")
+}
+VERSIONS = {"today": PAGE, **untested(ARCHIVED, [PAGE], first_session)}
 
 
 def names_in_table(head: str) -> list[str]:
@@ -36,17 +47,13 @@ def test_formats() -> None:
 
 
 @pytest.mark.process
-@pytest.mark.parametrize(
-    "page", [pytest.param(PAGE, id="today")] + [pytest.param(FORMER, id="former")] * bool(FORMER)
-)
+@pytest.mark.parametrize("version", VERSIONS)
 def test_examples(
-    page: str, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+    version: str, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    block = re.search(r"```console\n(.*?)```", page, re.S)
-    assert block
     with LocalMember() as member:
         monkeypatch.setenv("ETCDCTL_ENDPOINTS", member.endpoint)
-        for step in block[1].split("$ ")[1:]:
+        for step in first_session(VERSIONS[version]).split("$ ")[1:]:
             command, _, output = step.partition("\n")
             name, *words = shlex.split(command)
             assert run(words, name) == 0

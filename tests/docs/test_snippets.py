@@ -19,7 +19,7 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.promises.programs import former_programs
+from tests.promises.programs import archived_pages, needs_a_framework, untested
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
@@ -40,14 +40,19 @@ GUIDE = [
 """The other integration pages need their frameworks: tests/frameworks and tests/drivers."""
 HOME = ROOT / "README.md", ROOT / "docs" / "index.md"
 PAGES = {str(page.relative_to(ROOT)): page.read_text() for page in (*HOME, *GUIDE)}
-RELEASED_PAGES = {
+BLOCK = re.compile(r"^```(python|toml)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+ARCHIVED_PAGES = {
+    f"{release}:{path}": text
+    for release, path, text in archived_pages()
+    if not needs_a_framework(path)
+} | {
     str(page.relative_to(ROOT)): page.read_text()
     for page in sorted((ROOT / "tests" / "promises").rglob("*.md"))
-} | {f"former {path}": text for path, text in former_programs().items() if path.endswith(".md")}
-"""The programs on the pages of earlier releases, which have to run unchanged."""
+}
+RELEASED_PAGES = untested(ARCHIVED_PAGES, PAGES.values(), lambda text: tuple(BLOCK.findall(text)))
+"""The pages of earlier releases whose code no current page has. They must run unchanged."""
 TEXTS = PAGES | RELEASED_PAGES
 
-BLOCK = re.compile(r"^```(python|toml)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FILE_NAME = re.compile(r"# (\S+\.\w+)\n")
 CLAIM = re.compile(r"^(\s*)(?:print(?=\())?(\S.*?)  # -> (.+)$", re.MULTILINE)
 ADDRESSES = re.compile(r'\["10\.0\.0\.1:2379"[^]]*\]|"127\.0\.0\.1:2379"')
@@ -148,7 +153,7 @@ def test_a_false_claim_is_found() -> None:
 def test_claims_are_made() -> None:
     """Pages whose claims are not recognised any more would pass unnoticed."""
     claims = Counter[str]()
-    for page, text in TEXTS.items():
+    for page, text in PAGES.items():
         claims[Path(page).parent.name] += len(CLAIM.findall(text))
     assert claims[""] >= 2  # the README
     assert claims["client"] > 20

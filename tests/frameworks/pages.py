@@ -5,6 +5,9 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from tests.examples import INTEGRATION_DOCS
+from tests.promises.programs import commands_of
+
 ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FILE_NAME = re.compile(r"# (\S+)\n")
@@ -14,7 +17,7 @@ class Page:
     """A page, by its path from ``docs/integrations`` without the suffix."""
 
     def __init__(self, name: str) -> None:
-        self._text = (ROOT / "docs" / "integrations" / f"{name}.md").read_text()
+        self._text = (INTEGRATION_DOCS / "integrations" / f"{name}.md").read_text()
         self.blocks: list[str] = BLOCK.findall(self._text)
         self.files = {name[1]: code for code in self.blocks if (name := FILE_NAME.match(code))}
 
@@ -26,9 +29,8 @@ class Page:
 
     def command(self, part: str) -> str:
         """Return the one command, indented or within a sentence, that has these words."""
-        prose = BLOCK.sub("", self._text)
-        indented = re.findall(r"^    (\S.*)$", prose, re.MULTILINE)
+        indented, inline = commands_of(self._text)
         (found,) = [each for each in indented if part in each] or [
-            each for each in re.findall(r"`([^`]+)`", prose) if part in each
+            each for each in inline if part in each
         ]
         return str(found)

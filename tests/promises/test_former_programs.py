@@ -1,6 +1,6 @@
-"""The examples of an earlier release run unchanged, as far as they are not today's any more.
+"""Examples and integration pages of earlier releases still run after the current ones change.
 
-The code on its pages is run with today's: tests/docs/test_snippets.py.
+tests/docs/test_snippets.py runs the code on the other archived pages.
 """
 
 from __future__ import annotations
@@ -8,13 +8,26 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
 
-from .programs import ROOT, all_programs, former_programs, unpack_examples
+from .programs import (
+    HERE,
+    INTEGRATION_TESTS,
+    RELEASES,
+    ROOT,
+    archived,
+    integration_pages,
+    releases_with_changed_examples,
+    releases_with_changed_pages,
+    unpack_examples,
+    untested,
+    write_files,
+)
 
 SAID = {
     "asyncio_pages.py": "100 keys of 250",
@@ -49,16 +62,44 @@ TESTED = {
 """The tests of the others, which run them with what they need. Names may be beginnings."""
 
 
-def has_changed(name: str) -> bool:
-    return any(path.startswith(f"examples/{name}") for path in former_programs())
+def changed(groups: Mapping[str, Iterable[str]]) -> list[tuple[str, str]]:
+    """Return the group and release of each archived version that no other test runs."""
+    return [
+        (group, release)
+        for group, prefixes in groups.items()
+        for release in releases_with_changed_examples(prefixes)
+    ]
+
+
+def run_pytest(arguments: str, **variables: str) -> None:
+    """Run tests in another process with extra environment variables; skip if they all skip."""
+    options = ["-q", "-p", "no:cacheprovider", "-m", "not combination"]
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", *options, *arguments.split()],
+        cwd=ROOT,
+        env={**os.environ, **variables},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout
+    if " passed" not in done.stdout:
+        pytest.skip(done.stdout)
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("name", list(filter(has_changed, SAID)))
-def test_a_former_example_prints_what_it_did(name: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("name", "release"),
+    [
+        # Like the current demo, which also takes half a minute
+        pytest.param(name, release, marks=[pytest.mark.exhaustive] if name == "demo" else [])
+        for name, release in changed({name: [name] for name in SAID})
+    ],
+)
+def test_a_former_example_prints_what_it_did(name: str, release: str, tmp_path: Path) -> None:
     with LocalMember() as member:
         done = subprocess.run(
-            [sys.executable, "-W", "error", unpack_examples(tmp_path) / name],
+            [sys.executable, "-W", "error", unpack_examples(release, tmp_path) / name],
             env={**os.environ, "ETCD_PINWHEEL_ENDPOINTS": member.endpoint},
             capture_output=True,
             text=True,
@@ -72,20 +113,73 @@ def test_a_former_example_prints_what_it_did(name: str, tmp_path: Path) -> None:
 @pytest.mark.process
 @pytest.mark.exhaustive
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("tests", sorted({TESTED[name] for name in filter(has_changed, TESTED)}))
-def test_a_former_example_passes_its_tests(tests: str, tmp_path: Path) -> None:
-    done = subprocess.run(
-        [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", tests],
-        cwd=ROOT,
-        env={**os.environ, "EXAMPLES": str(unpack_examples(tmp_path))},
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert done.returncode == 0, done.stdout
+@pytest.mark.parametrize(
+    ("tests", "release"),
+    changed(
+        {tests: [name for name in TESTED if TESTED[name] == tests] for tests in TESTED.values()}
+    ),
+)
+def test_a_former_example_passes_its_tests(tests: str, release: str, tmp_path: Path) -> None:
+    run_pytest(tests, EXAMPLES=str(unpack_examples(release, tmp_path)))
 
 
-def test_each_former_example_is_run_when_it_changes() -> None:
-    names = [path.removeprefix("examples/") for path in all_programs() if path[:8] == "examples"]
+@pytest.mark.process
+@pytest.mark.exhaustive
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(
+    ("tests", "release"),
+    [
+        (tests, release)
+        for tests, pages in INTEGRATION_TESTS.items()
+        for release in releases_with_changed_pages(pages)
+    ],
+)
+def test_a_former_integration_page_passes_its_tests(
+    tests: str, release: str, tmp_path: Path
+) -> None:
+    run_pytest(tests, INTEGRATION_DOCS=str(write_files(integration_pages(release), tmp_path)))
+
+
+def test_every_archive_is_listed() -> None:
+    names = {path.name for path in HERE.glob("programs-*.tar.xz")}
+    assert names == {f"programs-{release}.tar.xz" for release in RELEASES}
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_each_former_example_is_run_when_it_changes(release: str) -> None:
+    paths = [path for path in archived(release) if path.startswith("examples/")]
+    names = [path.removeprefix("examples/") for path in paths]
     assert len(names) > 30
     assert [name for name in names if not name.startswith((*SAID, *TESTED))] == []
+
+
+def test_each_integration_page_is_archived() -> None:
+    """Pages are matched by file name, so a renamed page would silently lose its old version."""
+    expected = {Path(path).name for path in archived("68782b6") if "docs/frameworks/" in path}
+    found = {Path(page).name for page in integration_pages("68782b6")}
+    assert found == expected | {"web-servers.md"}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "runs"),
+    [
+        ("# ", "# ", False),
+        ("\n\n", "\n\nA new paragraph about `uvicorn --help`.\n\n", False),
+        ("from etcd_pinwheel import", "from etcd_pinwheel import put,", True),
+        ("--workers", "--processes", True),
+    ],
+    ids=["unchanged", "prose", "code", "command"],
+)
+def test_a_former_integration_page_runs_when_its_code_changes(
+    old: str, new: str, runs: bool, tmp_path: Path
+) -> None:
+    page = "integrations/fastapi.md"
+    text = integration_pages("68782b6")[page]
+    assert old in text
+    docs = write_files({page: text.replace(old, new, 1)}, tmp_path)
+    assert ("68782b6" in releases_with_changed_pages([page], docs)) is runs
+
+
+def test_identical_code_runs_once() -> None:
+    versions = {"still current": "A", "changed": "B", "duplicate": "b", "also changed": "C"}
+    assert untested(versions, ["a"], str.lower) == {"changed": "B", "also changed": "C"}
