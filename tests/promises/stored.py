@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from etcd_pinwheel.server_stub.local import InProcessMember
+from etcd_pinwheel.server_stub.local import InProcessMember, LocalMember
 from etcd_pinwheel.server_stub.local.loop_thread import LoopThread
 
 HERE = Path(__file__).parent
@@ -21,9 +21,12 @@ def unpack(archive: str, place: Path) -> Path:
 
 @contextmanager
 def members_on(
-    directory: Path, peer_urls: Mapping[str, str | None], *flags: str
+    directory: Path, peer_urls: Mapping[str, str | None], *flags: str, processes: bool = False
 ) -> Iterator[list[str]]:
-    """Run the members whose data is in a directory, and kill them at the end."""
+    """Run the members whose data is in a directory, and kill them at the end.
+
+    With ``processes``, each member is a separate process, and the kill is a real SIGKILL.
+    """
     with ExitStack() as running:
         loop = LoopThread("members")
         running.callback(loop.close)
@@ -32,7 +35,11 @@ def members_on(
             own = [f"--data-dir={directory / name}", *flags]
             if peer_url:
                 own.append(f"--listen-peer-urls={peer_url}")
-            members.append(InProcessMember(loop, *own, name=name))
+            members.append(
+                LocalMember(*own, name=name)
+                if processes
+                else InProcessMember(loop, *own, name=name)
+            )
             running.callback(members[-1].close)
             members[-1].launch()
         for member in members:

@@ -1,0 +1,75 @@
+"""Pickles, cache files and TOML configuration that 68782b6 wrote are still readable."""
+
+from __future__ import annotations
+
+import pickle
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import etcd_pinwheel
+from etcd_pinwheel import Client, Config, balancers
+
+from .stored_68782b6 import EXPECTED, WEB_INSTANCES, describe, extract, instances_of
+
+
+@pytest.fixture(scope="module")
+def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return extract(tmp_path_factory.mktemp("stored")) / "files"
+
+
+@pytest.fixture
+def offline() -> Iterator[Client]:
+    """A client whose endpoint refuses connections."""
+    with socket.socket() as not_listening:
+        not_listening.bind(("127.0.0.1", 0))
+        with Client(f"127.0.0.1:{not_listening.getsockname()[1]}", timeout=0.1) as etcd:
+            yield etcd
+
+
+@pytest.mark.parametrize("name", EXPECTED["pickles"])
+def test_a_pickle_loads(name: str, files: Path) -> None:
+    value = pickle.loads((files / "pickles" / f"{name}.pickle").read_bytes())
+    expected = EXPECTED["pickles"][name]
+    assert type(value) is (getattr(etcd_pinwheel, name, None) or getattr(balancers, name))
+    assert describe(value, expected) == expected
+    # These fail if a field was added since the release and unpickling leaves it unset
+    assert repr(value)
+    assert str(value)
+    assert pickle.dumps(value)
+
+
+def test_settings_load_from_the_cache_file(files: Path, offline: Client) -> None:
+    with offline.settings(
+        "billing",
+        env="prod",
+        inherits=["common"],
+        copy=files / "billing.json",
+        resolve=str.upper,
+        report=False,
+    ) as settings:
+        current = settings.current
+        assert settings.source == "copy"
+        assert (current.db.pool_size, current.db.password) == (30, "VAULT/DB")
+        assert (list(current.hosts), current.region) == (["a", "b"], "eu")
+
+
+def test_a_service_loads_from_the_cache_file(files: Path, offline: Client) -> None:
+    with offline.services("web", copy=files / "web.json") as web:
+        assert web.source == "copy"
+        assert instances_of(web) == WEB_INSTANCES
+        assert web.pick().stale
+
+
+def test_the_toml_configuration_loads(files: Path) -> None:
+    config = Config.from_toml(files / "client.toml")
+    assert [(each.url, each.tls and each.tls.server_name) for each in config.endpoints] == [
+        ("http://a.invalid:2379", None),
+        ("https://b.invalid:2379", "etcd-b"),
+    ]
+    assert (config.timeout, config.retry, config.keepalive_time) == (25.0, "exactly_once", None)
+    assert (config.transport, config.max_concurrent_retries) == ("http2", 64)
+    options = config.balancer_options
+    assert (len(options), options["trial_within"], options["eject_after"]) == (14, 1.5, 3)

@@ -1,0 +1,23 @@
+"""The cluster that 68782b6 wrote accepts a membership change and survives SIGKILL afterwards."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from .stored_68782b6 import all_keys, eventually, extract, root_client, running_cluster, voters
+
+
+@pytest.mark.process
+@pytest.mark.exhaustive
+def test_a_promotion_and_a_write_survive_sigkill(tmp_path: Path) -> None:
+    data = extract(tmp_path)
+    with running_cluster(data, processes=True) as cluster, root_client(voters(cluster)) as etcd:
+        (learner,) = [member for member in etcd.members.list() if member.learner]
+        eventually(lambda: etcd.members.promote(learner.id))
+        revision = etcd.put("last", "write").revision
+        keys = all_keys(etcd, revision=revision)
+    with running_cluster(data, processes=True) as cluster, root_client(voters(cluster)) as etcd:
+        assert all_keys(etcd, revision=revision) == keys
+        assert [member.learner for member in etcd.members.list()] == [False] * 4
