@@ -43,7 +43,9 @@ def _run() -> int:
     except ModuleNotFoundError as missing:
         if missing.name != "click":
             raise
-        print(f"pinwheel needs click: {install('cli')}", file=sys.stderr)
+        # Name the extra that has everything this command needs, so that one install is enough.
+        extra = sys.argv[1] if sys.argv[1:2] in (["bench"], ["console"]) else "cli"
+        print(f"pinwheel needs click: {install(extra)}", file=sys.stderr)
         return 1
     with noticed():
         return run(sys.argv[1:], name_of(sys.argv[0]))

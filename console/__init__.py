@@ -19,7 +19,6 @@ else:
     except ModuleNotFoundError as error:
         if error.name != "starlette":
             raise
-        text = f"the console needs starlette: {install('console')}"
-        raise ConfigError(text) from None
+        raise ConfigError("console", f"needs starlette: {install('console')}") from None
 
 __all__ = ["console"]

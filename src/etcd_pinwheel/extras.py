@@ -1,15 +1,83 @@
-"""How to install what an optional part of the package needs: the extras of pyproject.toml."""
+"""Build the command that installs a missing extra, for error messages.
+
+The command repeats the way this copy was installed: the same source, installer and environment.
+Installers record the source in ``direct_url.json`` (PEP 610).
+"""
 
 from __future__ import annotations
 
-from typing import Final
+import os
+import re
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
 
-PACKAGE: Final = "."
-"""What pip is told to install: a clone, in which the command is run, until the package index has
-``etcd-pinwheel``. A test compares the commands of all pages with it."""
+if TYPE_CHECKING:
+    from importlib.metadata import Distribution
+
+NAME: Final = "etcd-pinwheel"
 
 
 def install(extra: str) -> str:
-    """Return the command for an error message, and where to run it."""
-    place = " (in a clone of etcd-pinwheel)" if PACKAGE == "." else ""
-    return f"pip install '{PACKAGE}[{extra}]'{place}"
+    """Return the shell command that adds an extra to this installation."""
+    # Imported here because they are slow to import and only error messages need them.
+    import shlex
+    from importlib.metadata import PackageNotFoundError, distribution
+
+    try:
+        installed = distribution(NAME)
+    except PackageNotFoundError:  # vendored, frozen, or run from a source tree
+        return f"pip install '.[{extra}]' (in the source directory of {NAME})"
+    words = [
+        *_installer(installed),
+        *(_source(installed, extra) or _requirements(installed, extra)),
+    ]
+    if os.name == "nt":  # double quotes work in both cmd.exe and PowerShell
+        return " ".join(
+            word if re.fullmatch(r"[\w.:\\-]+", word) else f'"{word}"' for word in words
+        )
+    return shlex.join(words)
+
+
+def _installer(installed: Distribution) -> list[str]:
+    from shutil import which
+
+    if (installed.read_text("INSTALLER") or "").strip() == "uv":
+        is_active = os.environ.get("VIRTUAL_ENV") == sys.prefix
+        return ["uv", "pip", "install", *([] if is_active else ["--python", sys.executable])]
+    pip = which("pip")
+    is_own_pip = pip is not None and Path(pip).parent == Path(sys.executable).parent
+    return ["pip", "install"] if is_own_pip else [sys.executable, "-m", "pip", "install"]
+
+
+def _source(installed: Distribution, extra: str) -> list[str]:
+    """Return the arguments that name the original source, or none if it is unknown or gone."""
+    import json
+    from urllib.parse import urlsplit
+    from urllib.request import url2pathname
+
+    origin: dict[str, Any] = json.loads(installed.read_text("direct_url.json") or "{}")
+    if not (url := origin.get("url")):
+        return []
+    path = url2pathname(urlsplit(url).path) if url.startswith("file:") else None
+    if path is not None and not Path(path).exists():
+        return []
+    if vcs := origin.get("vcs_info"):
+        url = f"{vcs['vcs']}+{url}@{vcs['commit_id']}"
+    if subdirectory := origin.get("subdirectory"):
+        url = f"{url}#subdirectory={subdirectory}"
+    if path is None or vcs or subdirectory:
+        return [f"{NAME}[{extra}] @ {url}"]
+    is_editable = origin.get("dir_info", {}).get("editable")
+    return [*(["-e"] if is_editable else []), f"{path}[{extra}]"]
+
+
+def _requirements(installed: Distribution, extra: str) -> list[str]:
+    """Return the extra's own requirements.
+
+    They are right for any source, whereas the package's name on an index may be someone else's.
+    """
+    parts = (requirement.partition(";") for requirement in installed.requires or ())
+    return [
+        name.strip() for name, _, marker in parts if re.search(rf"== ['\"]{extra}['\"]", marker)
+    ]

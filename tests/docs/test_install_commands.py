@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from etcd_pinwheel.extras import PACKAGE, install
-
 ROOT = Path(__file__).parents[2]
 EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
-ROOMS = ("cli", "client", "server_stub")
+ROOMS = ("cli", "client", "console", "server_stub")
+PACKAGE = "."
+"""What the docs tell pip to install, until the package is on an index."""
 SOURCES = [path for room in ROOMS for path in (ROOT / room).rglob("*.py")]
 PAGES = [
     path for place in ("*.md", "docs/**/*.md", "examples/**/*.py") for path in ROOT.glob(place)
@@ -55,6 +55,11 @@ def test_commands_are_found(text: str, found: list[tuple[str, list[str]]]) -> No
 
 def test_messages_name_extras_that_exist() -> None:
     named = re.findall(r"""\binstall\(["'](\w+)["']\)""", "".join(map(Path.read_text, SOURCES)))
-    assert set(named) == {"cli", "console", "server", "settings", "srv"}
+    assert set(named) == {"bench", "console", "server", "settings", "srv"}
     assert set(named) <= EXTRAS.keys()
-    assert list(installed(install("srv"))) == [(PACKAGE, ["srv"])]
+
+
+def test_the_bench_extra_is_the_server_the_cli_and_two_libraries() -> None:
+    own = set(EXTRAS["bench"]) - {*EXTRAS["server"], *EXTRAS["cli"]}
+    assert {*EXTRAS["server"], *EXTRAS["cli"]} <= set(EXTRAS["bench"])
+    assert {requirement.partition(">")[0] for requirement in own} == {"matplotlib", "rich"}

@@ -7,6 +7,8 @@ import sys
 
 import pytest
 
+from etcd_pinwheel.extras import install
+
 
 @pytest.mark.parametrize(
     ("module", "heavy"),
@@ -34,7 +36,7 @@ def test_missing_packages_are_reported_with_the_pip_command() -> None:
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
     assert done.returncode == 1
-    assert done.stderr.endswith("pip install '.[server]' (in a clone of etcd-pinwheel)\n")
+    assert done.stderr.endswith(f"{install('server')}\n")
     assert "hpack" in done.stderr
     assert "Traceback" not in done.stderr
 
@@ -47,7 +49,7 @@ def test_missing_packages_are_reported_by_in_process_members() -> None:
         LocalCluster(size=1).start()
     """
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
-    assert done.stderr.endswith("pip install '.[server]' (in a clone of etcd-pinwheel)\n")
+    assert done.stderr.endswith(f"{install('server')}\n")
 
 
 def test_a_health_check_does_not_load_what_metrics_need() -> None:

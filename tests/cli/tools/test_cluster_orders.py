@@ -20,6 +20,7 @@ from etcd_pinwheel.cli.tools.cluster.view import (
     summary,
     views,
 )
+from etcd_pinwheel.extras import install
 
 MEMBERS = [
     MemberView("m1", "127.0.0.1:1", DOWN),
@@ -165,4 +166,4 @@ def test_without_the_extra_for_servers(monkeypatch, capsys):
 
     monkeypatch.setattr(command, "LocalCluster", missing)
     assert run(["cluster"], "pinwheel") == 1
-    assert "pip install '.[server]'" in capsys.readouterr().err
+    assert install("server") in capsys.readouterr().err

@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from etcd_pinwheel import Client
+from etcd_pinwheel.extras import install
 from etcd_pinwheel.server_stub.local import LocalMember
 
 
@@ -59,7 +60,7 @@ def test_without_the_server_installed(pinwheel, tmp_path, monkeypatch, words):
     monkeypatch.setitem(sys.modules, "google_crc32c", None)
     (tmp_path / "file").write_bytes(b"")
     ended = pinwheel(*words, tmp_path / "file")
-    assert (ended.code, "pip install '.[server]'" in ended.err) == (1, True)
+    assert (ended.code, install("server") in ended.err) == (1, True)
 
 
 def test_no_data_directory(pinwheel, tmp_path):

@@ -157,7 +157,7 @@ def test_wrong_settings_are_refused(settings: dict[str, Any], field: str) -> Non
 
 def test_without_dnspython_the_error_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "dns", None)
-    with pytest.raises(ConfigError, match=r"dnspython .* pip install '\.\[srv\]'"):
+    with pytest.raises(ConfigError, match=r"dnspython .* pip install .*\[srv\]"):
         Client(discovery_srv="example.com")
     other = Client(discovery_srv="example.com", srv_resolver=lambda name: [])
     assert repr(other) == "<Client health_aware over endpoints yet to be found>"
