@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from ..client.config import Config
-from ..client.endpoints import Endpoint, Tls
+from ..client.endpoints import Endpoint, Tls, is_connection_url, split_endpoints
 from ..client.srv import dns_resolver, srv_names
 
 _NAMES: Final = {
@@ -33,7 +33,9 @@ def settings_of(flags: Mapping[str, Any]) -> dict[str, Any]:
     tls = _renamed(flags, _TLS_NAMES)
     if not flags.get("endpoints"):
         return settings | tls
-    urls = dict.fromkeys(filter(None, map(str.strip, flags["endpoints"].split(","))))
+    if is_connection_url(flags["endpoints"]):
+        return settings | tls | {"endpoints": flags["endpoints"]}
+    urls = dict.fromkeys(split_endpoints(flags["endpoints"]))
     return settings | {"endpoints": [_endpoint(url, Tls(**tls) if tls else None) for url in urls]}
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import cached_property, update_wrapper
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
@@ -16,6 +17,7 @@ from . import passwords
 from .api import Api
 from .connection import settings_of, with_secure_discovery, with_tls
 from .flags import is_etcdctl
+from .local_policy import allow_local_import
 from .output.output import Output
 from .output.releases import LATEST
 
@@ -40,12 +42,26 @@ class Session:
         self._closing = ExitStack()
 
     @cached_property
-    def config(self) -> Config:
-        """The client's settings: the flags, ``ETCDCTL_...``, ``ETCD_PINWHEEL_...``, a file."""
+    def _arguments(self) -> dict[str, Any]:
+        """The settings that the flags stand for. It may prompt for a password."""
         given = settings_of(self.flags)
         if "token" not in given and (user := self.flags.get("user")):
             given |= passwords.credentials(user, self.flags.get("password"), "Password")
-        config = with_tls(settle(file=self.flags.get("config"), arguments=given), self.flags)
+        return given
+
+    def config_with_balancer(self, balancer: str) -> Config:
+        """Return the client's settings with another policy, and that policy's options."""
+        allow_local_import(balancer)
+        arguments = {**self._arguments, "balancer": balancer}
+        options = settle(file=self.flags.get("config"), arguments=arguments).balancer_options
+        return replace(self.config, balancer=balancer, balancer_options=options)
+
+    @cached_property
+    def config(self) -> Config:
+        """The client's settings: the flags, ``ETCDCTL_...``, ``ETCD_PINWHEEL_...``, a file."""
+        config = settle(file=self.flags.get("config"), arguments=self._arguments)
+        allow_local_import(config.balancer)
+        config = with_tls(config, self.flags)
         if self.flags.get("insecure_discovery") is False:
             config = with_secure_discovery(config)
         if not self.flags.get("insecure_skip_tls_verify"):

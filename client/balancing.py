@@ -1,8 +1,8 @@
 """Balancing policies: a balancer, an error table and a retry rule that belong together.
 
 To make a policy of your own, use this module and :mod:`etcd_pinwheel.balancers`. A client takes a
-:class:`BalancingPolicy` as it is, or the name of an entry point in the group
-``etcd_pinwheel.balancers``. docs/load-balancing/custom.md has an example.
+:class:`BalancingPolicy` object, its import path as ``module:attribute``, or the name of an entry
+point in the group ``etcd_pinwheel.balancers``. See docs/load-balancing/custom.md.
 """
 
 from __future__ import annotations
@@ -156,7 +156,13 @@ BUILT_IN: Final[Mapping[str, BalancingPolicy]] = {
 
 
 def policy_of(name: str | BalancingPolicy) -> BalancingPolicy:
-    """Return the policy with this name; a policy is returned as it is. Raises ConfigError."""
+    """Return a policy, given a built-in name, an entry point's name or ``module:attribute``.
+
+    A BalancingPolicy is returned unchanged.
+
+    Raises:
+        ConfigError: There is no such policy, or its module cannot be imported.
+    """
     if isinstance(name, BalancingPolicy):
         return name
     if found := BUILT_IN.get(name):
@@ -164,13 +170,27 @@ def policy_of(name: str | BalancingPolicy) -> BalancingPolicy:
     from importlib.metadata import entry_points  # slow to import, and seldom needed
 
     plugged = {point.name: point for point in entry_points(group=ENTRY_POINT_GROUP)}
-    if name not in plugged:
+    if name in plugged:
+        loaded = plugged[name].load()
+    elif ":" in str(name):
+        loaded = _import_policy(name)
+    else:
         known = ", ".join(sorted({*BUILT_IN, *plugged}))
-        raise ConfigError("balancer", f"no policy is called {name!r}; there are: {known}")
-    loaded = plugged[name].load()
+        raise ConfigError("balancer", f"must be one of {known}, or module:attribute; got {name!r}")
     if not isinstance(loaded, BalancingPolicy):
-        raise ConfigError("balancer", f"the entry point {name!r} does not name a BalancingPolicy")
+        problem = f"{name!r} does not name a BalancingPolicy; got {type(loaded).__name__}"
+        raise ConfigError("balancer", problem)
     return loaded
+
+
+def _import_policy(name: str) -> object:
+    from pkgutil import resolve_name
+
+    try:
+        return resolve_name(name)
+    except Exception as error:  # importing runs the user's code
+        problem = f"cannot import {name!r}: {type(error).__name__}: {error}"
+        raise ConfigError("balancer", problem) from error
 
 
 Generation: TypeAlias = BalancingPolicy

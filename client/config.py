@@ -1,27 +1,26 @@
-"""A client's settings: one frozen object, from arguments, a mapping, a file or the environment.
-
-A setting that is given more than once is taken from the first of these: the argument, the
-``config`` mapping, the environment variable ``ETCD_PINWHEEL_<FIELD>``, the TOML file. A
-:class:`Config` object is complete: only arguments override it. Errors name the field as it was
-written.
-"""
+"""A client's settings as one validated, immutable object. ``config_sources`` reads them."""
 
 from __future__ import annotations
 
-import codecs
 import os
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import field, fields, replace
-from io import StringIO
+from collections.abc import Callable, Mapping
+from dataclasses import field, replace
 from numbers import Number
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, SupportsInt, TypeAlias, TypedDict, get_args
 
 from ..lazy_dataclasses import dataclass
 from .arguments import TOKEN_NEEDED, is_text, is_token
+from .config_sources.precedence import collect, merge
+from .config_sources.schema import (
+    DEFAULT_POLICY,
+    DURATIONS,
+    OPTIONAL_DURATIONS,
+    check_names,
+    check_table,
+)
+from .config_sources.source import Source
 from .endpoints import Endpoint, PathLike, Tls, parse_endpoints
 from .errors import ConfigError
-from .misnamed import is_made_by_others, what_is_meant
 from .policies.retries import MAX_CONCURRENT_RETRIES, Retry, check_retry_setting
 from .proxy import parse_proxy
 from .srv import SrvResolver
@@ -38,7 +37,6 @@ ChannelArgument: TypeAlias = int | str | SupportsInt
 TransportName: TypeAlias = Literal["auto", "http2", "grpcio"]
 TRANSPORTS: Final = get_args(TransportName)
 
-ENVIRONMENT_PREFIX: Final = "ETCD_PINWHEEL_"
 EXACTLY_ONCE_PREFIX: Final = "__etcd_pinwheel/once/"
 
 
@@ -60,8 +58,8 @@ class Config:
     sync_interval: float | None = None
     """How often the endpoints are replaced by the cluster's members, or by what DNS says with
     ``discovery_srv``; None: never."""
-    balancer: str | BalancingPolicy = "health_aware"
-    """The policy that chooses the endpoint of each call; in a file, its name."""
+    balancer: str | BalancingPolicy = DEFAULT_POLICY
+    """The balancing policy: a name, ``module:attribute``, or a BalancingPolicy."""
     balancer_options: Mapping[str, Any] = field(default_factory=dict)
     timeout: float = 5.0
     """For a whole call, waits and retries included, unless the call has a timeout of its own."""
@@ -113,7 +111,7 @@ class Config:
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "endpoints", self._own_endpoints())
-        for name in _SECONDS:
+        for name in DURATIONS:
             object.__setattr__(self, name, _seconds(name, getattr(self, name)))
         _check_policy(self.balancer)
         if not isinstance(self.exactly_once_prefix, str) or not self.exactly_once_prefix:
@@ -126,7 +124,7 @@ class Config:
         if self.srv_resolver is not None and not callable(self.srv_resolver):
             raise ConfigError("srv_resolver", "a callable is needed")
         for name in ("balancer_options", "grpc_options"):
-            _check_mapping(name, getattr(self, name))
+            check_table(name, getattr(self, name))
         _check_channel_arguments(self.grpc_options)
         if self.transport not in TRANSPORTS:
             raise ConfigError("transport", f"one of {', '.join(TRANSPORTS)} is needed")
@@ -157,12 +155,23 @@ class Config:
 
     @classmethod
     def from_toml(cls, path: PathLike, **arguments: Any) -> Config:
-        """Read a TOML file; the settings may be in a table ``[etcd_pinwheel]``."""
+        """Read a TOML file. Environment variables and ``arguments`` override its settings.
+
+        The settings are at the top level, or in ``[etcd_pinwheel]`` or ``[tool.etcd_pinwheel]``.
+        """
         return settle(file=path, arguments=arguments)
 
     @classmethod
+    def from_url(cls, url: str, **arguments: Any) -> Config:
+        """Read a connection URL such as ``etcd://a:2379,b:2379?balancer=round_robin``.
+
+        ``arguments`` override the URL's parameters, which override environment variables.
+        """
+        return settle(arguments={**arguments, "endpoints": url})
+
+    @classmethod
     def from_environment(cls, environ: Mapping[str, str] | None = None) -> Config:
-        """Read the settings only from ``ETCD_PINWHEEL_*`` variables."""
+        """Read ``ETCD_PINWHEEL_*`` variables, and the file that ``ETCD_PINWHEEL_CONFIG`` names."""
         return settle(environ=environ)
 
     @property
@@ -213,140 +222,33 @@ class Settings(TypedDict, total=False):
     tracing: bool | TracerProvider
 
 
-_SECONDS: Final = (
-    "sync_interval",
-    "timeout",
-    "keepalive_time",
-    "keepalive_timeout",
-    "connect_timeout",
-    "reconnect_backoff_max",
-    "retry_backoff_first",
-    "retry_backoff_max",
-)
-_TABLE: Final = "etcd_pinwheel"
-"""The table that the settings may be in, when a file has others, too."""
-_INTEGERS: Final = frozenset({"max_concurrent_retries", "max_receive_bytes"})
-_NAMES: Final = tuple(setting.name for setting in fields(Config))
-_NOT_IN_ENVIRONMENT: Final = frozenset({"balancer_options", "grpc_options", "srv_resolver"})
-_MAY_BE_OFF: Final = frozenset({"keepalive_time", "sync_interval"})
 _SWITCHES: Final = {"metrics": "register", "tracing": "get_tracer"}
 """Settings that are on or off, or an object with this method."""
-_MAY_BE_UNSET: Final = {each.name for each in fields(Config) if each.default is None} - _MAY_BE_OFF
-"""For these an empty variable means that it is not set, as for etcd's; others need a value."""
 
 
 def settle(
-    config: Config | Mapping[str, Any] | None = None,
+    config: Config | Mapping[str, Any] | PathLike | None = None,
     *,
     arguments: Mapping[str, Any] | None = None,
     file: PathLike | None = None,
     environ: Mapping[str, str] | None = None,
 ) -> Config:
-    """Combine everything that was given into one Config, in the order of precedence above."""
-    given = dict(arguments or {})
-    _check_names("argument", given)
+    """Combine all sources of settings into one Config.
+
+    Arguments override a ``config`` mapping, which overrides the environment, which overrides the
+    file. A Config object is complete, so only arguments override it.
+    """
+    given = Source(arguments or {})
+    check_names("argument", given.settings)
     if isinstance(config, Config):
-        return replace(config, **_one_source(given))
-    if config is not None:
-        _check_mapping("config", config)
-        _check_names("config", config)
-    settings = _read_file(file) if file is not None else {}
-    for above in (_read_environment(os.environ if environ is None else environ), config, given):
-        settings |= _one_source(above or {})
-    return Config(**settings)
-
-
-def _one_source(given: Mapping[str, Any]) -> dict[str, Any]:
-    """Have a setting override the lower-ranking ones that exclude it."""
-    settings = dict(given)
-    if "endpoints" in given:
-        settings.setdefault("discovery_srv", None)
-    elif given.get("discovery_srv") is not None:
-        settings["endpoints"] = ()
-    if given.get("token") is not None:
-        settings = {"username": None, "password": None, **settings}
-    elif given.get("username") is not None or given.get("password") is not None:
-        settings["token"] = None
-    return settings
-
-
-def _read_file(path: PathLike) -> dict[str, Any]:
-    import tomllib
-
-    name = os.fspath(path)
-    try:
-        parsed = tomllib.loads(_text_of(Path(path).read_bytes()))
-    except OSError as error:
-        raise ConfigError(name, f"cannot be read: {error.strerror}") from error
-    except ValueError as error:
-        raise ConfigError(name, f"is not TOML: {error}") from error
-    settings = parsed.get(_TABLE, parsed)
-    _check_mapping(_TABLE, settings)
-    _check_names(name, settings, (*_NAMES, _TABLE))
-    return {  # TOML has no None
-        name: None if name in _MAY_BE_OFF and _is_off(value) else value
-        for name, value in settings.items()
-    }
-
-
-def _text_of(data: bytes) -> str:
-    """Decode TOML, which is UTF-8; a byte-order mark is dropped, and Windows' UTF-16 accepted."""
-    is_utf_16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    if b"\0" in data and not is_utf_16:
-        raise ValueError("it has null bytes, as UTF-16 without a byte-order mark; save it in UTF-8")
-    try:
-        text = data.decode("utf-16" if is_utf_16 else "utf-8-sig")
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise ValueError(f"line {line} is not in UTF-8; save the file in that encoding") from error
-    return StringIO(text, newline=None).read()  # accepts any line ends
-
-
-def _read_environment(environ: Mapping[str, str]) -> dict[str, Any]:
-    given = {
-        variable.removeprefix(ENVIRONMENT_PREFIX).lower(): (variable, text)
-        for variable, text in environ.items()
-        if variable.startswith(ENVIRONMENT_PREFIX)
-        and not is_made_by_others(variable.removeprefix(ENVIRONMENT_PREFIX), text)
-    }
-    for name, (variable, _) in given.items():
-        if name in _NOT_IN_ENVIRONMENT:
-            raise ConfigError(variable, "cannot be given in the environment")
-        if name not in _NAMES:
-            texts = {name: text for name, (_, text) in given.items()}
-            raise ConfigError(variable, f"no such setting; {what_is_meant(name, texts, _NAMES)}")
-    return {
-        name: _from_text(variable, name, text)
-        for name, (variable, text) in given.items()
-        if text or name not in _MAY_BE_UNSET
-    }
-
-
-def _from_text(variable: str, name: str, text: str) -> Any:
-    if name in _SWITCHES:
-        return _to_bool(variable, text)
-    try:
-        if name in _INTEGERS:
-            return int(text)
-        if name in _MAY_BE_OFF and (not text or _is_off(text)):
-            return None
-        return float(text) if name in _SECONDS else text
-    except ValueError:
-        raise ConfigError(variable, f"a number is needed, not {text!r}") from None
-
-
-def _to_bool(variable: str, text: str) -> bool:
-    if text.lower() not in {"true", "false"}:
-        raise ConfigError(variable, f"true or false is needed, not {text!r}")
-    return text.lower() == "true"
-
-
-def _is_off(value: Any) -> bool:
-    return isinstance(value, str) and value.lower() in {"none", "off"}
+        policy = Source({"balancer": config.balancer, "balancer_options": config.balancer_options})
+        return replace(config, **merge([policy, given]))
+    sources = collect(config, file, os.environ if environ is None else environ)
+    return Config(**merge([*sources, given]))
 
 
 def _seconds(name: str, value: Any) -> float | None:
-    if value is None and name in _MAY_BE_OFF:
+    if value is None and name in OPTIONAL_DURATIONS:
         return None
     if isinstance(value, bool) or not isinstance(value, int | float) or not value > 0:
         raise ConfigError(name, f"a positive number of seconds is needed, not {value!r}")
@@ -383,11 +285,6 @@ def _is_text(value: Any) -> bool:
     return is_text(value) and value != ""
 
 
-def _check_mapping(name: str, value: Any) -> None:
-    if not isinstance(value, Mapping):
-        raise ConfigError(name, f"a table is needed, not {value!r}")
-
-
 def _check_channel_arguments(options: Mapping[Any, Any]) -> None:
     """Refuse what grpc would refuse only when a connection is made."""
     for name, value in options.items():
@@ -398,12 +295,3 @@ def _check_channel_arguments(options: Mapping[Any, Any]) -> None:
             raise ConfigError("grpc_options", f"{name!r}: an int or a str is needed, not {value!r}")
         if isinstance(value, int) and not -(2**31) <= value < 2**31:
             raise ConfigError("grpc_options", f"{name!r}: {value} is too large")
-
-
-def _check_names(
-    where: str, settings: Mapping[str, Any], meant: Sequence[str] | None = None
-) -> None:
-    for name in settings:
-        if name not in _NAMES:
-            instead = what_is_meant(name, settings, meant or _NAMES)
-            raise ConfigError(name, f"no such setting ({where}); {instead}")

@@ -89,6 +89,30 @@ class Endpoint:
 EndpointLike: TypeAlias = str | Endpoint | Mapping[str, Any]
 
 _SCHEME = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://|unixs?:")
+_UNIX: Final = ("unix:", "unixs:")
+
+
+def is_connection_url(text: str) -> bool:
+    """Return whether the text is an ``etcd://`` or ``etcds://`` URL."""
+    return text.lstrip().lower().startswith(("etcd://", "etcds://"))
+
+
+def split_endpoints(text: str) -> list[str]:
+    """Split a comma-separated list. Raises ConfigError if an endpoint has credentials."""
+    if is_connection_url(text):
+        return [text]
+    parts = [part.strip() for part in text.split(",") if part.strip()]
+    # Check all parts first: a comma in a password would put half of it in another part's error.
+    for part in parts:
+        if not part.startswith(_UNIX):
+            _reject_credentials("endpoints", part)
+    return parts
+
+
+def _reject_credentials(field: str, endpoint: str) -> None:
+    if "@" in endpoint:
+        fix = "set username and password, or use a single etcd://user:password@host URL"
+        raise ConfigError(field, f"an endpoint cannot contain credentials; {fix}")
 
 
 def parse_endpoints(
@@ -100,7 +124,7 @@ def parse_endpoints(
     """
     many: Iterable[Any]
     if isinstance(given, str):
-        many = [part.strip() for part in given.split(",") if part.strip()]
+        many = split_endpoints(given)
     elif isinstance(given, Endpoint | Mapping):
         many = [given]
     elif isinstance(given, Iterable):
@@ -144,7 +168,7 @@ def _secured(endpoint: Endpoint) -> Endpoint:
         return endpoint
     if endpoint.scheme_given:
         problem = "speaks no TLS, but there are TLS settings (ca, cert, key or server_name)"
-        raise ConfigError("url", f"{endpoint.url} {problem}: write https://, or leave them out")
+        raise ConfigError("url", f"{endpoint.url} {problem}: use https:// or etcds://")
     return Endpoint(_with_tls(endpoint.url))
 
 
@@ -164,15 +188,21 @@ def _from_mapping(given: Mapping[str, Any]) -> Endpoint:
 def normalise(url: str) -> str:
     """Return an endpoint's normal form, e.g. ``http://10.0.0.1:2379``."""
     if not is_text(url):
-        raise ConfigError("url", f"an endpoint is text, e.g. https://10.0.0.1:2379, not {url!r}")
+        raise ConfigError("url", f"must be text like 10.0.0.1:2379; got {type(url).__name__}")
     text = url.strip()
-    if text.startswith(("unix:", "unixs:")):
+    if text.startswith(_UNIX):
         return _normalise_unix(text)
+    if is_connection_url(text):
+        fix = "pass it alone, as the endpoints of a new client or to Config.from_url"
+        raise ConfigError("url", f"a connection URL is not a single endpoint; {fix}")
+    _reject_credentials("url", text)
+    if "?" in text.rstrip("?"):  # not echoed: a parameter may be a password
+        raise ConfigError("url", "an endpoint cannot have parameters; use an etcd:// URL for them")
     if not _has_scheme(text):
         text = f"http://{text}"
     scheme = text.partition(":")[0].lower()
     if scheme not in {"http", "https"}:
-        raise ConfigError("url", f"{url!r}: the scheme is http, https, unix or unixs")
+        raise ConfigError("url", f"{url!r}: the scheme must be http, https, unix or unixs")
     return f"{scheme}://{_host_and_port(url, text)}"
 
 
@@ -211,7 +241,7 @@ def _host_and_port(url: str, text: str) -> str:
         raise ConfigError("url", f"{url!r}: {error}") from error
     if not host or any(char.isspace() for char in host):
         raise ConfigError("url", f"{url!r}: no host; an endpoint is like 10.0.0.1:2379")
-    if parts.username is not None or parts.path.strip("/") or parts.query or parts.fragment:
+    if parts.path.strip("/") or parts.fragment:
         raise ConfigError("url", f"{url!r}: an endpoint has a host and a port and nothing else")
     if port == 0:
         raise ConfigError("url", f"{url!r}: port 0")

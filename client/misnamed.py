@@ -28,6 +28,12 @@ def is_made_by_others(name: str, text: str) -> bool:
 
 
 _ELSEWHERE: Final = {
+    "policy": "balancer",
+    "lb_policy": "balancer",
+    "load_balancer": "balancer",
+    "load_balancing_policy": "balancer",
+    "policy_options": "balancer_options",
+    "url": "endpoints",
     "user": "username",
     "auth_jwt_token": "token",
     "ca_cert": "ca",

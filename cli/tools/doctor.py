@@ -14,6 +14,7 @@ from typing import Any, Final
 import click
 
 from ...client.config import Config, settle
+from ...client.config_sources.precedence import CONFIG_VARIABLE
 from ...client.doctor import client_settings, examine
 from ...client.doctor.findings import Finding, Severity, by_severity, needs_action, problem
 from ...client.doctor.observations import Observations
@@ -77,12 +78,14 @@ def doctor(session: Session, hashes: bool | None) -> int:
 
 def _contradictions(flags: Mapping[str, Any]) -> Iterator[Finding]:
     """Compare the flags, the variables and the file, each by itself."""
-    file = flags.get("config")
+    variables = dict(os.environ)
+    named = variables.pop(CONFIG_VARIABLE, None)
+    file = flags.get("config") or named
     sources: dict[str, Callable[[], Config]] = {
         Text("the flags or ETCDCTL_ variables"): lambda: settle(
             arguments=settings_of(flags), environ={}
         ),
-        Text("the ETCD_PINWHEEL_ variables"): lambda: settle(environ=os.environ),
+        Text("the ETCD_PINWHEEL_ variables"): lambda: settle(environ=variables),
     }
     if file:
         sources[Text("the file {file}", file=file)] = lambda: settle(file=file, environ={})

@@ -10,7 +10,7 @@ from typing import Final, TypeVar
 import click
 
 from ...client.config import Config
-from ...client.endpoints import Endpoint
+from ...client.endpoints import Endpoint, is_connection_url
 from ...client.errors import EtcdError
 from ...client.threads import threads
 from ...protos.etcdserverpb import MemberListRequest
@@ -34,7 +34,7 @@ class Members:
         if cluster:
             self.endpoints = _advertised(session)
             self.api = session.api_of(config_for(session, self.endpoints))
-        elif written := session.flags.get("endpoints"):
+        elif (written := session.flags.get("endpoints")) and not is_connection_url(written):
             self.endpoints = [each.strip() for each in written.split(",") if each.strip()]
         else:
             known = session.config.endpoints or session.api.sync_endpoints()

@@ -122,6 +122,9 @@ class AsyncClient(AsyncNamespace):
     WrongEventLoop. It connects in the background, from the first call on or on entering ``async
     with``; :meth:`close` ends the connections. The settings are those of :class:`Config`.
 
+    ``endpoints`` may be a connection URL such as ``etcd://a:2379,b:2379?balancer=round_robin``.
+    ``config`` is a :class:`Config`, a mapping of settings, or the path of a TOML file.
+
     Further calls are in ``members``, ``leases``, ``auth`` and ``maintenance``.
     """
 
@@ -129,7 +132,7 @@ class AsyncClient(AsyncNamespace):
         self,
         endpoints: EndpointLike | Iterable[EndpointLike] | None = None,
         *,
-        config: Config | Mapping[str, Any] | None = None,
+        config: Config | Mapping[str, Any] | PathLike | None = None,
         **settings: Unpack[Settings],
     ) -> None:
         arguments: dict[str, Any] = dict(settings)

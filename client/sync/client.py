@@ -126,6 +126,9 @@ class Client(Namespace):
     It works in a forked child, too, with connections of its own, unless its transport is
     ``grpcio``: then a client that was in use raises ClientForked there.
 
+    ``endpoints`` may be a connection URL such as ``etcd://a:2379,b:2379?balancer=round_robin``.
+    ``config`` is a :class:`Config`, a mapping of settings, or the path of a TOML file.
+
     Further calls are in ``members``, ``leases``, ``auth`` and ``maintenance``.
     """
 
@@ -133,7 +136,7 @@ class Client(Namespace):
         self,
         endpoints: EndpointLike | Iterable[EndpointLike] | None = None,
         *,
-        config: Config | Mapping[str, Any] | None = None,
+        config: Config | Mapping[str, Any] | PathLike | None = None,
         **settings: Unpack[Settings],
     ) -> None:
         arguments: dict[str, Any] = dict(settings)

@@ -40,7 +40,7 @@ BUSY_SECONDS: Final = 0.1
     multiple=True,
     default=("health_aware", "round_robin"),
     show_default=True,
-    help="A policy to measure; may be repeated.",
+    help="A policy to measure: a name or module:attribute. Repeatable.",
 )
 @click.option("--for", "seconds", type=DURATION, default="30s", show_default=True, help="How long.")
 @click.option(
@@ -64,8 +64,9 @@ def failover(
     as_json = wants_json(session.out)
     key = f"{PREFIX}{uuid4().hex[:8]}/"
     plan = Plan(tuple(dict.fromkeys(balancers)), seconds, rate, key, writes)
+    configs = {name: session.config_with_balancer(name) for name in plan.balancers}
     try:
-        results = asyncio.run(_measure(Load(session.config, plan), plan))
+        results = asyncio.run(_measure(Load(configs, plan), plan))
     except PermissionDenied as error:
         told = f"the user needs the permission for keys with {PREFIX!r}: {explained(error)}"
         raise Failure(told) from None

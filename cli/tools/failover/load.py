@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import field, replace
+from dataclasses import field
 from itertools import chain
 from typing import Any, Final
 
@@ -70,10 +70,11 @@ class Results:
 class Load:
     """One run, with a client for each balancer."""
 
-    def __init__(self, config: Config, plan: Plan) -> None:
+    def __init__(self, configs: Mapping[str, Config], plan: Plan) -> None:
         self.results = Results()
         self.stopped = asyncio.Event()
-        self._config = config
+        self._configs = configs
+        """The settings of each client, by balancer."""
         self._plan = plan
         self._began = 0.0
 
@@ -123,10 +124,7 @@ class Load:
     async def _connected(self, balancer: str) -> AsyncClient:
         """Return a client that is connected. Raises what its first read raises."""
         _balancer.set(balancer)
-        own = self._config.balancer == balancer
-        options = self._config.balancer_options if own else {}
-        config = replace(self._config, balancer=balancer, balancer_options=options)
-        etcd = AsyncClient(config=config)
+        etcd = AsyncClient(config=self._configs[balancer])
         try:
             await etcd.get(self._plan.key)
         except BaseException:

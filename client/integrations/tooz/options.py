@@ -47,6 +47,9 @@ class Options:
         ``given``: its options, and the arguments of ``get_coordinator``. Unknown arguments are
         ignored, since programs give the same ones to every driver.
         """
+        if "@" in url.path + url.fragment or any("@" in name for name in parse_qs(url.query, True)):
+            # The password ended the host early. Errors about the other parts would repeat it.
+            raise ConfigError("password", "percent-encode /, ? and # in the URL (%2F, %3F, %23)")
         for name in parse_qs(url.query, keep_blank_values=True):
             if name not in NAMES:
                 raise ConfigError(name, f"no such option; there are {', '.join(NAMES)}")

@@ -13,7 +13,6 @@ from etcd_pinwheel.cli.tools.failover.command import _end, live_line
 from etcd_pinwheel.cli.tools.failover.incidents import add, incident, most_telling
 from etcd_pinwheel.cli.tools.failover.load import READ, WRITE, Plan, Results, told_whose
 from etcd_pinwheel.client import events
-from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.loadgen.open_loop import OpenLoop
 from etcd_pinwheel.loadgen.stats import Call, cut_short, figures
 
@@ -67,7 +66,7 @@ async def test_ctrl_c_waits_for_the_calls_of_every_balancer():
         return OpenLoop(call, every_seconds=1)
 
     loops = {"round_robin": [never_answered(0)], "health_aware": [never_answered(9)]}
-    run = load.Load(Config(), Plan(tuple(loops), seconds=1, rate=1, key="", writes=False))
+    run = load.Load({}, Plan(tuple(loops), seconds=1, rate=1, key="", writes=False))
     run._began = time.monotonic() - 10
     calls = asyncio.create_task(run._call(loops))
     await begun.wait()

@@ -72,7 +72,7 @@ def test_an_entry_point_gives_a_policy_its_name(face: Any, monkeypatch: pytest.M
     assert isinstance(named._call.connections._balancer, Rotation)
     with pytest.raises(ConfigError, match="'no_policy' does not name a BalancingPolicy"):
         face("127.0.0.1:1", balancer="no_policy")
-    with pytest.raises(ConfigError, match=r"no policy is called 'wheel'; .*, rotation, "):
+    with pytest.raises(ConfigError, match=r"must be one of .*, rotation, .*; got 'wheel'"):
         face("127.0.0.1:1", balancer="wheel")
 
 

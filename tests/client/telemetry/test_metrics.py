@@ -147,5 +147,5 @@ def test_the_environment_switches_them_on(monkeypatch: pytest.MonkeyPatch) -> No
     config = Config.from_environment()
     assert (config.metrics, config.tracing) == (True, False)
     monkeypatch.setenv("ETCD_PINWHEEL_TRACING", "1")
-    with pytest.raises(ConfigError, match="ETCD_PINWHEEL_TRACING: true or false is needed"):
+    with pytest.raises(ConfigError, match="ETCD_PINWHEEL_TRACING: must be true or false"):
         Config.from_environment()

@@ -1,0 +1,155 @@
+"""The setting names, and how each setting is written in a variable or a connection URL."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, Final
+
+from ..errors import ConfigError
+from ..misnamed import what_is_meant
+
+DEFAULT_POLICY: Final = "health_aware"
+POLICY_TABLES: Final = "balancers"
+"""The key of the per-policy option tables, as in ``[balancers.health_aware]``."""
+
+
+def is_off(value: Any) -> bool:
+    """Return whether a value disables an optional duration. TOML and variables have no None."""
+    return isinstance(value, str) and value.lower() in {"none", "off"}
+
+
+def parse_option(text: str) -> bool | int | float | str:
+    """Parse the value of a balancer option, whose type only the policy knows."""
+    for parse in (int, float, _boolean):
+        with suppress(ValueError):
+            return parse(text)
+    return text
+
+
+def _integer(text: str) -> int:
+    try:
+        return int(text)
+    except ValueError:
+        raise ValueError(f"must be an integer; got {text!r}") from None
+
+
+def _duration(text: str) -> float:
+    try:
+        return float(text)
+    except ValueError:
+        raise ValueError(f"must be a number of seconds; got {text!r}") from None
+
+
+def _optional_duration(text: str) -> float | None:
+    return None if not text or is_off(text) else _duration(text)
+
+
+def _optional_string(text: str) -> str:
+    return text
+
+
+def _boolean(text: str) -> bool:
+    if text.lower() not in {"true", "false"}:
+        raise ValueError(f"must be true or false; got {text!r}")
+    return text.lower() == "true"
+
+
+def _options(text: str) -> dict[str, Any]:
+    """Parse ``name=value,name=value``, or a JSON object for options that are lists or tables."""
+    if text.lstrip().startswith("{"):
+        import json
+
+        try:
+            return dict(json.loads(text))
+        except ValueError as error:
+            raise ValueError(f"is not valid JSON: {error}") from None
+    options = {}
+    for pair in filter(str.strip, text.split(",")):
+        name, equals, value = pair.partition("=")
+        if not equals:
+            raise ValueError(f"must be name=value pairs or a JSON object; got {pair!r}")
+        options[name.strip()] = parse_option(value.strip())
+    return options
+
+
+def _unsupported(_text: str) -> None:
+    raise ValueError("cannot be set in a variable or a URL; pass it as an argument")
+
+
+_PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
+    "endpoints": str,
+    "discovery_srv": _optional_string,
+    "discovery_srv_name": _optional_string,
+    "srv_resolver": _unsupported,
+    "sync_interval": _optional_duration,
+    "balancer": str,
+    "balancer_options": _options,
+    "timeout": _duration,
+    "retry": str,
+    "exactly_once_prefix": str,
+    "username": _optional_string,
+    "password": _optional_string,
+    "token": _optional_string,
+    "ca": _optional_string,
+    "cert": _optional_string,
+    "key": _optional_string,
+    "server_name": _optional_string,
+    "keepalive_time": _optional_duration,
+    "keepalive_timeout": _duration,
+    "connect_timeout": _duration,
+    "reconnect_backoff_max": _duration,
+    "retry_backoff_first": _duration,
+    "retry_backoff_max": _duration,
+    "max_concurrent_retries": _integer,
+    "max_receive_bytes": _integer,
+    "grpc_options": _unsupported,
+    "transport": str,
+    "proxy": _optional_string,
+    "metrics": _boolean,
+    "tracing": _boolean,
+}
+NAMES: Final = tuple(_PARSERS)
+"""The fields of ``Config``."""
+OPTIONAL_DURATIONS: Final = tuple(name for name in NAMES if _PARSERS[name] is _optional_duration)
+DURATIONS: Final = (*OPTIONAL_DURATIONS, *(name for name in NAMES if _PARSERS[name] is _duration))
+
+
+def parse_texts(texts: Mapping[str, str], label: Callable[[str], str]) -> dict[str, Any]:
+    """Parse settings that were written as text.
+
+    An empty value leaves an optional string unset, as it does for etcd's own variables.
+
+    Args:
+        texts: The text of each setting, by name.
+        label: Returns the name that an error uses for a setting, such as that of its variable.
+
+    Raises:
+        ConfigError: A name is unknown, or a value has the wrong form.
+    """
+    settings = {}
+    for name, text in texts.items():
+        if name not in _PARSERS:
+            raise ConfigError(label(name), f"no such setting; {what_is_meant(name, texts, NAMES)}")
+        if text or _PARSERS[name] is not _optional_string:
+            try:
+                settings[name] = _PARSERS[name](text)
+            except ValueError as error:
+                raise ConfigError(label(name), str(error)) from None
+    return settings
+
+
+def check_names(
+    where: str, settings: Mapping[str, Any], *, allowed: Sequence[str] = NAMES, hint: str = ""
+) -> None:
+    """Raise ConfigError for an unknown name. ``hint`` is one more name that may be suggested."""
+    for name in settings:
+        if name not in allowed:
+            meant = what_is_meant(name, settings, [*allowed, hint] if hint else allowed)
+            raise ConfigError(name, f"no such setting ({where}); {meant}")
+
+
+def check_table(name: str, value: Any) -> None:
+    """Raise ConfigError unless the value is a mapping."""
+    if not isinstance(value, Mapping):
+        raise ConfigError(name, f"must be a table; got {type(value).__name__}")

@@ -1,0 +1,21 @@
+"""The settings that were read from one source."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+from ..errors import ConfigError
+
+
+class Source(NamedTuple):
+    """Settings from the arguments, a mapping, the environment, a file or a connection URL."""
+
+    settings: Mapping[str, Any]
+    """Fields of ``Config``. A file or mapping may also have per-policy option tables."""
+    merges_options: bool = False
+    """Whether its ``balancer_options`` add to those of lower sources instead of replacing them."""
+    ambiguous: Mapping[str, ConfigError] = MappingProxyType({})
+    """Settings that a shared file may or may not have meant for the client. The error is raised
+    unless another source decides the setting."""
