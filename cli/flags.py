@@ -109,7 +109,7 @@ def connection_flags() -> list[click.Option]:
             ["--endpoints"],
             multiple=True,
             callback=_joined,
-            help="The members' client addresses, with commas between them.",
+            help="Comma-separated client addresses, or an etcd:// connection URL.",
         ),
         _file(["--config"], help="A TOML file with the client's settings."),
         _file(["--cacert"], help="The certificate authorities to trust, a PEM file."),
@@ -228,6 +228,11 @@ def connection_flags_in(context: click.Context) -> list[str]:
         for option in _CONNECTION
         if context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
     ]
+
+
+def typed_connection_flags(context: click.Context) -> set[str]:
+    """Return the parameter names of the connection flags typed before or after any command."""
+    return set(context.meta.get(_TYPED, ()))
 
 
 def as_click_writes(

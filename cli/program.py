@@ -64,6 +64,7 @@ COMMANDS: Final = {
     "Local servers": {
         "serve": "tools.serve",
         "cluster": "tools.cluster.command",
+        "bench": "tools.bench",
     },
     "Other": {
         "options": "verbs.options",

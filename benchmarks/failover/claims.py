@@ -1,391 +1,271 @@
-"""The claims about each policy, as data: the faults to test them under, and what to expect.
+"""The claims about each policy as data: the faults that test them, and the expected results.
 
-Most are from etcd's client design notes; those about ``health_aware`` are our own.
-
-The notes name clientv3's balancers after the grpc-go release that each was written for:
-``pinned_multi`` is their "clientv3-grpc1.0", ``pinned_single`` "clientv3-grpc1.7" and
-``round_robin`` "clientv3-grpc1.23".
+The claims about the three historical policies come from etcd's client design notes, which call
+them clientv3-grpc1.0, clientv3-grpc1.7 and clientv3-grpc1.23.
 """
 
 from __future__ import annotations
 
 import statistics
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
-from enum import Enum
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from math import inf
 from typing import Final
 
-from benchmarks.failover import faults, measures
-from benchmarks.failover.faults import Fault
-from benchmarks.failover.measures import Measure
-from benchmarks.failover.run import Results
-from benchmarks.failover.settings import (
-    ALL,
+from . import faults, measures
+from .clients import (
     EXACTLY_ONCE,
     HEALTH_AWARE,
-    PING_SECONDS,
-    PING_TIMEOUT_SECONDS,
     PINNED_MULTI,
     PINNED_SINGLE,
+    PRESETS,
     ROUND_ROBIN,
-    Setting,
+    ClientSpec,
 )
-
-PINGED_SECONDS: Final = 2 * PING_SECONDS + PING_TIMEOUT_SECONDS
-"""How long it takes at most until a ping finds a dead connection: grpc sends one when nothing has
-arrived for the time between pings, and checks once in that time."""
-ELECTION_SLACK_MS: Final = 1000.0
-"""How much longer than the election a client may go without a put: the backoff until its next
-attempt."""
-
-
-class Verdict(Enum):
-    """Whether what was seen is what was expected."""
-
-    SEEN = "as expected"
-    NOT_SEEN = "not as expected"
-    NOT_MEASURED = "not measured"
-    NO_CLAIM = ""
+from .faults import Fault
+from .measures import Measure
 
 
 @dataclass(frozen=True)
 class Expectation:
-    """What a measure should be."""
+    """The range that a measure must be in."""
 
-    words: str
-    holds: Callable[[float], bool]
-    every_time: bool = False
+    text: str
+    low: float = -inf
+    high: float = inf
+    every_run: bool = False
     """Whether it must hold in every repeat, not only for the median."""
+
+    def is_met_by(self, values: Sequence[float]) -> bool:
+        judged = values if self.every_run else [statistics.median(values)]
+        return all(self.low <= value <= self.high for value in judged)
 
 
 def exactly(value: float) -> Expectation:
-    return Expectation(f"{value:g}", lambda seen: seen == value)
-
-
-def at_most(value: float, words: str) -> Expectation:
-    return Expectation(words, lambda seen: seen <= value)
-
-
-def at_least(value: float, words: str) -> Expectation:
-    return Expectation(words, lambda seen: seen >= value)
-
-
-def between(least: float, most: float, words: str) -> Expectation:
-    return Expectation(words, lambda seen: least <= seen <= most)
-
-
-NEVER: Final = Expectation("0", lambda seen: seen == 0, every_time=True)
+    return Expectation(f"{value:g}", value, value)
 
 
 @dataclass(frozen=True, eq=False)
-class Row:
-    """One measure of one claim, for every policy."""
+class Check:
+    """One measure of a claim. If it has several faults, their values are summed."""
 
     faults: tuple[Fault, ...]
-    """The faults it is measured under; the values of several are added up."""
     measure: Measure
-    expected: Mapping[Setting, Expectation]
-    """What is claimed of which policy; the others are shown for comparison."""
-    scenario: str = ""
-    """Instead of the fault's own title."""
+    expected: Mapping[ClientSpec, Expectation]
+    """The expectation for each client. The others are shown for comparison."""
+    title: str = ""
 
     @property
-    def where(self) -> str:
-        return self.scenario or self.faults[0].title
+    def scenario(self) -> str:
+        return self.title or self.faults[0].title
 
 
 @dataclass(frozen=True, eq=False)
 class Claim:
-    """A sentence of the design notes, and the rows that test it."""
+    """A statement about the policies, and the checks that test it."""
 
     number: int
     text: str
-    rows: tuple[Row, ...]
-    note: str = ""
-    """What a reader must know about the rows."""
+    checks: tuple[Check, ...]
 
 
-@dataclass(frozen=True)
-class Finding:
-    """What was seen of one policy in one row."""
+NEVER: Final = Expectation("0", 0, 0, every_run=True)
+ONE_PERCENT: Final = Expectation("at most 1%", high=1.0)
+A_THIRD: Final = Expectation("25–45%", 25.0, 45.0)
+NEARLY_ALL: Final = Expectation("at least 90%", low=90.0)
+BEFORE_RECOVERY: Final = Expectation("at most 11 s of a 12 s fault", high=11.0)
 
-    claim: Claim
-    row: Row
-    setting: Setting
-    values: Sequence[float] = field(default_factory=tuple)
-    """One per repeat."""
-    latest_start: float = 0.0
-    """How late a call started in these runs, at most."""
-
-    @property
-    def expectation(self) -> Expectation | None:
-        return self.row.expected.get(self.setting)
-
-    @property
-    def median(self) -> float | None:
-        return statistics.median(self.values) if self.values else None
-
-    @property
-    def seen(self) -> str:
-        """The median, and the spread where there is one."""
-        if self.median is None:
-            return "-"
-        text = self.row.measure.text
-        least, most = text(min(self.values)), text(max(self.values))
-        return text(self.median) + (f" ({least} - {most})" if least != most else "")
-
-    @property
-    def verdict(self) -> Verdict:
-        expected = self.expectation
-        if expected is None:
-            return Verdict.NO_CLAIM
-        if self.median is None:
-            return Verdict.NOT_MEASURED
-        judged = self.values if expected.every_time else [self.median]
-        return Verdict.SEEN if all(map(expected.holds, judged)) else Verdict.NOT_SEEN
+HEALTH_CHECKING: Final = (HEALTH_AWARE, EXACTLY_ONCE)
+ROTATING: Final = (ROUND_ROBIN, *HEALTH_CHECKING)
+"""The clients that use all members at once."""
+UNRESPONSIVE: Final = (faults.PARTITION, faults.HANG, faults.BLACK_HOLE)
+WITH_STREAMS: Final = tuple(fault for fault in faults.FAULTS if fault.has_streams)
+WITH_REQUESTS: Final = tuple(fault for fault in WITH_STREAMS if fault.has_requests)
+ALL_FAULTS: Final = "All faults"
 
 
-def findings(
-    results: Results, settings: Sequence[Setting] = ALL, injected: Sequence[Fault] = faults.FAULTS
-) -> list[Finding]:
-    """Judge every claim that one of these faults tests."""
-    names = {fault.name for fault in injected}
-    return [
-        Finding(claim, row, setting, values_of(results, row, setting), late(results, row, setting))
-        for claim in CLAIMS
-        for row in claim.rows
-        if names & {fault.name for fault in row.faults}
-        for setting in settings
-    ]
-
-
-def values_of(results: Results, row: Row, setting: Setting) -> list[float]:
-    """Return the measure of each repeat, added up over the row's faults."""
-    values: dict[int, float] = {}
-    for fault in row.faults:
-        for outcome in results.of(fault.name, setting.name):
-            value = row.measure.of(outcome)
-            if value is not None:
-                values[outcome.repeat] = values.get(outcome.repeat, 0.0) + value
-    return [values[repeat] for repeat in sorted(values)]
-
-
-def late(results: Results, row: Row, setting: Setting) -> float:
-    """Return how late a call started in the runs of a row, at most."""
-    outcomes = [each for fault in row.faults for each in results.of(fault.name, setting.name)]
-    return max((each.recording.latest_start for each in outcomes), default=0.0)
-
-
-OURS: Final = (HEALTH_AWARE, EXACTLY_ONCE)
-WITH_CALLS: Final = tuple(
-    fault for fault in faults.FAULTS if fault.calls and fault is not faults.LEARNER_LISTED
-)
-WITH_STREAMS: Final = tuple(fault for fault in faults.FAULTS if fault.streams)
-ONE_PER_CENT: Final = at_most(1.0, "<= 1 %")
-A_THIRD: Final = between(25.0, 45.0, "about a third")
-NEARLY_ALL: Final = at_least(90.0, "nearly all")
-
-
-def _each(settings: Sequence[Setting], expected: Expectation) -> dict[Setting, Expectation]:
-    return dict.fromkeys(settings, expected)
-
-
-def _stuck(fault: Fault) -> Row:
-    return Row((fault,), measures.BAD_SHARE_DURING, {PINNED_MULTI: NEARLY_ALL})
-
-
-def _pinged(fault: Fault) -> Row:
-    words = f"less than the fault, {PINGED_SECONDS:g} s"
-    return Row((fault,), measures.WATCH_SILENCE, {PINNED_SINGLE: at_most(11.0, words)})
+def _check(
+    under: Fault | tuple[Fault, ...],
+    measure: Measure,
+    clients: Sequence[ClientSpec],
+    expectation: Expectation,
+    title: str = "",
+) -> Check:
+    under = under if isinstance(under, tuple) else (under,)
+    return Check(under, measure, dict.fromkeys(clients, expectation), title)
 
 
 CLAIMS: Final = (
     Claim(
         1,
-        "pinned_multi keeps a connection to each endpoint: faster failover, more resources",
+        "pinned_multi keeps a connection to every endpoint and fails over quickly",
         (
-            Row(
-                (faults.KILL_FOLLOWER,),
-                measures.SOCKETS_BEFORE,
-                _each([PINNED_MULTI, ROUND_ROBIN, HEALTH_AWARE], exactly(3)),
+            _check(
+                faults.KILL_FOLLOWER,
+                measures.CONNECTIONS_BEFORE,
+                [PINNED_MULTI, ROUND_ROBIN, HEALTH_AWARE],
+                exactly(3),
             ),
-            Row(
-                (faults.KILL_FOLLOWER,),
+            _check(
+                faults.KILL_FOLLOWER,
                 measures.NEW_PIN,
-                {PINNED_MULTI: at_most(10.0, "<= 10 ms")},
+                [PINNED_MULTI],
+                Expectation("at most 10 ms", high=10.0),
             ),
         ),
     ),
     Claim(
         2,
-        (
-            "pinned_multi knows neither health nor membership, and can get stuck on a member that "
-            "is cut off"
+        "pinned_multi gets stuck on a hung or partitioned member",
+        tuple(
+            _check(fault, measures.DEGRADED_DURING, [PINNED_MULTI], NEARLY_ALL)
+            for fault in UNRESPONSIVE
         ),
-        (_stuck(faults.PARTITION), _stuck(faults.BLACK_HOLE), _stuck(faults.HANG)),
     ),
     Claim(
         3,
+        "pinned_single keeps only the first connection that comes up",
         (
-            "pinned_single keeps the first connection that is made and closes the others: least "
-            "resources"
-        ),
-        (
-            Row(
-                (faults.KILL_FOLLOWER,),
-                measures.SOCKETS_BEFORE,
-                {PINNED_SINGLE: exactly(1)},
+            _check(faults.KILL_FOLLOWER, measures.CONNECTIONS_BEFORE, [PINNED_SINGLE], exactly(1)),
+            # It dials both other members, but closes the slower attempt once one has connected.
+            _check(
+                faults.KILL_FOLLOWER, measures.DIALED, [PINNED_SINGLE], Expectation("1 or 2", 1, 2)
             ),
-            Row(
-                (faults.KILL_FOLLOWER,),
-                measures.DIALLED,
-                {PINNED_SINGLE: between(1, 2, "all others: 2, or 1 if that answers first")},
-            ),
-            Row(
-                (faults.KILL_FOLLOWER,),
-                measures.SOCKETS_AFTER,
-                {PINNED_SINGLE: exactly(1)},
-            ),
+            _check(faults.KILL_FOLLOWER, measures.CONNECTIONS_AFTER, [PINNED_SINGLE], exactly(1)),
         ),
     ),
     Claim(
         4,
-        "pinned_single finds by pings that its member is dead, for streams too",
-        (_pinged(faults.IDLE_HANG), _pinged(faults.IDLE_BLACK_HOLE)),
+        "pinned_single detects a dead member by keepalive pings, even with only a watch open",
+        tuple(
+            _check(fault, measures.WATCH_SILENCE, [PINNED_SINGLE], BEFORE_RECOVERY)
+            for fault in (faults.IDLE_HANG, faults.IDLE_BLACK_HOLE)
+        ),
     ),
     Claim(
         5,
-        "pinned_single cannot find by pings that its member is cut off from the others",
+        "pinned_single's pings cannot detect a partition",
         (
-            Row(
-                (faults.IDLE_PARTITION,),
+            _check(
+                faults.IDLE_PARTITION,
                 measures.WATCH_SILENCE,
-                {PINNED_SINGLE: at_least(7.5, "as long as the fault")},
+                [PINNED_SINGLE],
+                Expectation("at least 7.5 s of an 8 s fault", low=7.5),
             ),
         ),
     ),
     Claim(
         6,
-        "pinned_single avoids a member for a while after a failure, even if it is back at once",
+        "pinned_single keeps avoiding a member that has already recovered",
         (
-            Row(
+            Check(
                 (faults.RESTART,),
                 measures.AVOIDED,
                 {
-                    PINNED_SINGLE: between(1.0, 6.0, "for 3 to 6 s after it failed"),
-                    HEALTH_AWARE: at_most(1.5, "until a probe is answered: <= 1.5 s"),
+                    PINNED_SINGLE: Expectation("1–6 s", 1.0, 6.0),
+                    HEALTH_AWARE: Expectation("at most 1.5 s", high=1.5),
                 },
             ),
         ),
     ),
     Claim(
         7,
-        "round_robin spreads load evenly and needs no status tracking",
+        "round_robin spreads load evenly and survives a killed member without tracking health",
         (
-            Row(
-                (faults.KILL_FOLLOWER,),
-                measures.UNEVENNESS,
-                {ROUND_ROBIN: at_most(1.1, "<= 1.1")},
-                "steady load",
+            _check(
+                faults.KILL_FOLLOWER,
+                measures.IMBALANCE,
+                [ROUND_ROBIN],
+                Expectation("at most 1.1", high=1.1),
+                "Steady load",
             ),
-            Row((faults.KILL_FOLLOWER,), measures.FAILED_GETS, {ROUND_ROBIN: NEVER}),
+            _check(faults.KILL_FOLLOWER, measures.FAILED_GETS, [ROUND_ROBIN], NEVER),
         ),
     ),
     Claim(
         8,
-        "round_robin still sends 1/n of the calls to a member that hangs or is cut off",
-        (
-            Row((faults.PARTITION,), measures.BAD_SHARE_DURING, {ROUND_ROBIN: A_THIRD}),
-            Row((faults.HANG,), measures.BAD_SHARE_DURING, {ROUND_ROBIN: A_THIRD}),
-            Row((faults.BLACK_HOLE,), measures.BAD_SHARE_DURING, {ROUND_ROBIN: A_THIRD}),
+        "round_robin keeps sending a third of its requests to a hung or partitioned member",
+        tuple(
+            _check(fault, measures.DEGRADED_DURING, [ROUND_ROBIN], A_THIRD)
+            for fault in UNRESPONSIVE
         ),
     ),
     Claim(
         9,
-        "reads are retried, writes are not (at most once)",
+        "Reads are retried, and writes are applied at most once",
         (
-            Row(WITH_CALLS, measures.LOST_WRITES, _each(ALL, NEVER), "all faults"),
-            Row(WITH_CALLS, measures.DOUBLED_WRITES, _each(ALL, NEVER), "all faults"),
-            Row(
-                (faults.KILL_LEADER,),
-                measures.FAILED_GETS,
-                _each([ROUND_ROBIN, *OURS], NEVER),
-            ),
+            _check(WITH_REQUESTS, measures.LOST_WRITES, PRESETS, NEVER, ALL_FAULTS),
+            _check(WITH_REQUESTS, measures.DUPLICATED_WRITES, PRESETS, NEVER, ALL_FAULTS),
+            _check(faults.KILL_LEADER, measures.FAILED_GETS, ROTATING, NEVER),
         ),
     ),
     Claim(
         10,
-        "health_aware leaves a member that hangs or is cut off",
+        "health_aware stops using a hung, partitioned or killed follower",
         (
-            Row((faults.PARTITION,), measures.BAD_SHARE, _each(OURS, ONE_PER_CENT)),
-            Row((faults.HANG,), measures.BAD_SHARE, _each(OURS, ONE_PER_CENT)),
-            Row((faults.BLACK_HOLE,), measures.BAD_SHARE, _each(OURS, ONE_PER_CENT)),
-            Row((faults.KILL_FOLLOWER,), measures.FAILED_PUTS, _each(OURS, NEVER)),
-            Row(
-                (faults.PARTITION, faults.HANG, faults.BLACK_HOLE),
-                measures.BAD_AFTER_DETECTION,
-                _each(OURS, NEVER),
-                "the three of them together",
+            *(
+                _check(fault, measures.DEGRADED, HEALTH_CHECKING, ONE_PERCENT)
+                for fault in UNRESPONSIVE
+            ),
+            _check(faults.KILL_FOLLOWER, measures.FAILED_PUTS, HEALTH_CHECKING, NEVER),
+            _check(
+                UNRESPONSIVE,
+                measures.DEGRADED_AFTER_DETECTION,
+                HEALTH_CHECKING,
+                NEVER,
+                "Unresponsive follower",
             ),
         ),
     ),
     Claim(
         11,
-        "failover is transparent to watches and leases",
+        "Watches survive every fault, and so do leases unless the policy stays pinned",
         (
-            Row(WITH_STREAMS, measures.WRONG_EVENTS, _each(ALL, NEVER), "all faults"),
-            Row(
-                WITH_STREAMS,
-                measures.LEASES_LOST,
-                _each([ROUND_ROBIN, *OURS], NEVER),
-                "all faults",
-            ),
-            Row((faults.HANG,), measures.LEASES_LOST, {PINNED_MULTI: exactly(1)}),
-            Row((faults.IDLE_PARTITION,), measures.LEASES_LOST, {PINNED_SINGLE: exactly(1)}),
+            _check(WITH_STREAMS, measures.WRONG_EVENTS, PRESETS, NEVER, ALL_FAULTS),
+            _check(WITH_STREAMS, measures.LEASES_LOST, ROTATING, NEVER, ALL_FAULTS),
+            # A late renewal is resent to the member that the policy picks: the faulted one again.
+            _check(faults.HANG, measures.LEASES_LOST, [PINNED_MULTI], exactly(1)),
+            _check(faults.IDLE_PARTITION, measures.LEASES_LOST, [PINNED_SINGLE], exactly(1)),
         ),
-        "A renewal that is not answered in time is sent again on a new stream, to the member that "
-        "the policy picks. pinned_multi picks the one that hangs or is cut off again, and loses a "
-        "lease of 5 s under every such fault. So does pinned_single where no call fails and its "
-        "pings are answered, or notice too late.",
     ),
     Claim(
         12,
-        "a learner among the endpoints gets no call that it cannot serve; with round_robin part of "
-        "the calls fail",
+        "A learner among the endpoints fails no request: round_robin retries elsewhere, and "
+        "health_aware avoids it",
         (
-            Row(
+            # Since etcd 3.4.32 and 3.5.14, clientv3 retries a request that a learner rejected.
+            _check(faults.LEARNER_LISTED, measures.FAILED, ROTATING, NEVER),
+            Check(
                 (faults.LEARNER_LISTED,),
-                measures.FAILED_SHARE,
+                measures.SENT_TO_FAULTED,
                 {
-                    ROUND_ROBIN: at_least(5.0, "part of the calls"),
-                    **_each(OURS, NEVER),
+                    ROUND_ROBIN: Expectation("some", low=1),
+                    **dict.fromkeys(HEALTH_CHECKING, NEVER),
                 },
             ),
-            Row((faults.LEARNER_LISTED,), measures.AT_VICTIM, _each(OURS, NEVER)),
         ),
     ),
     Claim(
         13,
-        "losing the leader costs no more than the election, and no read is stale",
+        "Losing the leader costs little more than the election, and no read is stale",
         (
-            Row(
-                (faults.KILL_LEADER,),
+            # One second allows for the backoff before the next attempt.
+            _check(
+                faults.KILL_LEADER,
                 measures.BEYOND_ELECTION,
-                _each(
-                    [ROUND_ROBIN, *OURS],
-                    at_most(ELECTION_SLACK_MS, f"<= {ELECTION_SLACK_MS / 1000:g} s"),
-                ),
+                ROTATING,
+                Expectation("at most 1 s", high=1000.0),
             ),
-            Row((faults.KILL_LEADER,), measures.FAILED_PUTS, {EXACTLY_ONCE: NEVER}),
-            Row((faults.KILL_LEADER,), measures.STALE_READS, _each(ALL, NEVER)),
+            _check(faults.KILL_LEADER, measures.FAILED_PUTS, [EXACTLY_ONCE], NEVER),
+            _check(faults.KILL_LEADER, measures.STALE_READS, PRESETS, NEVER),
         ),
     ),
     Claim(
         14,
-        "no call fails when all members are restarted or defragmented in turn",
-        (
-            Row((faults.ROLLING_RESTART,), measures.FAILED, _each(OURS, NEVER)),
-            Row((faults.ROLLING_DEFRAG,), measures.FAILED, _each(OURS, NEVER)),
+        "health_aware fails no request during a rolling restart or defragmentation",
+        tuple(
+            _check(fault, measures.FAILED, HEALTH_CHECKING, NEVER)
+            for fault in (faults.ROLLING_RESTART, faults.ROLLING_DEFRAG)
         ),
     ),
 )

@@ -1,45 +1,52 @@
-"""The job of a load, as a file that its process reads."""
+"""What a worker process is asked to do, and the protocol that it speaks with its parent.
+
+The protocol is one line per message on the worker's stdin and stdout:
+
+1. The worker connects and sends READY.
+2. The parent sends BEGIN with a time on the monotonic clock, and may later send STOP to end early.
+3. The worker sends DONE when its last request has finished.
+4. The parent sends AUDIT when all members are healthy again. The worker reads its keys back, saves
+   its recording and exits.
+"""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
-
-ROOT_PREFIX = "benchmark/failover/"
+from typing import Any
 
 READY, BEGIN, DONE, STOP, AUDIT = "ready", "begin", "done", "stop", "audit"
-"""The protocol between a load and its parent, a line each. The load sends READY; the parent BEGIN
-with a time on the monotonic clock and, to end early, STOP; the load DONE when all calls have been
-answered; the parent AUDIT when all members are up again, so that the load reads the store."""
+VALUE = b"v" * 64
 
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """How much load, through which client, and where the recording goes."""
+    """The load that one worker generates."""
 
-    config: str
-    """The path of the client's configuration file."""
     endpoints: Sequence[str]
-    first: str
-    """The only endpoint that the client has at first, so that it pins this one; empty: all."""
-    recording: str
     prefix: str
-    """Of the keys that are put."""
-    watch_prefix: str
-    """Of the keys that are watched; empty: no watch."""
-    lease_ttl: int
-    """Of the lease that is kept alive; 0: none."""
-    require_leader: bool
-    """Whether the watch leaves a member without a leader; clientv3 has an option for that."""
+    """The prefix of the keys that it writes."""
     seconds: float
     every_ms: float
-    """Between two puts, and between two reads; 0: no calls."""
+    """The interval between puts, and between gets. 0 means no requests."""
+    recording: str = ""
+    """The path that it saves its recording to."""
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    import_path: Sequence[str] = ()
+    """The parent's ``sys.path``, where a custom policy was found."""
+    pin: str = ""
+    """The endpoint that the client must pin, if any."""
     reads: bool = True
+    watch_prefix: str = ""
+    """The prefix that it watches, if any."""
+    require_leader: bool = False
+    lease_ttl: int = 0
+    """The TTL in seconds of a lease that it keeps alive, if any."""
 
     def save(self, path: Path) -> None:
-        path.write_text(json.dumps(asdict(self)))
+        path.write_text(json.dumps(asdict(self), default=str))
 
     @classmethod
     def load(cls, path: Path) -> Job:

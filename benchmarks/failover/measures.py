@@ -1,140 +1,137 @@
-"""The numbers that the claims are about, each from one run of one client; None: not measured."""
+"""The quantities that are computed from one client's outcome. None means not measurable."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import statistics
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from benchmarks.failover.figures import (
-    BEFORE,
-    DOWN,
-    Span,
-    answered_by,
-    audit,
-    audit_events,
-)
-from benchmarks.failover.record import GET, PUT, Sample
-from benchmarks.failover.run import Outcome
-from etcd_pinwheel.loadgen.stats import (
-    SLOW_SECONDS,
-    Call,
-    Figures,
-    figures,
-    longest_gap,
-)
+from ...loadgen.stats import SLOW_SECONDS, Call, figures, longest_gap, percentile_ms
+from .audit import audit_events, audit_writes
+from .recording import GET, PUT
+from .results import BEFORE, DURING, Outcome
 
-DETECTED_SECONDS: Final = 2.0
-"""After so long the policy should know of the fault, and no more calls fail."""
+DETECTION_SECONDS: Final = 2.0
+"""How long a health-checking policy may take to detect a fault."""
 SWITCH_SECONDS: Final = 1.0
-"""Connections made within this time after the pin was lost belong to the switch."""
+"""Connections made this soon after the pinned one was lost are part of the switch."""
+
+
+def percent(value: float) -> str:
+    """Format a percentage, without rounding a partial failure to 0% or 100%."""
+    if 0 < value < 0.05:
+        return "<0.1%"
+    return f"{value:.1f}%" if 0 < value < 9.95 or 99.5 <= value < 100 else f"{value:.0f}%"
+
+
+def duration(milliseconds: float) -> str:
+    return f"{milliseconds / 1000:.1f} s" if milliseconds >= 999.5 else f"{milliseconds:.0f} ms"
+
+
+def _number(value: float) -> str:
+    return f"{value:.2f}" if value % 1 else f"{value:.0f}"
+
+
+def _seconds(value: float) -> str:
+    return f"{value:.1f} s"
+
+
+_FORMATS: Final = {"%": percent, "ms": duration, "s": _seconds, "": _number}
 
 
 @dataclass(frozen=True)
 class Measure:
-    """A number with its name and unit."""
+    """A quantity with its name and unit."""
 
     name: str
     unit: str
     of: Callable[[Outcome], float | None]
 
+    def values(self, outcomes: Iterable[Outcome]) -> list[float]:
+        return [value for value in map(self.of, outcomes) if value is not None]
+
     def text(self, value: float) -> str:
-        """Return a value as the tables show it."""
-        match self.unit:
-            case "%":
-                return f"{value:.0f} %" if value >= 10 else f"{value:.1f} %"
-            case "ms":
-                return f"{value / 1000:.2f} s" if value >= 1000 else f"{value:.0f} ms"
-            case "s":
-                return f"{value:.1f} s"
-            case _:
-                return f"{value:.2f}" if value % 1 else f"{value:.0f}"
+        return _FORMATS[self.unit](value)
+
+    def median(self, values: Sequence[float]) -> str:
+        return self.text(statistics.median(values)) if values else "-"
+
+    def range(self, values: Sequence[float]) -> str:
+        """Format the smallest and largest value, as in ``3–12 ms``."""
+        if not values:
+            return "-"
+        low, high = self.text(min(values)), self.text(max(values))
+        unit = high.lstrip("<0123456789.")
+        return high if low == high else f"{low.removesuffix(unit)}–{high}"
+
+    def median_and_range(self, values: Sequence[float]) -> str:
+        median, extent = self.median(values), self.range(values)
+        return median if median == extent else f"{median} ({extent})"
 
 
-def span_of(outcome: Outcome) -> Span:
-    return Span(outcome.struck, outcome.undone)
+def is_slow(call: Call) -> bool:
+    """Return whether a request succeeded, but slowly."""
+    return not call.error and call.seconds > SLOW_SECONDS
 
 
-def calls_of(outcome: Outcome, kind: str = "") -> list[Call]:
-    """Return the calls of one kind, or all."""
-    calls = outcome.recording.calls
-    return [call for call in calls if not kind or call.kind == kind]
+def _has_failed(call: Call) -> bool:
+    return bool(call.error)
 
 
-def sums_of(outcome: Outcome, kind: str = "") -> Figures:
-    """Sum up the calls of one kind, or all."""
-    return figures(calls_of(outcome, kind), outcome.seconds)
+def _is_degraded(call: Call) -> bool:
+    return _has_failed(call) or is_slow(call)
 
 
-def _share(bad: int, calls: int) -> float | None:
-    return 100 * bad / calls if calls else None
+def _share(calls: Sequence[Call], test: Callable[[Call], bool]) -> float | None:
+    return 100 * sum(map(test, calls)) / len(calls) if calls else None
 
 
-def _is_bad(call: Call) -> bool:
-    return bool(call.error) or call.seconds > SLOW_SECONDS
+def _failed(kind: str) -> Callable[[Outcome], float]:
+    return lambda outcome: sum(map(_has_failed, outcome.calls(kind)))
 
 
-def _failed(outcome: Outcome) -> float:
-    return sum(bool(call.error) for call in calls_of(outcome))
+def responses_by_member(outcome: Outcome, phase: str) -> Counter[str]:
+    """Count the successful requests that each member served in a phase."""
+    calls = (call for call in outcome.calls() if outcome.phase(call) == phase)
+    return Counter(call.member for call in calls if not call.error)
 
 
-def _failed_puts(outcome: Outcome) -> float:
-    return sum(bool(call.error) for call in calls_of(outcome, PUT))
+def _outage_ms(outcome: Outcome) -> float:
+    start, end = outcome.injected_at, outcome.seconds
+    successes = (call.ended for call in outcome.calls() if not call.error)
+    return 1000 * longest_gap([start, *(at for at in successes if start < at < end), end])
 
 
-def _failed_gets(outcome: Outcome) -> float:
-    return sum(bool(call.error) for call in calls_of(outcome, GET))
-
-
-def _bad_share(outcome: Outcome) -> float | None:
-    calls = calls_of(outcome)
-    return _share(sum(map(_is_bad, calls)), len(calls))
-
-
-def _bad_share_during(outcome: Outcome) -> float | None:
-    span = span_of(outcome)
-    calls = [call for call in calls_of(outcome) if span.phase(call) == DOWN]
-    return _share(sum(map(_is_bad, calls)), len(calls))
-
-
-def _failed_share(outcome: Outcome) -> float | None:
-    return _share(int(_failed(outcome)), len(calls_of(outcome)))
-
-
-def _bad_after_detection(outcome: Outcome) -> float:
-    known = outcome.struck + DETECTED_SECONDS
-    calls = calls_of(outcome)
-    return sum(_is_bad(call) for call in calls if known <= call.due < outcome.undone)
-
-
-def _put_gap_ms(outcome: Outcome) -> float:
-    return sums_of(outcome, PUT).longest_gap_ms
+def _degraded_after_detection(outcome: Outcome) -> float:
+    detected = outcome.injected_at + DETECTION_SECONDS
+    return sum(_is_degraded(call) for call in outcome.exposed if call.due >= detected)
 
 
 def _beyond_election_ms(outcome: Outcome) -> float | None:
-    """Return how much longer no put succeeded than there was no leader."""
-    if outcome.led_after is None:
+    if outcome.election_seconds is None:
         return None
-    return _put_gap_ms(outcome) - outcome.led_after * 1000
+    gap_ms = figures(outcome.calls(PUT), outcome.seconds).longest_gap_ms
+    return gap_ms - outcome.election_seconds * 1000
 
 
-def _lost_at(outcome: Outcome) -> float:
-    """Return when the client lost its connection to the victim, or else when the fault began."""
+def _disconnected_at(outcome: Outcome) -> float:
+    """Return when the connection to the faulted member ended, or else when the fault began."""
     return next(
         (
             event.at
             for event in outcome.recording.client_events
             if event.name == "endpoint_disconnected"
-            and event.endpoint == outcome.victim
-            and event.at >= outcome.struck
+            and event.endpoint == outcome.faulted
+            and event.at >= outcome.injected_at
         ),
-        outcome.struck,
+        outcome.injected_at,
     )
 
 
 def _new_pin_ms(outcome: Outcome) -> float | None:
-    """Return how long the policy was without a pin after its connection to the victim ended."""
-    lost_at = _lost_at(outcome)
+    lost_at = _disconnected_at(outcome)
     pinned = [
         event.at
         for event in outcome.recording.client_events
@@ -144,15 +141,12 @@ def _new_pin_ms(outcome: Outcome) -> float | None:
 
 
 def _first_elsewhere_ms(outcome: Outcome) -> float | None:
-    """Return how long the first success on another member took after the connection ended.
-
-    It counts from when the call was due, or from the end of the connection if that was later.
-    """
-    lost_at = _lost_at(outcome)
+    """Time the first success on another member, from the disconnect or from when it was due."""
+    lost_at = _disconnected_at(outcome)
     elsewhere = [
         call
-        for call in calls_of(outcome)
-        if not call.error and call.member != outcome.victim and call.ended > lost_at
+        for call in outcome.calls()
+        if not call.error and call.member != outcome.faulted and call.ended > lost_at
     ]
     if not elsewhere:
         return None
@@ -160,25 +154,18 @@ def _first_elsewhere_ms(outcome: Outcome) -> float | None:
     return (first.ended - max(first.due, lost_at)) * 1000
 
 
-def sample_at(samples: list[Sample], at: float) -> Sample | None:
-    """Return the last sample before a moment."""
-    return next((each for each in reversed(samples) if each.at <= at), None)
+def _connections_at(outcome: Outcome, at: float) -> float | None:
+    samples = reversed(outcome.recording.sockets)
+    return next((sample.total for sample in samples if sample.at <= at), None)
 
 
-def _sockets_before(outcome: Outcome) -> float | None:
-    sample = sample_at(list(outcome.recording.sockets), outcome.struck)
-    return None if sample is None else sample.total
+def _connections_after(outcome: Outcome) -> float | None:
+    at = min(outcome.injected_at + 2 * SWITCH_SECONDS, outcome.recovered_at)
+    return _connections_at(outcome, at)
 
 
-def _sockets_after(outcome: Outcome) -> float | None:
-    at = min(outcome.struck + 2 * SWITCH_SECONDS, outcome.undone)
-    sample = sample_at(list(outcome.recording.sockets), at)
-    return None if sample is None else sample.total
-
-
-def _dialled(outcome: Outcome) -> float:
-    """Count the members that were connected to in the switch away from the victim."""
-    lost_at = _lost_at(outcome)
+def _dialed(outcome: Outcome) -> float:
+    lost_at = _disconnected_at(outcome)
     return len(
         {
             event.endpoint
@@ -188,106 +175,98 @@ def _dialled(outcome: Outcome) -> float:
     )
 
 
-def _unevenness(outcome: Outcome) -> float | None:
-    """Return the calls of the busiest member over those of the idlest, before the fault."""
-    counts = answered_by(calls_of(outcome), span_of(outcome))[BEFORE]
+def _imbalance(outcome: Outcome) -> float | None:
+    counts = responses_by_member(outcome, BEFORE)
     least = min((counts[member] for member in outcome.members), default=0)
     return max(counts.values()) / least if least else None
 
 
-def _answered_by_victim(outcome: Outcome) -> float:
-    counts = answered_by(calls_of(outcome), span_of(outcome))[DOWN]
-    return counts[outcome.victim]
+def retries_by_member(outcome: Outcome) -> Counter[str]:
+    """Count the retries by the member on which the previous attempt failed."""
+    events = outcome.recording.client_events
+    return Counter(event.endpoint for event in events if event.name == "call_retried")
 
 
-def _at_victim(outcome: Outcome) -> float:
-    """Count the calls that the victim got: answered, failed, or retried on another member."""
-    calls = sum(call.member == outcome.victim for call in calls_of(outcome))
-    retried = sum(
-        event.name == "call_retried" and event.endpoint == outcome.victim
-        for event in outcome.recording.client_events
-    )
-    return calls + retried
+def _sent_to_faulted(outcome: Outcome) -> float:
+    ended_there = sum(call.member == outcome.faulted for call in outcome.calls())
+    return ended_there + retries_by_member(outcome)[outcome.faulted]
 
 
-def _retries(outcome: Outcome) -> float:
-    return sum(event.name == "call_retried" for event in outcome.recording.client_events)
-
-
-def _avoided_s(outcome: Outcome) -> float:
-    """Return how long the policy avoided the victim after it was back."""
-    back = outcome.undone
+def _avoided_seconds(outcome: Outcome) -> float:
+    back = outcome.recovered_at
     avoided, since = 0.0, None
-    for each in outcome.recording.endpoint_states:
-        if each.endpoint != outcome.victim:
+    for state in outcome.recording.endpoint_states:
+        if state.endpoint != outcome.faulted:
             continue
         if since is not None:
-            avoided += max(0.0, each.at - max(since, back))
-        since = each.at if each.reason else None
+            avoided += max(0.0, state.at - max(since, back))
+        since = state.at if state.reason else None
     if since is not None:
         avoided += max(0.0, outcome.seconds - max(since, back))
     return avoided
 
 
-def _watch_silence_s(outcome: Outcome) -> float | None:
-    """Return the longest time without an event, from the beginning of the fault."""
-    if not outcome.recording.stored:
+def _watch_silence_seconds(outcome: Outcome) -> float | None:
+    if outcome.recording.watched is None:
         return None
-    moments = [event.at for event in outcome.recording.watched if event.at >= outcome.struck]
-    return longest_gap([outcome.struck, *moments, outcome.seconds])
+    moments = [event.at for event in outcome.recording.watched if event.at >= outcome.injected_at]
+    return longest_gap([outcome.injected_at, *moments, outcome.seconds])
 
 
 def _wrong_events(outcome: Outcome) -> float | None:
-    if not outcome.recording.stored:
-        return None
-    return audit_events(outcome.recording).wrong
+    return None if outcome.recording.watched is None else audit_events(outcome.recording).wrong
 
 
 def _leases_lost(outcome: Outcome) -> float | None:
     lease = outcome.recording.lease
-    return None if not lease.ttl else float(lease.lost_at is not None)
+    return float(lease.lost_at is not None) if lease.ttl else None
 
 
-def _lost_writes(outcome: Outcome) -> float:
-    return audit(outcome.recording).lost
-
-
-def _doubled_writes(outcome: Outcome) -> float:
-    return audit(outcome.recording).twice
-
-
-def _stale_reads(outcome: Outcome) -> float:
-    return audit(outcome.recording).stale_reads
-
-
-FAILED: Final = Measure("failed calls", "", _failed)
-FAILED_PUTS: Final = Measure("failed puts", "", _failed_puts)
-FAILED_GETS: Final = Measure("failed reads", "", _failed_gets)
-FAILED_SHARE: Final = Measure("calls failed", "%", _failed_share)
-BAD_SHARE: Final = Measure("calls failed or slow", "%", _bad_share)
-BAD_SHARE_DURING: Final = Measure("calls failed or slow while it lasts", "%", _bad_share_during)
-BAD_AFTER_DETECTION: Final = Measure(
-    f"calls failed or slow from {DETECTED_SECONDS:g} s on", "", _bad_after_detection
+# The comparison table. Latency includes failed requests: otherwise a policy would look faster the
+# more requests it lets time out.
+FAILURE_RATE: Final = Measure("Failed requests", "%", lambda run: _share(run.exposed, _has_failed))
+P99: Final = Measure(
+    "p99 latency", "ms", lambda run: percentile_ms([call.seconds for call in run.exposed], 99)
 )
-PUT_GAP: Final = Measure("longest time without a put", "ms", _put_gap_ms)
-BEYOND_ELECTION: Final = Measure(
-    "longest time without a put, less the election", "ms", _beyond_election_ms
+OUTAGE: Final = Measure("Longest outage", "ms", _outage_ms)
+
+# The claims
+FAILED: Final = Measure("failed requests", "", _failed(""))
+FAILED_PUTS: Final = Measure("failed puts", "", _failed(PUT))
+FAILED_GETS: Final = Measure("failed gets", "", _failed(GET))
+DEGRADED: Final = Measure(
+    "failed or slow requests", "%", lambda run: _share(run.calls(), _is_degraded)
 )
-FIRST_ELSEWHERE: Final = Measure(
-    "first success on another member, after the connection ended, takes", "ms", _first_elsewhere_ms
+DEGRADED_DURING: Final = Measure(
+    "failed or slow requests during the fault", "%", lambda run: _share(run.exposed, _is_degraded)
 )
-NEW_PIN: Final = Measure("time from the lost connection to a new pin", "ms", _new_pin_ms)
-SOCKETS_BEFORE: Final = Measure("sockets before", "", _sockets_before)
-SOCKETS_AFTER: Final = Measure("sockets 2 s later", "", _sockets_after)
-DIALLED: Final = Measure("members dialled meanwhile", "", _dialled)
-UNEVENNESS: Final = Measure("busiest member / idlest", "", _unevenness)
-ANSWERED_BY_VICTIM: Final = Measure("calls that it answers meanwhile", "", _answered_by_victim)
-AT_VICTIM: Final = Measure("calls that the learner gets", "", _at_victim)
-RETRIES: Final = Measure("retries", "", _retries)
-AVOIDED: Final = Measure("avoided after it is back", "s", _avoided_s)
-WATCH_SILENCE: Final = Measure("longest time without an event", "s", _watch_silence_s)
-WRONG_EVENTS: Final = Measure("events lost, twice or out of order", "", _wrong_events)
-LEASES_LOST: Final = Measure("leases lost", "", _leases_lost)
-LOST_WRITES: Final = Measure("acknowledged writes lost", "", _lost_writes)
-DOUBLED_WRITES: Final = Measure("writes applied twice", "", _doubled_writes)
-STALE_READS: Final = Measure("stale reads", "", _stale_reads)
+DEGRADED_AFTER_DETECTION: Final = Measure(
+    f"failed or slow requests after the first {DETECTION_SECONDS:g} s",
+    "",
+    _degraded_after_detection,
+)
+BEYOND_ELECTION: Final = Measure("write outage minus election time", "ms", _beyond_election_ms)
+FIRST_ELSEWHERE: Final = Measure("first success on another member", "ms", _first_elsewhere_ms)
+NEW_PIN: Final = Measure("time from disconnect to new pin", "ms", _new_pin_ms)
+CONNECTIONS_BEFORE: Final = Measure(
+    "connections before the fault", "", lambda run: _connections_at(run, run.injected_at)
+)
+CONNECTIONS_AFTER: Final = Measure("connections 2 s into the fault", "", _connections_after)
+DIALED: Final = Measure("members dialed during the switch", "", _dialed)
+IMBALANCE: Final = Measure("load of the busiest member relative to the idlest", "", _imbalance)
+SERVED_BY_FAULTED: Final = Measure(
+    "requests served by the faulted member",
+    "",
+    lambda run: responses_by_member(run, DURING)[run.faulted],
+)
+SENT_TO_FAULTED: Final = Measure("requests sent to the learner", "", _sent_to_faulted)
+RETRIES: Final = Measure("retries", "", lambda run: retries_by_member(run).total())
+AVOIDED: Final = Measure("time avoided after recovery", "s", _avoided_seconds)
+WATCH_SILENCE: Final = Measure("longest gap between watch events", "s", _watch_silence_seconds)
+WRONG_EVENTS: Final = Measure("lost, duplicated or reordered events", "", _wrong_events)
+LEASES_LOST: Final = Measure("lost leases", "", _leases_lost)
+LOST_WRITES: Final = Measure("lost writes", "", lambda run: audit_writes(run.recording).lost)
+DUPLICATED_WRITES: Final = Measure(
+    "duplicated writes", "", lambda run: audit_writes(run.recording).twice
+)
+STALE_READS: Final = Measure("stale reads", "", lambda run: run.recording.stale_reads)

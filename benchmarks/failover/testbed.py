@@ -1,33 +1,37 @@
-"""The cluster of a run, with the proxies between it and the clients."""
+"""The cluster of one run, and the proxies between it and the clients."""
 
 from __future__ import annotations
 
 import re
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
-from urllib.error import URLError
-from urllib.request import urlopen
+from typing import Final
+from urllib.request import ProxyHandler, build_opener
 
-from benchmarks.failover.record import Stored
-from etcd_pinwheel import Client, EtcdError
-from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
+from ...client.config import Config
+from ...client.sync.client import Client
+from ...server_stub.local import AnyMember, FaultProxy, LocalCluster
+from .recording import Stored, stored_keys
 
 FOLLOWER, LEADER, LEARNER = "follower", "leader", "learner"
-"""The roles of a member."""
-HEALTHY_SECONDS = 30.0
-POLL_SECONDS = 0.05
-FILL_VALUE = b"f" * (512 * 1024)
+HEALTHY_SECONDS: Final = 30.0
+POLL_SECONDS: Final = 0.05
+BETWEEN_MEMBERS_SECONDS: Final = 0.7
+REQUEST_SECONDS: Final = 60.0
+"""The timeout of the testbed's own requests, which include defragmentation."""
+FILL_VALUE: Final = b"f" * (512 * 1024)
 
 
 @dataclass
 class Testbed:
-    """A cluster, and the member that the fault strikes."""
+    """A cluster and its faulted member."""
 
     cluster: LocalCluster
-    victim: AnyMember
+    faulted: AnyMember
     proxies: Mapping[str, FaultProxy] = field(default_factory=dict)
-    """By the name of the member behind them, if there are any."""
+    """The proxy in front of each member, by name, if the fault needs proxies."""
 
     def endpoint(self, member: AnyMember) -> str:
         """Return the endpoint at which clients reach a member."""
@@ -36,19 +40,21 @@ class Testbed:
 
     @property
     def endpoints(self) -> list[str]:
-        return [self.endpoint(member) for member in self.cluster]
+        """All endpoints. The faulted member is first, so clients that use only one start on it."""
+        members = sorted(self.cluster, key=lambda member: member is not self.faulted)
+        return [self.endpoint(member) for member in members]
 
     def names(self) -> dict[str, str]:
-        """Return the members' names by the ids and endpoints that recordings have."""
-        names = {}
+        """Map the member ids and endpoints that appear in recordings to member names."""
+        names: dict[str, str] = {}
         for member in self.cluster:
             for endpoint in (member.endpoint, self.endpoint(member)):
                 names |= {endpoint: member.name, f"http://{endpoint}": member.name}
-            names[status_of(member).member_id] = member.name
+            names[_status(member).member_id] = member.name
         return names
 
     def wait_until_healthy(self) -> None:
-        """Wait until all members follow one leader; raises ``TimeoutError``."""
+        """Wait until all members follow one leader. Raises TimeoutError."""
         deadline = time.monotonic() + HEALTHY_SECONDS
         while True:
             statuses = self.cluster.statuses(timeout_seconds=1.0)
@@ -56,75 +62,71 @@ class Testbed:
             if len(statuses) == len(self.cluster) and len(leaders) == 1 and 0 not in leaders:
                 return
             if time.monotonic() > deadline:
-                raise TimeoutError(f"not healthy after {HEALTHY_SECONDS} s: {statuses}")
+                raise TimeoutError(f"the cluster was not healthy after {HEALTHY_SECONDS:g} s")
             time.sleep(POLL_SECONDS)
 
-    def defragment(self, member: AnyMember, timeout_seconds: float) -> None:
-        with Client([member.endpoint]) as client:
-            client.maintenance.defragment(member.endpoint, timeout=timeout_seconds)
+    def member_with(self, role: str) -> AnyMember:
+        """Return a member with this role. The learner is the member that was added last."""
+        if role == LEARNER:
+            return self.cluster[-1]
+        leader = self.cluster.wait_for_leader()
+        return leader if role == LEADER else next(m for m in self.cluster if m is not leader)
 
-    def stored(self, prefix: str) -> dict[int, Stored]:
-        """Return the keys that a load has written."""
-        with Client(self.cluster.endpoints, timeout=10.0) as client:
-            found = client.range(prefix, prefix=True, keys_only=True)
-        start = len(prefix)
-        numbered = [kv for kv in found if kv.key[start:].isdigit()]
-        return {int(kv.key[start:]): Stored(kv.version, kv.mod_revision) for kv in numbered}
-
-    def seconds_until_led(self, since: float, patience_seconds: float) -> float | None:
-        """Wait for another leader than the victim; return how long that took since ``since``."""
-        while time.monotonic() - since < patience_seconds:
+    def time_election(self, since: float, timeout_seconds: float) -> float | None:
+        """Return the seconds from ``since`` until another member leads, or None on timeout."""
+        while time.monotonic() - since < timeout_seconds:
             for member in self.cluster:
-                if member is not self.victim and leads(member):
-                    return time.monotonic() - since
+                with suppress(OSError):
+                    if member is not self.faulted and _status(member, 0.5).is_leader:
+                        return time.monotonic() - since
             time.sleep(POLL_SECONDS / 2)
         return None
 
+    def crash_and_start(self) -> None:
+        self.faulted.kill()
+        self.faulted.start()
 
-def member_with(cluster: LocalCluster, role: str) -> AnyMember:
-    """Return a member with a role; the learner is the one that was added last."""
-    if role == LEARNER:
-        return cluster[-1]
-    return next(each for each in cluster if leads(each) is (role == LEADER))
+    def restart_each(self) -> None:
+        for member in self.cluster:
+            member.restart()
+            self.wait_until_healthy()
+            time.sleep(BETWEEN_MEMBERS_SECONDS)
 
+    def defragment_each(self) -> None:
+        with self._client() as client:
+            for member in self.cluster:
+                client.maintenance.defragment(member.endpoint, timeout=REQUEST_SECONDS)
+                time.sleep(BETWEEN_MEMBERS_SECONDS)
 
-def fill(cluster: LocalCluster, megabytes: int) -> None:
-    """Put so much into the store, each key twice, so that there is something to defragment."""
-    with Client(cluster.endpoints, timeout=10.0) as client:
-        for number in range(megabytes * 2):
-            for _attempt in range(3):
-                try:
-                    client.put(f"filling/{number % megabytes}", FILL_VALUE)
-                    break
-                except EtcdError:
-                    continue
+    def fill(self, megabytes: int) -> None:
+        """Write this much data, each key twice, so that defragmentation has work to do."""
+        with self._client() as client:
+            for number in range(megabytes * 2):
+                client.put(f"filling/{number % megabytes}", FILL_VALUE, retry="at_least_once")
+
+    def stored(self, prefix: str) -> dict[int, Stored]:
+        """Return the keys that a worker wrote."""
+        with self._client() as client:
+            return stored_keys(prefix, client.range(prefix, prefix=True, keys_only=True))
+
+    def _client(self) -> Client:
+        # A Config object keeps out ETCD_PINWHEEL_* variables, which are for the user's cluster.
+        return Client(self.cluster.endpoints, config=Config(timeout=REQUEST_SECONDS))
 
 
 @dataclass(frozen=True, slots=True)
-class MemberStatus:
-    """A member's id and role."""
-
+class _Status:
     member_id: str
-    leads: bool
+    is_leader: bool
 
 
-def leads(member: AnyMember) -> bool:
-    """Whether a member says that it is the leader; False if it does not answer."""
-    try:
-        return status_of(member, timeout_seconds=0.5).leads
-    except (URLError, OSError):
-        return False
-
-
-def status_of(member: AnyMember, timeout_seconds: float = 5.0) -> MemberStatus:
-    """Read a member's id and role from its metrics.
-
-    Not by gRPC, which is what is being tested.
-    """
-    with urlopen(f"http://{member.endpoint}/metrics", timeout=timeout_seconds) as answer:
-        metrics = answer.read().decode()
+def _status(member: AnyMember, timeout_seconds: float = 5.0) -> _Status:
+    """Read a member's id and role from its metrics, independently of the client under test."""
+    opener = build_opener(ProxyHandler({}))  # ignores http_proxy
+    with opener.open(f"http://{member.endpoint}/metrics", timeout=timeout_seconds) as response:
+        metrics = response.read().decode()
     member_id = re.search(r'^etcd_server_id\{server_id="(\w+)"\} 1', metrics, re.MULTILINE)
-    leading = re.search(r"^etcd_server_is_leader (\d)", metrics, re.MULTILINE)
-    if member_id is None or leading is None:
-        raise RuntimeError(f"{member.endpoint} has no id and role in /metrics")
-    return MemberStatus(member_id[1], leading[1] == "1")
+    is_leader = re.search(r"^etcd_server_is_leader (\d)", metrics, re.MULTILINE)
+    if member_id is None or is_leader is None:
+        raise RuntimeError(f"{member.endpoint} does not report its id and role in /metrics")
+    return _Status(member_id[1], is_leader[1] == "1")

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 import rich.table
 
 NARROW = 60
-"""The longest first column that is not wrapped, in characters."""
+"""A first column of up to this many characters is not wrapped."""
 
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """Rows under a header; columns of numbers are aligned to the right."""
+    """Rows under a header. Numeric columns are right-aligned."""
 
     title: str
     header: Sequence[str]
@@ -26,7 +26,7 @@ class Table:
         return max((len(row[0]) for row in self.rows), default=0) <= NARROW
 
     def _is_text(self, column: int) -> bool:
-        return not column or any(row[column][:1].isalpha() for row in self.rows)
+        return not column or any(row[column].lstrip("`")[:1].isalpha() for row in self.rows)
 
     def rich(self) -> rich.table.Table:
         table = rich.table.Table(title=self.title, caption=self.note or None, title_justify="left")
@@ -45,4 +45,5 @@ class Table:
     def markdown(self) -> str:
         rules = ["---" if self._is_text(at) else "---:" for at in range(len(self.header))]
         lines = [f"| {' | '.join(cells)} |" for cells in (self.header, rules, *self.rows)]
-        return "\n".join([f"**{self.title}**", "", *lines, *(["", self.note] if self.note else [])])
+        title = self.title and f"**{self.title}**"
+        return "\n\n".join(filter(None, [title, "\n".join(lines), self.note]))

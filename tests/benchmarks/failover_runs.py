@@ -1,58 +1,50 @@
 """Made-up runs of the failover benchmark."""
 
-from __future__ import annotations
-
-from collections.abc import Sequence
-from typing import Any
-
-from benchmarks.failover.record import GET, PUT, Recording
-from benchmarks.failover.run import Outcome
+from etcd_pinwheel.benchmarks.failover.recording import GET, PUT, Recording, Stored
+from etcd_pinwheel.benchmarks.failover.results import Outcome
 from etcd_pinwheel.loadgen.stats import Call
 
 
-def put(
-    number: int, due: float, seconds: float = 0.002, error: str = "", member: str = "m1"
-) -> Call:
+def put(number, due, seconds=0.002, error="", member="m1"):
     return Call(due, due + seconds, error, PUT, number, member)
 
 
-def get(
-    number: int, due: float, seconds: float = 0.002, error: str = "", member: str = "m1"
-) -> Call:
+def get(number, due, seconds=0.002, error="", member="m1"):
     return Call(due, due + seconds, error, GET, number, member)
 
 
 def outcome(
-    calls: Sequence[Call] = (),
+    calls=(),
     *,
-    fault: str = "hang",
-    setting: str = "round_robin",
-    repeat: int = 0,
-    struck: float = 2.0,
-    undone: float = 8.0,
-    seconds: float = 10.0,
-    led_after: float | None = None,
-    **recorded: Any,
-) -> Outcome:
-    """A run in which m1 of three members was struck."""
+    fault="hang",
+    client="round_robin",
+    repeat=0,
+    recovered_at=8.0,
+    seconds=10.0,
+    election_seconds=None,
+    **recorded,
+):
+    """Return a run in which m1 of three members is faulted from 2 s on, with an intact store."""
+    acknowledged = (call.number for call in calls if call.kind == PUT and not call.error)
+    recorded.setdefault("stored", {number: Stored(1, number + 2) for number in acknowledged})
     return Outcome(
         fault=fault,
-        setting=setting,
+        client=client,
         repeat=repeat,
-        struck=struck,
-        undone=undone,
-        victim="m1",
+        injected_at=2.0,
+        recovered_at=recovered_at,
+        seconds=seconds,
+        faulted="m1",
         members=("m1", "m2", "m3"),
         recording=Recording(calls=calls, **recorded),
-        led_after=led_after,
-        seconds=seconds,
+        election_seconds=election_seconds,
     )
 
 
-def steady(count: int, bad: int = 0) -> list[Call]:
-    """Return puts from 2 s to 8 s, of which the first ``bad`` ones fail."""
+def steady(count, bad=0):
+    """Return puts from 2 s to 8 s, of which the first ``bad`` time out on the faulted member."""
     step = 6.0 / count
     return [
-        put(number, 2.0 + number * step, error="TimedOut" if number < bad else "", member="m2")
-        for number in range(count)
+        put(n, 2.0 + n * step, 3.0, "TimedOut") if n < bad else put(n, 2.0 + n * step, member="m2")
+        for n in range(count)
     ]

@@ -6,19 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.failover import measures
-from benchmarks.failover.figures import (
-    AFTER,
-    BEFORE,
-    DOWN,
-    Span,
-    answered_by,
-    audit,
-    audit_events,
-    latencies,
-)
-from benchmarks.failover.measures import Measure
-from benchmarks.failover.record import (
+from etcd_pinwheel.benchmarks.failover import measures
+from etcd_pinwheel.benchmarks.failover.audit import audit_events, audit_writes
+from etcd_pinwheel.benchmarks.failover.measures import Measure, responses_by_member
+from etcd_pinwheel.benchmarks.failover.recording import (
     ClientEvent,
     EndpointState,
     LeaseRecord,
@@ -27,21 +18,25 @@ from benchmarks.failover.record import (
     Stored,
     WatchEvent,
 )
-from benchmarks.failover.run import Outcome
+from etcd_pinwheel.benchmarks.failover.results import PHASES, Outcome
 from etcd_pinwheel.loadgen.stats import figures, longest_gap, percentile_ms
 from tests.benchmarks.failover_runs import get, outcome, put, steady
 
-SPAN = Span(struck=5.0, undone=10.0)
+
+def test_the_comparison_counts_requests_in_flight_when_the_fault_begins() -> None:
+    calls = [put(0, 1.0), put(1, 1.999, 3.0, "TimedOut"), put(2, 5.0), put(3, 9.0, error="x")]
+    assert measures.FAILURE_RATE.of(outcome(calls)) == 50
 
 
-def test_latencies_are_told_apart_by_the_fault() -> None:
-    calls = [put(0, 1.0), put(1, 4.99, 1.5), put(2, 5.0, 3.0, "TimedOut"), put(3, 10.0)]
-    found = latencies(calls, SPAN)
-    assert found[BEFORE].p50_ms == pytest.approx(2.0)
-    assert found[BEFORE].p99_ms == pytest.approx(1500.0)
-    assert found[BEFORE].max_ms == pytest.approx(1500.0)
-    assert found[DOWN].p50_ms is None
-    assert found[AFTER].p99_ms == pytest.approx(2.0)
+def test_a_policy_does_not_look_faster_by_failing() -> None:
+    assert measures.P99.of(outcome(steady(300, 100))) == pytest.approx(3000)
+    assert measures.P99.of(outcome(steady(300, 1))) == pytest.approx(2)
+
+
+def test_an_outage_is_measured_from_the_fault_to_the_end_of_the_load() -> None:
+    assert measures.OUTAGE.of(outcome([put(0, 0.0), put(1, 7.0, 9.0)])) == 8000
+    calls = [put(0, 2.0, 0.5), put(1, 3.0, error="x"), put(2, 7.0, 0.0), put(3, 9.0)]
+    assert measures.OUTAGE.of(outcome(calls)) == 4500
 
 
 def test_a_gap_is_between_successes_in_order_of_time() -> None:
@@ -72,7 +67,7 @@ def test_the_audit_finds_what_was_lost_doubled_and_missed() -> None:
         put(3, 0.3, error="TimedOut"),
     ]
     stored = {0: Stored(2, 10), 2: Stored(1, 11)}
-    found = audit(Recording(calls, stored=stored, stale_reads=1))
+    found = audit_writes(Recording(calls, stored=stored, stale_reads=1))
     assert found.acknowledged == 2
     assert found.lost == 1
     assert found.twice == 1
@@ -90,10 +85,8 @@ def test_events_are_compared_with_the_store() -> None:
 
 def test_members_are_counted_by_the_calls_they_answered() -> None:
     calls = [put(0, 1.0, member="a"), put(1, 6.0, member="b"), put(2, 6.0, error="x", member="a")]
-    counts = answered_by(calls, SPAN)
-    assert counts[BEFORE] == {"a": 1}
-    assert counts[DOWN] == {"b": 1}
-    assert counts[AFTER] == {}
+    run = outcome(calls)
+    assert [responses_by_member(run, phase) for phase in PHASES] == [{"a": 1}, {"b": 1}, {}]
 
 
 def test_a_recording_survives_its_file(tmp_path: Path) -> None:
@@ -150,12 +143,12 @@ SWITCH = [
         (measures.FAILED, outcome([put(0, 1.0), get(0, 3.0, error="x")]), 1),
         (measures.FAILED_PUTS, outcome([put(0, 1.0), get(0, 3.0, error="x")]), 0),
         (measures.FAILED_GETS, outcome([put(0, 1.0), get(0, 3.0, error="x")]), 1),
-        (measures.BAD_SHARE, outcome([put(0, 1.0, 0.3), put(1, 1.0), put(2, 3.0)]), 100 / 3),
-        (measures.BAD_SHARE_DURING, outcome([put(0, 1.0, 0.3), put(1, 3.0)]), 0),
-        (measures.BAD_SHARE_DURING, outcome(steady(100, 33)), 33),
-        (measures.BAD_AFTER_DETECTION, outcome([put(0, 3.9, error="x")]), 0),
-        (measures.BAD_AFTER_DETECTION, outcome([put(0, 4.1, error="x"), put(1, 5.0, 0.3)]), 2),
-        (measures.BEYOND_ELECTION, outcome([put(0, 5.0, 0.0)], led_after=1.5), 3500),
+        (measures.DEGRADED, outcome([put(0, 1.0, 0.3), put(1, 1.0), put(2, 3.0)]), 100 / 3),
+        (measures.DEGRADED_DURING, outcome([put(0, 1.0, 0.3), put(1, 3.0)]), 0),
+        (measures.DEGRADED_DURING, outcome(steady(100, 33)), 33),
+        (measures.DEGRADED_AFTER_DETECTION, outcome([put(0, 3.9, error="x")]), 0),
+        (measures.DEGRADED_AFTER_DETECTION, outcome([put(0, 4.1, error="x"), put(1, 5.0, 0.3)]), 2),
+        (measures.BEYOND_ELECTION, outcome([put(0, 5.0, 0.0)], election_seconds=1.5), 3500),
         (measures.BEYOND_ELECTION, outcome([put(0, 5.0)]), None),
         (
             measures.FIRST_ELSEWHERE,
@@ -174,14 +167,14 @@ SWITCH = [
         ),
         (measures.NEW_PIN, outcome(client_events=SWITCH), 250),
         (measures.NEW_PIN, outcome(client_events=SWITCH[:3]), None),
-        (measures.DIALLED, outcome(client_events=SWITCH), 2),
-        (measures.SOCKETS_BEFORE, outcome(sockets=[Sample(0, {"m1": 1}), Sample(3, {})]), 1),
-        (measures.SOCKETS_AFTER, outcome(sockets=[Sample(0, {"m1": 1}), Sample(3, {})]), 0),
-        (measures.SOCKETS_BEFORE, outcome(), None),
+        (measures.DIALED, outcome(client_events=SWITCH), 2),
+        (measures.CONNECTIONS_BEFORE, outcome(sockets=[Sample(0, {"m1": 1}), Sample(3, {})]), 1),
+        (measures.CONNECTIONS_AFTER, outcome(sockets=[Sample(0, {"m1": 1}), Sample(3, {})]), 0),
+        (measures.CONNECTIONS_BEFORE, outcome(), None),
         (measures.AVOIDED, outcome(endpoint_states=STATES), 1.0),
         (measures.AVOIDED, outcome(endpoint_states=STATES[:2]), 2.0),
         (measures.AVOIDED, outcome(endpoint_states=STATES[:1]), 0.0),
-        (measures.WATCH_SILENCE, outcome(stored={0: Stored(1, 1)}), 8.0),
+        (measures.WATCH_SILENCE, outcome(watched=[]), 8.0),
         (
             measures.WATCH_SILENCE,
             outcome(stored={0: Stored(1, 1)}, watched=[WatchEvent(8.5, 0, 1)]),
@@ -190,10 +183,10 @@ SWITCH = [
         (measures.WRONG_EVENTS, outcome(), None),
         (measures.LEASES_LOST, outcome(lease=LeaseRecord(5, 7.0, "unanswered")), 1),
         (measures.LEASES_LOST, outcome(lease=LeaseRecord(5)), 0),
-        (measures.LEASES_LOST, outcome(lease=LeaseRecord(reason="not granted")), None),
+        (measures.LEASES_LOST, outcome(lease=LeaseRecord()), None),
         (measures.RETRIES, outcome(client_events=[ClientEvent(1, "call_retried", "m1")] * 3), 3),
         (
-            measures.AT_VICTIM,
+            measures.SENT_TO_FAULTED,
             outcome(
                 [put(0, 1.0, member="m1")], client_events=[ClientEvent(1, "call_retried", "m1")]
             ),
@@ -207,22 +200,37 @@ def test_what_is_measured(measure: Measure, run: Outcome, value: float | None) -
 
 def test_load_is_even_if_all_members_answer_as_many_calls() -> None:
     calls = [put(number, 0.5, member=f"m{number % 3 + 1}") for number in range(30)]
-    assert measures.UNEVENNESS.of(outcome(calls)) == 1.0
+    assert measures.IMBALANCE.of(outcome(calls)) == 1.0
     more = [put(number, 0.5, member="m2") for number in range(10)]
-    assert measures.UNEVENNESS.of(outcome([*calls, *more])) == 2.0
-    assert measures.UNEVENNESS.of(outcome(more)) is None
+    assert measures.IMBALANCE.of(outcome([*calls, *more])) == 2.0
+    assert measures.IMBALANCE.of(outcome(more)) is None
 
 
 @pytest.mark.parametrize(
     ("measure", "value", "text"),
     [
         (measures.FAILED, 3.0, "3"),
-        (measures.BAD_SHARE, 33.4, "33 %"),
-        (measures.BAD_SHARE, 0.25, "0.2 %"),
-        (measures.PUT_GAP, 1234.0, "1.23 s"),
-        (measures.PUT_GAP, 20.0, "20 ms"),
+        (measures.DEGRADED, 33.4, "33%"),
+        (measures.DEGRADED, 0.25, "0.2%"),
+        (measures.DEGRADED, 0.01, "<0.1%"),
+        (measures.DEGRADED, 99.7, "99.7%"),
+        (measures.OUTAGE, 1234.0, "1.2 s"),
+        (measures.OUTAGE, 20.0, "20 ms"),
         (measures.AVOIDED, 1.24, "1.2 s"),
     ],
 )
 def test_values_are_written_in_their_unit(measure: Measure, value: float, text: str) -> None:
     assert measure.text(value) == text
+
+
+@pytest.mark.parametrize(
+    ("values", "text"),
+    [
+        ([], "-"),
+        ([5, 5], "5 ms"),
+        ([3, 4, 12], "4 ms (3–12 ms)"),
+        ([3, 4, 1200], "4 ms (3 ms–1.2 s)"),
+    ],
+)
+def test_a_range_is_shown_if_the_repeats_differ(values: list[float], text: str) -> None:
+    assert measures.P99.median_and_range(values) == text

@@ -1,8 +1,7 @@
-"""The load through another project's client: puts only, in that client's environment.
+"""The failover benchmark's worker for other Python clients: open-loop puts.
 
-``python -m benchmarks.failover.peer_load CLIENT JOB.json``; ``job.py`` has the protocol with the
-parent. Of our package it imports only what needs no other library. Each client is used as its
-documentation shows, with a deadline for every call and, if it has that, failover between endpoints.
+Usage: ``python -m benchmarks.other_clients.worker CLIENT JOB.json``, in that client's environment.
+Each client is used as its documentation shows, with a timeout and, if it has one, its failover.
 """
 
 from __future__ import annotations
@@ -15,16 +14,15 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-from benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, Job
-from benchmarks.failover.record import PUT, Recording
+from etcd_pinwheel.benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, VALUE, Job
+from etcd_pinwheel.benchmarks.failover.recording import PUT, Recording
 from etcd_pinwheel.loadgen.open_loop import OpenLoop
 
-VALUE = b"v" * 64
-DEADLINE_SECONDS = 3.0
+TIMEOUT_SECONDS = 3.0
 LONGEST_SECONDS = 20.0
-"""For calls of a client that does not keep its own deadline."""
+"""The limit for a client that does not enforce its own timeout."""
 THREADS = 1000
-"""One for each call under way, for a client that blocks."""
+"""One for each request in flight, for a blocking client."""
 
 Put = Callable[[str], Awaitable[object]]
 
@@ -35,7 +33,7 @@ async def python_etcd3(endpoints: list[str]) -> AsyncIterator[Put]:
 
     split = [endpoint.rpartition(":") for endpoint in endpoints]
     known = [Endpoint(host, int(port), secure=False) for host, _, port in split]
-    etcd = MultiEndpointEtcd3Client(known, timeout=DEADLINE_SECONDS, failover=True)
+    etcd = MultiEndpointEtcd3Client(known, timeout=TIMEOUT_SECONDS, failover=True)
     etcd._current_endpoint_label = known[0].netloc  # else one at random
     loop = asyncio.get_running_loop()
     with ThreadPoolExecutor(THREADS) as pool:
@@ -49,17 +47,17 @@ async def etcd3aio(endpoints: list[str]) -> AsyncIterator[Put]:
 
     async with Etcd3Client(endpoints) as etcd:
         kv: Any = etcd.kv
-        yield lambda key: kv.put(key.encode(), VALUE, timeout=DEADLINE_SECONDS)
+        yield lambda key: kv.put(key.encode(), VALUE, timeout=TIMEOUT_SECONDS)
 
 
 @asynccontextmanager
 async def etcd_client_py(endpoints: list[str]) -> AsyncIterator[Put]:
     from etcd_client import Client, ConnectOptions  # type: ignore[import-not-found]
 
-    options = ConnectOptions().with_timeout(DEADLINE_SECONDS)
+    options = ConnectOptions().with_timeout(TIMEOUT_SECONDS)
     client = Client([f"http://{endpoint}" for endpoint in endpoints], options)
     async with client.connect() as etcd:
-        yield lambda key: asyncio.wait_for(etcd.put(key.encode(), VALUE), DEADLINE_SECONDS)
+        yield lambda key: asyncio.wait_for(etcd.put(key.encode(), VALUE), TIMEOUT_SECONDS)
 
 
 @asynccontextmanager
@@ -67,7 +65,7 @@ async def aetcd(endpoints: list[str]) -> AsyncIterator[Put]:
     import aetcd  # type: ignore[import-not-found]
 
     host, _, port = endpoints[0].rpartition(":")  # it takes only one
-    async with aetcd.Client(host, int(port), timeout=DEADLINE_SECONDS) as etcd:
+    async with aetcd.Client(host, int(port), timeout=TIMEOUT_SECONDS) as etcd:
         yield lambda key: etcd.put(key.encode(), VALUE)
 
 
@@ -80,10 +78,10 @@ CLIENTS = {
 
 
 async def main(client: str, job: Job) -> None:
-    asking = asyncio.get_running_loop()
+    loop = asyncio.get_running_loop()
 
     async def received() -> list[str]:
-        return (await asking.run_in_executor(None, sys.stdin.readline)).split()
+        return (await loop.run_in_executor(None, sys.stdin.readline)).split()
 
     async with CLIENTS[client](list(job.endpoints)) as put:
 

@@ -1,32 +1,38 @@
-"""What a load saw: its calls and streams, and the store afterwards. One process writes it, another
-reads it."""
+"""What a worker recorded, in the form that it hands to its parent.
+
+Times are in seconds since the load began. Other clients' environments import this module, so it
+needs only the standard library.
+"""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from etcd_pinwheel.loadgen.stats import Call
+from ...loadgen.stats import Call
+
+if TYPE_CHECKING:
+    from ...client.results import KeyValue
 
 PUT, GET = "put", "get"
-"""The kinds of calls."""
 
 
 @dataclass(frozen=True, slots=True)
 class WatchEvent:
-    """One event of the watch."""
+    """An event that the watch delivered."""
 
     at: float
     number: int
-    """Of the put that made it."""
+    """The number of the put that caused it."""
     revision: int
 
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """What was counted at a moment, by member; only changes are kept."""
+    """The number of TCP connections to each member, from this time on."""
 
     at: float
     counts: Mapping[str, int]
@@ -38,7 +44,7 @@ class Sample:
 
 @dataclass(frozen=True, slots=True)
 class ClientEvent:
-    """A structlog event of the client."""
+    """A log event of the client."""
 
     at: float
     name: str
@@ -47,68 +53,75 @@ class ClientEvent:
 
 @dataclass(frozen=True, slots=True)
 class EndpointState:
-    """The state of an endpoint from then on, as the client's balancer has it."""
+    """The balancer's view of an endpoint, from this time on."""
 
     at: float
     endpoint: str
     pinned: bool
     eligible: bool
     reason: str
-    """Why it gets no calls; empty: it does."""
+    """Why it gets no requests, or empty if it gets them."""
 
 
 @dataclass(frozen=True, slots=True)
 class LeaseRecord:
-    """The lease that was kept alive, and whether it was lost."""
+    """The lease that the client kept alive."""
 
     ttl: int = 0
-    """In seconds; 0: it was not granted."""
+    """In seconds, or 0 if the client had no lease."""
     lost_at: float | None = None
     reason: str = ""
-    """Why it was lost, or not granted."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """One of the load's keys, in the store at the end."""
+    """A key as the store had it at the end."""
 
     version: int
     revision: int
 
 
+def stored_keys(prefix: str, kvs: Iterable[KeyValue]) -> dict[int, Stored]:
+    """Index a worker's keys by the number of the put that wrote them."""
+    numbered = ((kv.key[len(prefix) :], kv) for kv in kvs)
+    return {int(n): Stored(kv.version, kv.mod_revision) for n, kv in numbered if n.isdigit()}
+
+
 @dataclass(frozen=True, slots=True)
 class Recording:
-    """Everything that one load recorded."""
+    """Everything that one worker recorded."""
 
     calls: Sequence[Call] = ()
     began: float = 0.0
-    """On the clock of ``time.monotonic()``, which all processes of a machine share."""
+    """On the monotonic clock, which all processes of a machine share."""
     stored: Mapping[int, Stored] = field(default_factory=dict)
-    """By the number of the put."""
-    watched: Sequence[WatchEvent] = ()
+    """The keys in the store, by put number."""
+    watched: Sequence[WatchEvent] | None = None
+    """None if the client had no watch."""
     watch_error: str = ""
-    """Why there was no watch, or why it ended."""
+    """Why the watch ended early."""
     lease: LeaseRecord = LeaseRecord()
     sockets: Sequence[Sample] = ()
-    """TCP connections of the load's process, by the port or name that they lead to."""
     client_events: Sequence[ClientEvent] = ()
     endpoint_states: Sequence[EndpointState] = ()
     stale_reads: int = 0
-    """Reads that missed a write acknowledged before they began."""
+    """Gets that missed a put which was acknowledged before they began."""
     latest_start: float = 0.0
-    """How late a call started, at most: then the machine was too busy, not the cluster."""
+    """The longest delay in starting a request. It is high if the worker was short of CPU."""
 
     def save(self, path: Path) -> None:
         path.write_text(json.dumps(asdict(self)))
 
     @classmethod
     def load(cls, path: Path) -> Recording:
-        fields = json.loads(path.read_text())
+        """Read a saved recording. Other projects' workers save only some of the fields."""
+        fields = asdict(cls()) | json.loads(path.read_text())
+        watched = fields["watched"]
         return cls(
             calls=[Call(**call) for call in fields["calls"]],
             began=fields["began"],
             stored={int(number): Stored(**each) for number, each in fields["stored"].items()},
-            watched=[WatchEvent(**event) for event in fields["watched"]],
+            watched=None if watched is None else [WatchEvent(**event) for event in watched],
             watch_error=fields["watch_error"],
             lease=LeaseRecord(**fields["lease"]),
             sockets=[Sample(**sample) for sample in fields["sockets"]],
@@ -119,7 +132,7 @@ class Recording:
         )
 
     def renamed(self, name: Callable[[str], str]) -> Recording:
-        """Return a copy with members by their names, not by ids and addresses."""
+        """Return a copy that refers to members by name instead of by id or address."""
         return replace(
             self,
             calls=[replace(call, member=name(call.member)) for call in self.calls],

@@ -1,0 +1,125 @@
+"""The clients that a run compares: balancing policies with their settings."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, fields, replace
+from random import Random
+from typing import Any, Final
+
+from ...client.balancing import policy_of
+from ...client.config import Config, settle
+from ...client.endpoints import PathLike
+from ...client.errors import ConfigError
+
+TIMEOUT_SECONDS: Final = 3.0
+MAX_TIMEOUT_SECONDS: Final = 300.0
+"""A run waits for its last request, so a longer timeout would look like a hang."""
+PING_SECONDS: Final = 5.0
+"""The shortest keepalive interval that etcd tolerates."""
+PING_TIMEOUT_SECONDS: Final = 2.0
+
+_PINGS: Final = {"keepalive_time": PING_SECONDS, "keepalive_timeout": PING_TIMEOUT_SECONDS}
+# The timeout also applies to the pings that probe a silent member, so it has to be disabled too.
+_NO_PINGS: Final = {"keepalive_time": 1e6, "keepalive_timeout": 1e6}
+_CLUSTER_SETTINGS: Final = frozenset(
+    {
+        *("endpoints", "discovery_srv", "discovery_srv_name", "srv_resolver", "sync_interval"),
+        *("username", "password", "token", "ca", "cert", "key", "server_name", "proxy"),
+    }
+)
+"""Settings that describe the user's cluster. The benchmark connects only to its own."""
+
+
+@dataclass(frozen=True, eq=False)
+class ClientSpec:
+    """One client in a run."""
+
+    name: str
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    """Keyword arguments for ``Config``, except the endpoints."""
+    require_leader: bool = False
+    """Whether its watch leaves a member that has no leader. In clientv3 that is opt-in."""
+    reads: bool = True
+    """Whether it sends gets as well as puts."""
+    is_configured: bool = False
+    """Whether the user's configuration selects this policy."""
+    command: Sequence[str] = ()
+    """The worker command, if this is another project's client."""
+
+    @property
+    def timeout_seconds(self) -> float:
+        return float(self.settings.get("timeout", TIMEOUT_SECONDS))
+
+    @property
+    def pins(self) -> bool:
+        return self.settings.get("balancer") in ("pinned_multi", "pinned_single")
+
+
+def _preset(policy: str, *, pings: bool, require_leader: bool = False) -> ClientSpec:
+    settings = {"balancer": policy, "timeout": TIMEOUT_SECONDS, **(_PINGS if pings else _NO_PINGS)}
+    return ClientSpec(policy, settings, require_leader)
+
+
+# The three historical policies ping only if the clientv3 generation that they model relied on it.
+PINNED_MULTI: Final = _preset("pinned_multi", pings=False)
+PINNED_SINGLE: Final = _preset("pinned_single", pings=True)
+ROUND_ROBIN: Final = _preset("round_robin", pings=False)
+HEALTH_AWARE: Final = _preset("health_aware", pings=True, require_leader=True)
+EXACTLY_ONCE: Final = replace(
+    HEALTH_AWARE, name="exactly_once", settings={**HEALTH_AWARE.settings, "retry": "exactly_once"}
+)
+
+POLICIES: Final = (PINNED_MULTI, PINNED_SINGLE, ROUND_ROBIN, HEALTH_AWARE)
+PRESETS: Final = (*POLICIES, EXACTLY_ONCE)
+BY_NAME: Final = {preset.name: preset for preset in PRESETS}
+
+
+def named(name: str) -> ClientSpec:
+    """Return a preset, or a custom policy with ``health_aware``'s settings.
+
+    Raises:
+        ConfigError: There is no such policy, or it cannot be built without options.
+    """
+    if name in BY_NAME:
+        return BY_NAME[name]
+    policy_of(name).build(Random(), {})
+    return _preset(name, pings=True, require_leader=True)
+
+
+def from_file(path: PathLike, names: Sequence[str]) -> list[ClientSpec]:
+    """Return clients that have the user's settings and differ only in their policy.
+
+    Args:
+        path: A client configuration file. Environment variables override it, as in any client.
+        names: The policies to run. If empty, the built-in ones and the configured one.
+
+    Raises:
+        ConfigError: The file, a policy or its options are invalid.
+    """
+    selected = selected_policy(path)
+    clients = []
+    for name in names or dict.fromkeys([*(policy.name for policy in POLICIES), selected]):
+        overrides = {"balancer": name}
+        if name == EXACTLY_ONCE.name:
+            overrides = {"balancer": HEALTH_AWARE.name, "retry": "exactly_once"}
+        config = _read(path, **overrides)
+        policy_of(config.balancer).build(Random(), config.balancer_options)
+        if config.timeout > MAX_TIMEOUT_SECONDS:
+            limit = f"must be at most {MAX_TIMEOUT_SECONDS:g} s for the benchmark"
+            raise ConfigError("timeout", f"{limit}; got {config.timeout:g}")
+        portable = (each.name for each in fields(Config) if each.name not in _CLUSTER_SETTINGS)
+        settings = {setting: getattr(config, setting) for setting in portable}
+        clients.append(ClientSpec(name, settings, True, is_configured=name == selected))
+    return clients
+
+
+def selected_policy(path: PathLike) -> str:
+    """Return the name of the policy that a configuration file, or the environment, selects."""
+    return str(_read(path).balancer)
+
+
+def _read(path: PathLike, **overrides: str) -> Config:
+    # The credentials are not used, so a password that only production provides may be missing.
+    no_login = dict.fromkeys(("username", "password", "token", "cert", "key"))
+    return settle(file=path, arguments={**no_login, **overrides})

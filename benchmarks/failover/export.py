@@ -1,0 +1,116 @@
+"""The raw results as JSON, down to single requests. Scripts read it, so field names are stable."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+from typing import Any, Final
+
+from ...loadgen.stats import figures, percentile_ms
+from .audit import audit_events, audit_writes
+from .comparison import measured
+from .measures import FAILURE_RATE, OUTAGE, P99, responses_by_member
+from .plan import Plan
+from .recording import GET, PUT
+from .results import PHASES, Outcome, Results
+from .verdicts import Finding
+
+CALL_COLUMNS: Final = ("operation", "due_ms", "took_ms", "error", "member")
+
+
+def as_json(
+    plan: Plan, results: Results, found: Sequence[Finding], machine: Mapping[str, str]
+) -> dict[str, Any]:
+    """Return everything that was recorded, as JSON-serializable data."""
+    return {
+        "machine": machine,
+        "server": plan.server,
+        "repeats": plan.repeats,
+        "every_ms": plan.every_ms,
+        "clients": {client.name: client.settings for client in plan.clients},
+        "comparison": [
+            {
+                "fault": fault.name,
+                "policy": client.name,
+                "failed_percent": FAILURE_RATE.values(outcomes),
+                "p99_ms": P99.values(outcomes),
+                "longest_outage_ms": OUTAGE.values(outcomes),
+            }
+            for fault, by_client in measured(plan, results)
+            for client, outcomes in by_client.items()
+            if fault.has_requests
+        ],
+        "claims": [_finding(each) for each in found],
+        "missing": [
+            {"fault": run.fault, "setting": run.client, "repeat": run.repeat, "reason": run.reason}
+            for run in results.missing
+        ],
+        "call_columns": CALL_COLUMNS,
+        "runs": [_outcome(outcome) for outcome in results.outcomes],
+    }
+
+
+def _finding(finding: Finding) -> dict[str, Any]:
+    return {
+        "claim": finding.claim.number,
+        "text": finding.claim.text,
+        "where": finding.check.scenario,
+        "faults": [fault.name for fault in finding.check.faults],
+        "measure": finding.check.measure.name,
+        "unit": finding.check.measure.unit,
+        "policy": finding.client.name,
+        "expected": finding.expectation.text if finding.expectation else None,
+        "values": finding.values,
+        "verdict": finding.verdict.value,
+    }
+
+
+def _outcome(outcome: Outcome) -> dict[str, Any]:
+    recording = outcome.recording
+    return {
+        "fault": outcome.fault,
+        "policy": outcome.client,
+        "repeat": outcome.repeat,
+        "struck": outcome.injected_at,
+        "undone": outcome.recovered_at,
+        "seconds": outcome.seconds,
+        "victim": outcome.faulted,
+        "led_after": outcome.election_seconds,
+        "latest_start": recording.latest_start,
+        "operations": {kind: _operation(outcome, kind) for kind in (PUT, GET)},
+        "answered": {phase: responses_by_member(outcome, phase) for phase in PHASES},
+        "audit": asdict(audit_writes(recording)),
+        "events": asdict(audit_events(recording)),
+        "watch_error": recording.watch_error,
+        "lease": asdict(recording.lease),
+        "sockets": [[round(each.at, 3), dict(each.counts)] for each in recording.sockets],
+        "client_events": [
+            [round(each.at, 4), each.name, each.endpoint] for each in recording.client_events
+        ],
+        "endpoint_states": [
+            [round(each.at, 3), each.endpoint, each.pinned, each.eligible, each.reason]
+            for each in recording.endpoint_states
+        ],
+        "calls": [
+            [
+                call.kind,
+                round(call.due * 1000),
+                round(call.seconds * 1000, 1),
+                call.error,
+                call.member,
+            ]
+            for call in recording.calls
+        ],
+        "watched": [round(event.at, 3) for event in recording.watched or ()],
+    }
+
+
+def _operation(outcome: Outcome, kind: str) -> dict[str, Any]:
+    """Summarize the puts or the gets. These latencies are of successful requests only."""
+    calls = outcome.calls(kind)
+    latency = {}
+    for phase in PHASES:
+        took = [call.seconds for call in calls if not call.error and outcome.phase(call) == phase]
+        percentiles = {"p50_ms": 50, "p99_ms": 99, "max_ms": 100}
+        latency[phase] = {name: percentile_ms(took, rank) for name, rank in percentiles.items()}
+    return {**asdict(figures(calls, outcome.seconds)), "latency": latency}

@@ -1,0 +1,77 @@
+"""The results of a benchmark: one outcome per fault, client and repeat."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from ...loadgen.stats import Call
+from .recording import Recording
+
+BEFORE, DURING, AFTER = "before", "during", "after"
+PHASES: Final = (BEFORE, DURING, AFTER)
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """What one client recorded in one run. Times are in seconds since the load began."""
+
+    fault: str
+    client: str
+    repeat: int
+    injected_at: float
+    recovered_at: float
+    """When the fault was removed, or the end of the load if it outlasted the load."""
+    seconds: float
+    """The duration of the load."""
+    faulted: str
+    """The name of the faulted member."""
+    members: Sequence[str]
+    recording: Recording
+    election_seconds: float | None = None
+    """How long it took to elect a new leader, if the faulted member was the leader."""
+
+    def calls(self, kind: str = "") -> list[Call]:
+        """Return the requests of one kind, or all of them."""
+        return [call for call in self.recording.calls if not kind or call.kind == kind]
+
+    def phase(self, call: Call) -> str:
+        """Return the phase in which a request was due."""
+        if call.due < self.injected_at:
+            return BEFORE
+        return DURING if call.due < self.recovered_at else AFTER
+
+    @property
+    def exposed(self) -> list[Call]:
+        """The requests that were in flight when the fault began, or due while it lasted."""
+        return [
+            call
+            for call in self.recording.calls
+            if call.ended > self.injected_at and call.due < self.recovered_at
+        ]
+
+
+@dataclass(frozen=True, slots=True)
+class Missing:
+    """A client that could not be measured in one run."""
+
+    fault: str
+    client: str
+    repeat: int
+    reason: str
+
+
+@dataclass
+class Results:
+    """Everything that has been measured so far."""
+
+    outcomes: list[Outcome] = field(default_factory=list)
+    missing: list[Missing] = field(default_factory=list)
+
+    def of(self, fault: str, client: str) -> list[Outcome]:
+        return [each for each in self.outcomes if (each.fault, each.client) == (fault, client)]
+
+    def add(self, other: Results) -> None:
+        self.outcomes += other.outcomes
+        self.missing += other.missing

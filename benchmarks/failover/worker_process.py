@@ -1,0 +1,122 @@
+"""The parent's handle on a worker process."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import threading
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from .clients import ClientSpec
+from .job import AUDIT, BEGIN, DONE, READY, STOP, Job
+from .recording import Recording
+
+START_SECONDS: Final = 60.0
+GRACE_SECONDS: Final = 25.0
+"""How long a worker may overrun its load and the last request's timeout before it is killed."""
+AUDIT_SECONDS: Final = 60.0
+# -P keeps the working directory off sys.path, where a file could shadow a library.
+_COMMAND: Final = (sys.executable, "-P", "-m", f"{__package__}.worker")
+
+
+class WorkerFailed(Exception):
+    """A client could not be measured."""
+
+
+class WorkerProcess:
+    """A running worker.
+
+    A worker that fails must not end the run for the others, so only :meth:`recording` raises.
+    """
+
+    def __init__(self, client: ClientSpec, job: Job, directory: Path) -> None:
+        self.client = client
+        self.job = replace(job, recording=str(directory / "recording.json"))
+        self._failure = ""
+        self._stderr = directory / "stderr"
+        self.job.save(directory / "job.json")
+        with self._stderr.open("w") as stderr:
+            self._process = subprocess.Popen(
+                [*(client.command or _COMMAND), str(directory / "job.json")],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=stderr,
+                text=True,
+            )
+
+    def wait_until_ready(self) -> None:
+        self._expect(READY, START_SECONDS, "while connecting")
+
+    def begin(self, at: float) -> None:
+        """Start the load at a time on the monotonic clock."""
+        self._send(f"{BEGIN} {at!r}")
+
+    def stop(self) -> None:
+        """End the load early."""
+        self._send(STOP)
+
+    def wait_until_done(self) -> None:
+        """Wait until the last request has finished."""
+        seconds = self.job.seconds + self.client.timeout_seconds + GRACE_SECONDS
+        self._expect(DONE, seconds, "under load")
+
+    def audit(self) -> None:
+        """Let the worker read its keys back, now that all members are healthy."""
+        self._send(AUDIT)
+
+    def recording(self) -> Recording:
+        """Wait for the worker to exit, and return its recording. Raises WorkerFailed."""
+        try:
+            if code := self._process.wait(AUDIT_SECONDS):
+                self._fail(f"exited with code {code}")
+        except subprocess.TimeoutExpired:
+            self._fail("hung during the audit")
+        if self._failure:
+            raise WorkerFailed(self._failure)
+        return Recording.load(Path(self.job.recording))
+
+    def close(self) -> None:
+        """Kill the worker if it is still running."""
+        self._process.kill()
+        self._process.wait()
+        for stream in (self._process.stdin, self._process.stdout):
+            if stream is not None:
+                with suppress(OSError):
+                    stream.close()
+
+    def _send(self, line: str) -> None:
+        assert self._process.stdin is not None
+        try:
+            self._process.stdin.write(line + "\n")
+            self._process.stdin.flush()
+        except OSError:
+            self._fail("exited early")
+
+    def _expect(self, word: str, seconds: float, when: str) -> None:
+        assert self._process.stdout is not None
+        hung = threading.Event()
+
+        def kill() -> None:
+            hung.set()
+            self._process.kill()
+
+        watchdog = threading.Timer(seconds, kill)
+        watchdog.daemon = True
+        watchdog.start()
+        try:
+            line = self._process.stdout.readline().strip()
+        finally:
+            watchdog.cancel()
+        if line != word:
+            self._fail(f"{'hung' if hung.is_set() else 'exited'} {when}")
+
+    def _fail(self, what: str) -> None:
+        if self._failure:
+            return
+        self._process.kill()
+        self._process.wait()
+        lines = self._stderr.read_text(errors="replace").strip().splitlines()
+        self._failure = f"the client {what}" + (f": {lines[-1]}" if lines else "")

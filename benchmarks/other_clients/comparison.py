@@ -1,0 +1,59 @@
+"""The plan that runs other projects' clients next to this one, under the same fault."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from benchmarks import peers
+from benchmarks.peers import Peer, PeerUnavailable
+from benchmarks.real_etcd import BUILT
+from benchmarks.report import ROOT
+from etcd_pinwheel.benchmarks.failover.clients import (
+    EXACTLY_ONCE,
+    HEALTH_AWARE,
+    ROUND_ROBIN,
+    ClientSpec,
+)
+from etcd_pinwheel.benchmarks.failover.plan import Plan
+
+PEERS: Final = (peers.ETCD3AIO, peers.ETCD_CLIENT_PY, peers.PYTHON_ETCD3_MASTER, peers.AETCD)
+GO_CLIENT: Final = f"go.etcd.io/etcd/client/v3 {BUILT['3.7']}"
+OWN: Final = (HEALTH_AWARE, EXACTLY_ONCE, ROUND_ROBIN)
+
+
+def package_of(peer: Peer) -> str:
+    """Return the exact package and version, as in ``aetcd 1.0.0``."""
+    return peer.requirements[0].replace("==", " ")
+
+
+def comparison_plan(plan: Plan, *, with_peers: bool) -> Plan:
+    """Return the plan with a load of puts only, and optionally with the other clients."""
+    own = [client for client in OWN if client in plan.clients or client is EXACTLY_ONCE]
+    clients = [replace(client, reads=False) for client in own]
+    if with_peers:
+        clients.append(_client(GO_CLIENT, _go_command))
+        clients += [_client(package_of(peer), partial(_python_command, peer)) for peer in PEERS]
+    return replace(plan, clients=clients, every_ms=plan.every_ms / 2)
+
+
+def _client(name: str, command: Callable[[], list[str]]) -> ClientSpec:
+    try:
+        return ClientSpec(name, command=command(), reads=False)
+    except PeerUnavailable as error:
+        # The run reports it like any other client that fails to start.
+        return ClientSpec(name, command=["sh", "-c", 'echo "$0" >&2', str(error)], reads=False)
+
+
+def _python_command(peer: Peer) -> list[str]:
+    path = os.pathsep.join(map(str, (ROOT, ROOT / "src")))
+    python = [str(peers.interpreter(peer)), "-P", "-m", f"{__package__}.worker"]
+    return ["env", f"PYTHONPATH={path}", *python, peer.distribution]
+
+
+def _go_command() -> list[str]:
+    return [str(peers.go_program(Path(__file__).with_name("clientv3_worker.go")))]

@@ -1,0 +1,93 @@
+"""``pinwheel bench``: benchmarks that start their own local clusters."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+import click
+
+from ...extras import install
+from ..exits import BadArguments, Failure
+from ..flags import FILE, Verbs, typed_connection_flags
+from ..local_policy import allow_local_import
+from ..signals import ended_by_signals
+
+FAULTS: Final = (
+    "hang, partition, kill-leader, kill-follower, black-hole, restart, learner, rolling-restart, "
+    "rolling-defrag"
+)
+"""For ``--help``, which must work without the ``bench`` extra. A test compares it with the code."""
+
+
+@click.group(cls=Verbs, short_help="Run a benchmark on local clusters.")
+def bench() -> None:
+    """Run a benchmark on temporary local clusters."""
+
+
+@bench.command(short_help="Compare the balancing policies while a member fails.")
+@click.option(
+    "--fault",
+    "faults",
+    multiple=True,
+    metavar="NAME",
+    help=f"A fault to inject: {FAULTS}. Repeatable.  [default: the first three]",
+)
+@click.option(
+    "--balancer",
+    "balancers",
+    multiple=True,
+    metavar="NAME",
+    help="A policy to run: a name or module:attribute. Repeatable.  [default: all four]",
+)
+@click.option(
+    "--config", type=FILE, metavar="FILE", help="Use the client settings in this TOML file."
+)
+@click.option("--etcd", type=FILE, help="Run this etcd binary instead of the bundled server.")
+@click.option("--repeats", default=1, metavar="N", show_default=True, help="Runs per fault.")
+@click.option(
+    "--output",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="Where to write the chart and the JSON.  [default: results/failover-<time>]",
+)
+@click.option("--claims", is_flag=True, help="Check all claims under all faults (minutes).")
+def failover(
+    faults: tuple[str, ...],
+    balancers: tuple[str, ...],
+    config: str | None,
+    etcd: str | None,
+    repeats: int,
+    output: Path | None,
+    claims: bool,
+) -> int:
+    """Compare the balancing policies while a member of a local cluster fails.
+
+    Prints failed requests, p99 latency and the longest outage for each policy and fault, and writes
+    a chart and the raw results. The default run takes about a minute. It never connects to your
+    cluster; 'pinwheel failover' does that.
+
+    The exit code is 1 if a run could not be measured, or if the audit found a lost or duplicated
+    write.
+    """
+    context = click.get_current_context()
+    global_flags = context.ensure_object(dict)
+    if ignored := sorted(typed_connection_flags(context) - {"config"}):
+        flag = f"--{ignored[0].replace('_', '-')}"
+        raise BadArguments(f"{flag} does not apply: the benchmark starts its own clusters")
+    try:
+        from ...benchmarks.failover.benchmark import Benchmark
+        from ...benchmarks.failover.clients import selected_policy
+        from ...benchmarks.failover.plan import make_plan
+        from ...server_stub import process  # noqa: F401 - fails here, not in each member
+    except ModuleNotFoundError as missing:
+        package = (missing.name or "").partition(".")[0]
+        raise Failure(f"the benchmark needs {package}: {install('bench')}") from missing
+    config = config or global_flags.get("config")
+    for name in (*balancers, config and selected_policy(config)):
+        allow_local_import(name)
+    plan = make_plan(
+        faults=faults, balancers=balancers, config=config, etcd=etcd, repeats=repeats, claims=claims
+    )
+    with ended_by_signals():
+        return Benchmark(plan, output).run()
