@@ -9,19 +9,26 @@ from functools import cache
 from pathlib import Path
 
 import pytest
+from wheels import SOURCE_DIRECTORIES, installed_files
 
 ROOT = Path(__file__).parents[2]
-ROOMS = ("cli", "compat", "console", "client", "balancers", "protos", "server_stub")
 MAY_IMPORT: dict[str, set[str]] = {
-    "cli": {"client", "console", "protos", "server_stub"},
+    "cli": {"benchmarks", "client", "console", "loadgen", "protos", "server_stub"},
+    "benchmarks": {"client", "loadgen", "server_stub"},
     "compat": {"balancers", "client", "protos"},
     "console": {"client"},
     "client": {"balancers", "protos"},
     "balancers": set(),
+    "loadgen": set(),
     "protos": set(),
     "server_stub": {"protos"},
 }
-SOURCES = sorted(path for room in ROOMS for path in (ROOT / room).rglob("*.py"))
+ROOMS = tuple(MAY_IMPORT)
+SOURCES = sorted(
+    path
+    for path in installed_files().values()
+    if path.suffix == ".py" and not path.is_relative_to(ROOT / "src")
+)
 
 
 @cache
@@ -54,9 +61,16 @@ def test_a_room_imports_only_what_it_may(room: str) -> None:
             continue
         for target in imports_of(path):
             assert target[0] != "etcd_pinwheel", f"{path} imports the package by its absolute name"
-            assert target[0] not in {"tests", "benchmarks", "examples"}, f"{path} imports {target}"
+            assert target[0] not in {"tests", "examples"}, f"{path} imports {target}"
+            if target[0] == "benchmarks":
+                assert "/".join(target[:2]) in SOURCE_DIRECTORIES, f"{target} is not installed"
             if target[0] in ROOMS and target[0] != room:
                 assert target[0] in MAY_IMPORT[room], f"{path} imports {'.'.join(target)}"
+
+
+def test_no_benchmark_imports_the_cli() -> None:
+    for path in (ROOT / "benchmarks").rglob("*.py"):
+        assert ("etcd_pinwheel", "cli") not in {target[:2] for target in imports_of(path)}, path
 
 
 def test_balancers_import_neither_grpc_nor_protobuf() -> None:
@@ -88,7 +102,7 @@ def cycle_in(imports: dict[str, set[str]]) -> list[str]:
 
 FOLDERS = sorted({str(path.parent.relative_to(ROOT)) for path in SOURCES})
 BENCHMARKS = sorted(
-    {str(path.parent.relative_to(ROOT)) for path in ROOT.glob("benchmarks/**/*.py")}
+    {str(path.parent.relative_to(ROOT)) for path in ROOT.glob("benchmarks/**/*.py")} - {*FOLDERS}
 )
 
 
@@ -100,15 +114,12 @@ def test_imports_go_one_way(folder: str) -> None:
     assert cycle_in(imports_within(ROOT / folder)) == []
 
 
-@pytest.mark.parametrize("room", ROOMS)
-def test_the_package_is_made_of_links(room: str) -> None:
-    """A clone without symbolic links would build an empty wheel."""
-    link = ROOT / "src" / "etcd_pinwheel" / room
-    assert link.is_symlink()
-    assert link.resolve() == ROOT / room
+@pytest.mark.parametrize("directory", SOURCE_DIRECTORIES)
+def test_type_checkers_find_each_directory_through_a_link(directory: str) -> None:
+    assert (ROOT / "src" / "etcd_pinwheel" / directory).resolve() == ROOT / directory
 
 
-OUTSIDE = ("tests", "benchmarks", "examples")
+OUTSIDE = ("tests", "examples")
 NAMED_BY_OTHERS = ROOT / "compat" / "etcd3" / "utils.py"
 FOLDERS_OF_CODE = (*ROOMS, *OUTSIDE)
 

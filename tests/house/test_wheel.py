@@ -1,54 +1,36 @@
-"""The wheel has every package with its type stubs and descriptors, and no tests."""
+"""The wheel has every file of the package and nothing else, or the build fails."""
 
-from __future__ import annotations
-
+import shutil
+import subprocess
+import tomllib
 import zipfile
 from pathlib import Path
 
 import pytest
-from wheels import build_wheel
-
-ROOT = Path(__file__).parents[2]
+from wheels import ROOT, build, build_wheel, copy_source, installed_files
 
 
-@pytest.fixture(scope="module")
-def wheel_names(tmp_path_factory: pytest.TempPathFactory) -> set[str]:
-    return set(zipfile.ZipFile(build_wheel(tmp_path_factory.mktemp("wheel"))).namelist())
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "name",
-    [
-        "__init__.py",
-        "py.typed",
-        "__pyinstaller/hook-etcd_pinwheel.py",
-        "cli/__main__.py",
-        "client/__init__.py",
-        "console/page/vendor/LICENSE-htm",
-        "console/page/vendor/LICENSE-preact",
-        "balancers/round_robin.py",
-        "protos/descriptors.binpb",
-        "protos/etcdserverpb.proto",
-        "protos/etcdserverpb.pyi",
-        "server_stub/__main__.py",
-        "server_stub/mvcc/store.py",
-    ],
-)
-def test_the_wheel_holds_every_room(wheel_names: set[str], name: str) -> None:
-    assert f"etcd_pinwheel/{name}" in wheel_names
+def test_pyproject_lists_every_package():
+    listed = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["packages"]
+    modules = (Path("etcd_pinwheel", name) for name in installed_files() if name.endswith(".py"))
+    assert listed == sorted({".".join(module.parent.parts) for module in modules})
 
 
 @pytest.mark.slow
-def test_the_wheel_holds_all_of_the_package_and_nothing_else(wheel_names: set[str]) -> None:
-    rooms = ("cli", "compat", "console", "client", "balancers", "protos", "server_stub")
-    sources = {
-        f"etcd_pinwheel/{path.relative_to(ROOT)}"
-        for room in rooms
-        for path in (ROOT / room).rglob("*.py")
-    }
-    assert sources <= wheel_names
-    assert "etcd_pinwheel/moved.py" not in wheel_names, "it is of an earlier build"
-    tops = {name.split("/")[0] for name in wheel_names}
-    assert {top for top in tops if not top.endswith(".dist-info")} == {"etcd_pinwheel"}
-    assert not [name for name in wheel_names if Path(name).name.startswith(("test_", "conftest"))]
+def test_the_wheel_has_all_of_the_package_and_nothing_else(tmp_path):
+    with zipfile.ZipFile(build_wheel(tmp_path)) as wheel:
+        names = {name for name in wheel.namelist() if ".dist-info/" not in name}
+    assert names == {f"etcd_pinwheel/{name}" for name in installed_files()}
+    assert {"etcd_pinwheel/py.typed", "etcd_pinwheel/protos/descriptors.binpb"} <= names
+    assert not [name for name in names if Path(name).name.startswith(("test_", "conftest"))]
+
+
+@pytest.mark.slow
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("missing", ["balancers", "client/transport", "protos/__init__.py"])
+def test_the_build_fails_if_a_package_is_missing(tmp_path, missing):
+    path = copy_source(tmp_path / "source") / missing
+    shutil.rmtree(path) if path.is_dir() else path.unlink()
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        build(tmp_path / "source", tmp_path)
+    assert any("error" in line and missing in line for line in failure.value.stdout.splitlines())

@@ -1,6 +1,6 @@
 """The seeds that detect each planted bug: how to find and store them.
 
-The tests use ``mutant_seeds.json``; the table in docs/development/simulation.md is generated from it.
+The tests use ``mutant_seeds.json``, which also generates docs/development/simulation.md's table.
 """
 
 from __future__ import annotations
