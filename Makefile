@@ -3,8 +3,9 @@ PYTHON ?= python3
 VENV ?= .venv
 BIN = $(VENV)/bin
 STAMP = $(VENV)/.installed
-# The demo's own: it needs none of the tools
-DEMO = .venvs/demo
+# Small environments, each with one extra and none of the development tools
+DEMO = .venvs/server
+BENCH = .venvs/bench
 DOCS ?= .venvs/docs
 # Real etcds to compare with, built once
 export ETCDS ?= $(CURDIR)/.etcds
@@ -12,6 +13,8 @@ export ETCDS ?= $(CURDIR)/.etcds
 unexport PYTHONDONTWRITEBYTECODE
 # Tests of real processes wait more than they work, so there are more workers than cores
 PYTEST = $(BIN)/python -m pytest --numprocesses 6 --dist worksteal
+CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
+	{ echo "etcd-pinwheel needs Python 3.11 or newer: make PYTHON=python3.11 ..."; exit 1; }
 
 .PHONY: help demo docs test etcds releases prove combinations check fast soak lint mypy types format versions clean \
 	bench-throughput bench-failover bench-cluster bench-membership bench-startup bench-memory bench-fleet \
@@ -20,7 +23,7 @@ PYTEST = $(BIN)/python -m pytest --numprocesses 6 --dist worksteal
 help:  ## list the targets
 	@grep -E '^[a-z-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 20
 
-demo: $(DEMO)/.installed  ## a walk through all of it, in half a minute
+demo: $(DEMO)/.installed  ## a guided tour, in half a minute
 	@$(DEMO)/bin/python examples/demo
 
 test: $(STAMP)  ## run the tests, also against a real etcd
@@ -75,8 +78,8 @@ versions: $(STAMP)  ## test the client with its oldest libraries
 bench-throughput: $(STAMP)  ## what a call costs, beside other clients and beside etcd
 	$(BIN)/python -m benchmarks.throughput
 
-bench-failover: $(STAMP)  ## what each policy does when a member fails, claim by claim
-	$(BIN)/python -m benchmarks.failover
+bench-failover: $(BENCH)/.installed  ## compare the balancers while a member fails; options: ARGS=--help
+	@$(BENCH)/bin/python -m benchmarks.failover $(ARGS)
 
 bench-cluster: $(STAMP)  ## what a cluster of three does a second, beside etcd's
 	$(BIN)/python -m benchmarks.cluster
@@ -99,8 +102,11 @@ bench-memory: $(STAMP)  ## what a store of a million keys takes
 clean:  ## remove what the targets above made
 	rm -rf $(VENV) .venvs .etcds build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
-$(DEMO)/.installed: pyproject.toml
-	@$(PYTHON) examples/demo/environment.py $(DEMO)
+$(DEMO)/.installed $(BENCH)/.installed: .venvs/%/.installed: pyproject.toml
+	@$(CHECK_PYTHON)
+	@echo "Installing the '$*' extra into $(@D). This happens once."
+	@$(PYTHON) -m venv $(@D)
+	@$(@D)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile --editable '.[$*]'
 	@touch $@
 
 $(DOCS)/.installed: pyproject.toml
@@ -109,8 +115,7 @@ $(DOCS)/.installed: pyproject.toml
 	@touch $@
 
 $(STAMP): pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
-		{ echo "etcd-pinwheel needs Python 3.11 or newer: make PYTHON=python3.11 ..."; exit 1; }
+	@$(CHECK_PYTHON)
 	$(PYTHON) -m venv $(VENV)
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade pip
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'

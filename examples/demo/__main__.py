@@ -1,6 +1,6 @@
-"""A walk through etcd-pinwheel in about half a minute: ``make demo``.
+"""A guided tour of etcd-pinwheel, in about half a minute: ``make demo``.
 
-Starts the bundled server in temporary directories, uses it, and removes everything at the end.
+It runs the bundled server in temporary directories and removes them at the end.
 ``--etcd PATH`` runs the cluster on a real etcd instead.
 """
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import sys
 
+import choosing
 import failover
 import growth
 import one_member
@@ -20,22 +21,25 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="demo", description="A walk through etcd-pinwheel.")
-    parser.add_argument("--etcd", metavar="PATH", help="run the cluster on this etcd program")
+    parser = argparse.ArgumentParser(prog="demo", description="A guided tour of etcd-pinwheel.")
+    parser.add_argument("--etcd", metavar="PATH", help="run the cluster on this etcd binary")
     binary = parser.parse_args().etcd
 
     print("etcd-pinwheel in half a minute. It uses temporary directories only.", flush=True)
     seen = [one_member.walk()]
-    screen.title("Three members; a client writes and another one watches, until the end")
+    screen.title("Three members, with a writer and a watch running in the background")
     with (
         LocalCluster(processes=True, binary=binary) as cluster,
         Traffic(cluster.endpoints) as traffic,
     ):
         seen.append(failover.walk(cluster, traffic))
+        seen.append(choosing.walk(cluster.endpoints))
         seen.append(policies.walk(cluster))
         seen.append(growth.walk(cluster, traffic))
         seen.append(traffic.audit())
     screen.summary(seen)
+    screen.title("Next: measure all four policies under three faults (about a minute)")
+    print("  make bench-failover")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The cluster loses its leader, and gets it back as a follower."""
+"""The leader is killed, and rejoins as a follower."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ def walk(cluster: LocalCluster, traffic: Traffic) -> str:
     show(f"{leader.name}, the leader, is killed", f"{successor.name} leads after {since(killed)}")
     traffic.wait_for_more()
     pause = traffic.longest_pause(killed)
-    show("the client goes on", f"longest pause between puts: {pause:.1f} s")
+    show("the client fails over", f"longest gap between puts: {pause:.1f} s")
     started = time.monotonic()
     leader.restart()
     wait_until(lambda: has_caught_up(leader, successor))
-    show(f"{leader.name} is started again", f"a follower, up to date after {since(started)}")
-    return f"The leader was killed: writes went on after {pause:.1f} s."
+    show(f"{leader.name} is restarted", f"a follower, up to date after {since(started)}")
+    return f"The leader was killed: writes resumed after {pause:.1f} s."
 
 
 def has_caught_up(member: AnyMember, leader: AnyMember) -> bool:
-    """Whether it has everything that the leader had when asked."""
+    """Return whether the member has reached the leader's current revision."""
     wanted = leader.status().revision
     return member.status().revision >= wanted
 

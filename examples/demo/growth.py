@@ -12,7 +12,7 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 
 
 def walk(cluster: LocalCluster, traffic: Traffic) -> str:
-    title("A learner joins: it receives everything and does not vote")
+    title("A learner joins. It replicates the log but does not vote")
     began = time.monotonic()
     learner = cluster.add_learner()
     show("cluster.add_learner()", f"{learner.name} serves after {since(began)}")

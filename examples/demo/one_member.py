@@ -20,28 +20,28 @@ def walk() -> str:
             transactions(etcd)
             watches(etcd)
             leases(etcd)
-    return "One client for everything: keys, transactions, watches, leases."
+    return "One client handled keys, transactions, watches and leases."
 
 
 def key_values(etcd: Client) -> None:
-    blue = etcd.put("colour", "blue")
-    show('etcd.put("colour", "blue")', f"revision {blue.revision}")
-    green = etcd.put("colour", "green")
-    show('etcd.put("colour", "green")', f"revision {green.revision}")
-    now = etcd.get("colour")
-    then = etcd.get("colour", revision=blue.revision)
+    blue = etcd.put("color", "blue")
+    show('etcd.put("color", "blue")', f"revision {blue.revision}")
+    green = etcd.put("color", "green")
+    show('etcd.put("color", "green")', f"revision {green.revision}")
+    now = etcd.get("color")
+    then = etcd.get("color", revision=blue.revision)
     assert now is not None
     assert then is not None
-    show('etcd.get("colour")', now.value)
-    show(f'etcd.get("colour", revision={blue.revision})', f"{then.value!r}: the past stays")
+    show('etcd.get("color")', now.value)
+    show(f'etcd.get("color", revision={blue.revision})', f"{then.value!r} (from history)")
 
 
 def transactions(etcd: Client) -> None:
     for owner in ("me", "you"):
         result = etcd.txn().when(version("job") == 0).then(put("job", owner)).commit()
         show(
-            f'txn: if there is no "job", put "{owner}"',
-            "done" if result.succeeded else "not done: there is one",
+            f'txn: if "job" is absent, put "{owner}"',
+            "succeeded" if result.succeeded else "compare failed: the key exists",
         )
 
 
@@ -56,7 +56,7 @@ def leases(etcd: Client) -> None:
     with etcd.watch("web-1") as watch:
         with etcd.lease(ttl=5) as lease:
             etcd.put("web-1", "10.0.0.1:80", lease=lease)
-            show('etcd.put("web-1", ..., lease=lease)', f"kept alive, {lease.ttl} s at a time")
+            show('etcd.put("web-1", ..., lease=lease)', f"kept alive, TTL {lease.ttl} s")
         show("the lease's block ends", describe(watch, 2))
 
 

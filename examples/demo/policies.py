@@ -1,4 +1,4 @@
-"""A member hangs, and each balancing policy copes in its own way."""
+"""A follower hangs, and each balancing policy handles it differently."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from etcd_pinwheel.client.errors import CallError
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 
 MODELS = {
-    "pinned_multi": "like etcd 3.1's client (1.0)",
-    "pinned_single": "like etcd 3.3's client (1.7)",
-    "round_robin": "like etcd 3.4's client (1.23)",
-    "health_aware": "the default here",
+    "pinned_multi": "models clientv3 in etcd 3.1",
+    "pinned_single": "models clientv3 in etcd 3.3",
+    "round_robin": "models clientv3 in etcd 3.4+",
+    "health_aware": "the default",
 }
 CALLS = 200
 EVERY_SECONDS = 0.02
@@ -27,20 +27,19 @@ BAR_COLUMNS = 18
 
 
 def walk(cluster: LocalCluster) -> str:
-    title("A member hangs for 4 s; a client of each policy calls 50 times a second")
+    title("A follower hangs for 4 s while each policy sends 50 requests per second")
     leader = cluster.wait_for_leader()
     victim = next(member for member in cluster if member is not leader)
     failed, late_seconds = asyncio.run(compare(cluster.endpoints, victim))
     for policy, share in failed.items():
         bar = "#" * round(share * BAR_COLUMNS)
         print(f"  {policy:<13}  {MODELS[policy]:<29} {percent(share):>4} fail  {bar}".rstrip())
-    note("1.0, 1.7, 1.23: the releases of grpc that etcd's Go client used then.")
     if failed["health_aware"]:
-        note("health_aware does not repeat a write already sent there, unless asked to.")
+        note("By default, a write already sent to the hung member is not retried.")
     if late_seconds > BUSY_SECONDS:
-        note(f"This machine is busy: calls began up to {late_seconds:.1f} s late.")
+        note(f"This machine is busy: requests started up to {late_seconds:.1f} s late.")
     return (
-        f"A member hung: {percent(failed['round_robin'])} of calls failed with round_robin,"
+        f"A follower hung: {percent(failed['round_robin'])} failed with round_robin,"
         f" {percent(failed['health_aware'])} with health_aware."
     )
 
@@ -50,13 +49,13 @@ def percent(share: float) -> str:
 
 
 async def compare(endpoints: list[str], victim: AnyMember) -> tuple[dict[str, float], float]:
-    """Return the share of calls that failed by policy, and how late calls began, in seconds."""
+    """Return each policy's failure rate, and the longest delay in starting a request."""
     async with AsyncExitStack() as stack:
         loads = []
         for policy in MODELS:
             client = AsyncClient(victim.endpoint, balancer=policy, timeout=TIMEOUT_SECONDS)
             await stack.enter_async_context(client)
-            await client.get("policies", timeout=10.0)  # so that a policy that pins has this one
+            await client.get("policies", timeout=10.0)  # pins the member that will hang
             client.set_endpoints(endpoints)
             loads.append(Load(client))
         await asyncio.sleep(SETTLE_SECONDS)
@@ -70,7 +69,7 @@ async def compare(endpoints: list[str], victim: AnyMember) -> tuple[dict[str, fl
 
 
 class Load:
-    """Starts a put or a get every 20 ms, whether or not earlier ones were answered."""
+    """Starts a put or a get every 20 ms, without waiting for responses."""
 
     def __init__(self, client: AsyncClient) -> None:
         self.failed = 0

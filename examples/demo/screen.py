@@ -1,4 +1,4 @@
-"""What the demo prints: at most 80 columns, in colour only on a terminal that has it."""
+"""What the demo prints: at most 80 columns, in color only on a terminal."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def title(text: str) -> None:
 
 
 def show(code: str, result: object) -> None:
-    """Print what is done and, in the right column, what comes of it."""
+    """Print an action and, in the right column, its result."""
     print(f"  {code:<{CODE_COLUMNS}} {GREEN}{result}{PLAIN}", flush=True)
 
 
@@ -29,6 +29,6 @@ def note(text: str) -> None:
 
 
 def summary(lines: Sequence[str]) -> None:
-    title("What you have seen")
+    title("Summary")
     for line in lines:
         print(f"- {line}")

@@ -65,15 +65,15 @@ class Traffic:
         twice = sum(version > 1 for version in stored.values())
         missed = len(stored.keys() - set(self.seen))
         in_order = self.seen == sorted(set(self.seen))
-        order = "in order, none twice" if in_order else "NOT in order"
+        order = "in order, no duplicates" if in_order else "NOT in order"
 
-        title("All that was written, against what the cluster has")
-        show(f"{len(self.answered)} puts succeeded", f"{lost} lost, {twice} written twice")
+        title("Audit: acknowledged writes and watch events versus the store")
+        show(f"{len(self.answered)} puts succeeded", f"{lost} lost, {twice} duplicated")
         for error, count in self.failed.items():
             show(f"{count} puts failed", error)
         show(f"{len(self.seen)} events seen", f"{missed} missed, {order}")
         assert (lost, twice, missed, in_order) == (0, 0, 0, True)
-        return f"Of {len(self.answered)} writes none was lost or repeated; the watch saw each once."
+        return f"None of {len(self.answered)} writes was lost, duplicated or missed by the watch."
 
     def _write(self) -> None:
         number = 0

@@ -11,14 +11,17 @@ import pytest
 
 DEMO = Path(__file__).parents[3] / "examples" / "demo"
 SAID = (
-    "kept alive, 5 s at a time",
+    "kept alive, TTL 5 s",
     r"m\d, the leader, is killed +m\d leads after",
     "a follower, up to date after",
     "is_learner=True",
     "a voter after",
-    "0 lost, 0 written twice",
-    "0 missed, in order, none twice",
-    "1.0, 1.7, 1.23: the releases of grpc",
+    "0 lost, 0 duplicated",
+    "0 missed, in order, no duplicates",
+    r'balancer="round_robin"\) +round_robin',
+    r'\?balancer=pinned_multi"\) +pinned_multi',
+    r'config="etcd.toml"\) +pinned_single',
+    "ETCD_PINWHEEL_BALANCER=round_robin +round_robin",
 )
 
 
@@ -37,5 +40,5 @@ def test_the_demo() -> None:
     for words in SAID:
         assert re.search(words, done.stdout), words
     assert max(map(len, done.stdout.splitlines())) <= 80
-    _, _, end = done.stdout.partition("What you have seen\n")
-    assert len(end.splitlines()) == 5
+    assert done.stdout.count("\n- ") == 6, "one summary line for each part"
+    assert done.stdout.endswith("  make bench-failover\n")
