@@ -144,7 +144,7 @@ nav:
       - benchmarks/index.md
       - Failover: benchmarks/failover.md
       - Client cost: benchmarks/client.md
-      - Server performance: benchmarks/server.md
+      - Bundled server: benchmarks/server.md
       - Large fleets: benchmarks/fleet.md
   - Reference:
       - reference/index.md
