@@ -1,7 +1,7 @@
-"""What users and the JSON gateway cost: calls a second, on etcd and on our server.
+"""Measure the cost of authentication and of the JSON gateway, on etcd and the bundled server.
 
-Four single members take turns: of each server one that asks for users, and one that does not.
-The same requests come over gRPC without a user, over gRPC with a user's token, and as JSON.
+Each server runs as two single members, one with authentication enabled and one without. The same
+requests are sent over plain gRPC, over gRPC with a user's token, and as JSON.
 
     python -m benchmarks.access [--rounds 5] [--seconds 1] [--write-docs]
 """
@@ -14,7 +14,7 @@ import json
 import selectors
 import socket
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict, dataclass
 from itertools import cycle
@@ -24,10 +24,11 @@ import psutil  # type: ignore[import-untyped]
 from benchmarks import pages, report
 from benchmarks.cluster.samples import Sample, Samples
 from benchmarks.real_etcd import etcd_binary
+from benchmarks.report import number
+from benchmarks.throughput.turn import rotated
 from benchmarks.throughput.wire import Unexpected, take_turn
 from benchmarks.throughput.worker import KEYS, VALUE, Tally, finished
 from etcd_pinwheel import Client
-from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateRequest
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE
@@ -42,8 +43,8 @@ ROOT_PASSWORD = "root's"
 
 
 @dataclass(frozen=True, slots=True)
-class Door:
-    """One way to call one server."""
+class Route:
+    """One way to reach one server: plain gRPC, authenticated gRPC or JSON."""
 
     way: str
     server: str
@@ -51,7 +52,7 @@ class Door:
     token: str = ""
 
     def turn(self, operation: str, seconds: float) -> Tally:
-        """Keep all callers busy for so long."""
+        """Keep all callers busy for ``seconds``."""
         if self.way == JSON:
             return json_turn(self.member.endpoint, operation, CALLERS, seconds)
         return take_turn(self.member.endpoint, operation, CALLERS, seconds, self.token)
@@ -62,7 +63,7 @@ class Door:
 
 
 def json_turn(target: str, operation: str, callers: int, seconds: float) -> Tally:
-    """Post JSON over so many connections; each sends its next request after an answer."""
+    """Post JSON with one connection per caller and one request in flight on each."""
     host, _, port = target.rpartition(":")
     requests = cycle(json_requests(target, operation))
     began, cpu_began, calls, tally = time.perf_counter(), time.process_time(), 0, Tally()
@@ -75,7 +76,7 @@ def json_turn(target: str, operation: str, callers: int, seconds: float) -> Tall
         while time.perf_counter() < began + seconds:
             for key, _events in selector.select(timeout=5.0):
                 key.data.extend(key.fileobj.recv(1 << 16))  # type: ignore[union-attr]
-                if is_whole(key.data):
+                if is_complete(key.data):
                     calls += 1
                     key.data.clear()
                     key.fileobj.sendall(next(requests))  # type: ignore[union-attr]
@@ -94,18 +95,18 @@ def json_requests(target: str, operation: str) -> Iterator[bytes]:
         yield head.encode() + b"\r\n\r\n" + body
 
 
-def is_whole(answer: bytearray) -> bool:
-    """Return whether an answer has arrived. Raises Unexpected if it is an error."""
-    head, end, body = answer.partition(b"\r\n\r\n")
+def is_complete(response: bytearray) -> bool:
+    """Return whether the whole response has arrived. Raises Unexpected if it is an error."""
+    head, end, body = response.partition(b"\r\n\r\n")
     if not end:
         return False
     if not head.startswith(b"HTTP/1.1 200"):
-        raise Unexpected(answer.decode(errors="replace"))
+        raise Unexpected(response.decode(errors="replace"))
     _, _, length = head.lower().partition(b"content-length:")
     return len(body) >= int(length.split(b"\r\n")[0])
 
 
-def doors(stack: ExitStack) -> Iterator[Door]:
+def routes(stack: ExitStack) -> Iterator[Route]:
     """Start all members, and fill them, so that gets find something."""
     for server, binary in SERVERS.items():
         free, guarded = (
@@ -114,13 +115,13 @@ def doors(stack: ExitStack) -> Iterator[Door]:
         )
         for member in (free, guarded):
             take_turn(member.endpoint, "put", len(KEYS), 0.0)
-        yield Door(OPEN, server, free)
-        yield Door(USER, server, guarded, token_of_a_user(guarded))
-        yield Door(JSON, server, free)
+        yield Route(OPEN, server, free)
+        yield Route(USER, server, guarded, token_of_a_user(guarded))
+        yield Route(JSON, server, free)
 
 
 def token_of_a_user(member: LocalMember) -> str:
-    """Ask for users, and log in one who may use the keys of the load."""
+    """Enable authentication and return the token of a user who may access the benchmark keys."""
     import grpc
 
     with Client(member.endpoint) as etcd:
@@ -139,65 +140,69 @@ def token_of_a_user(member: LocalMember) -> str:
 
 
 def measure(rounds: int, seconds: float) -> Iterator[Sample]:
-    """Let every door take its turn, in each round in another order."""
+    """Measure every route, rotating the order in each round."""
     with ExitStack() as stack:
-        found = list(doors(stack))
-        for number in range(rounds):
+        found = list(routes(stack))
+        for index in range(rounds):
             for operation in OPERATIONS:
-                for door in found[number % len(found) :] + found[: number % len(found)]:
-                    door.turn(operation, seconds / 4)
-                    before = door.cpu_seconds()
-                    tally = door.turn(operation, seconds)
+                for route in rotated(found, index):
+                    route.turn(operation, seconds / 4)
+                    before = route.cpu_seconds()
+                    tally = route.turn(operation, seconds)
                     if tally.failed:
-                        raise Unexpected(f"{operation}, {door.way}, {door.server}: {tally.error}")
-                    cpu_us = (door.cpu_seconds() - before) / tally.calls * 1e6
+                        raise Unexpected(f"{operation}, {route.way}, {route.server}: {tally.error}")
+                    cpu_us = (route.cpu_seconds() - before) / tally.calls * 1e6
                     values = {"rate": tally.calls / tally.seconds, "cpu_us": cpu_us}
-                    yield Sample(door.way, f"{door.server}: {operation}", number, values)
+                    yield Sample(route.way, f"{route.server}: {operation}", index, values)
 
 
-def tables(samples: Samples) -> list[Table]:
-    """Lay the numbers out."""
-    header = (f"{CALLERS} callers", OPEN, USER, "ratio", JSON, "ratio")
-    rows = [f"{server}: {operation}" for operation in OPERATIONS for server in SERVERS]
-    note = "Medians. Ratios: to gRPC without a user, within a round."
-    return [
-        Table(title, header, [_row(samples, row, name) for row in rows], note)
-        for title, name in (
-            ("Calls a second", "rate"),
-            ("Processor time of the server for a call, in microseconds", "cpu_us"),
-        )
+def table(samples: Samples, rounds: int) -> Table:
+    """Tabulate throughput and server CPU time, relative to plain gRPC."""
+
+    def cells(row: str) -> Iterator[str]:
+        yield number(samples.median(OPEN, row, "rate"), ",.0f")
+        for way in (USER, JSON):
+            yield number(samples.ratio(row, "rate", way, OPEN), ".0%")
+            yield number(samples.ratio(row, "cpu_us", way, OPEN), ".2f")
+
+    rows = [
+        [f"{'etcd' if binary else 'Bundled'}, {operation}", *cells(f"{server}: {operation}")]
+        for operation in OPERATIONS
+        for server, binary in SERVERS.items()
     ]
-
-
-def _row(samples: Samples, row: str, name: str) -> Sequence[str]:
-    cells = [row, _number(samples.median(OPEN, row, name), ",.0f")]
-    for way in (USER, JSON):
-        cells.append(_number(samples.median(way, row, name), ",.0f"))
-        cells.append(_number(samples.ratio(row, name, way, OPEN), ".2f"))
-    return cells
-
-
-def _number(value: float | None, form: str) -> str:
-    return "-" if value is None else format(value, form)
+    header = (
+        "Server, request",
+        "Plain gRPC (req/s)",
+        "Authenticated: throughput",
+        "Authenticated: CPU ratio",
+        "JSON: throughput",
+        "JSON: CPU ratio",
+    )
+    note = (
+        f"Medians of {report.counted(rounds, 'round')}. Throughput and server CPU time per request "
+        "are relative to plain gRPC on the same server."
+    )
+    return Table(f"Single member, {CALLERS} callers", header, rows, note)
 
 
 def main(argv: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=1.0, help="length of a turn")
+    parser.add_argument("--rounds", type=int, default=5, help="measurements per combination")
+    parser.add_argument("--seconds", type=float, default=1.0, help="duration of each measurement")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/access.md up to date"
+        "--write-docs", action="store_true", help="update docs/benchmarks/server.md"
     )
     options = parser.parse_args(argv)
-    facts: Mapping[str, str] = hardware.machine()
+    facts = report.machine_with_etcd()
     taken = list(measure(options.rounds, options.seconds))
     console = report.console()
-    sections = tables(Samples(taken))
+    sections = [table(Samples(taken), options.rounds)]
     report.show(console, sections)
-    numbers = {"machine": facts, "samples": [asdict(sample) for sample in taken]}
-    console.print(f"numbers: {report.save_json('access', numbers)}")
+    results = {"machine": facts, "samples": [asdict(sample) for sample in taken]}
+    console.print(f"results: {report.save_json('access', results)}")
     if options.write_docs:
-        console.print(f"page: {pages.write('access', pages.section(facts, sections))}")
+        texts = pages.blocks("access", facts, sections)
+        console.print(f"page: {pages.write_blocks('server', texts)}")
 
 
 if __name__ == "__main__":

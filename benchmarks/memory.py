@@ -1,15 +1,14 @@
-"""Memory and start-up time of a large store.
+"""Measure the bundled server's memory use and startup time with a large store.
 
-Fills a store, starts a server on it and reads the server's memory from outside, and opens the store
-in another process to time its operations. Then a server takes large values, is killed and starts
-again:
+The benchmark fills a store, starts a server on it and reads the server's memory from outside. It
+times the store's operations in another process. It then writes large values to a new server, kills
+the server and restarts it.
 
     python -m benchmarks.memory [--keys 1000000] [--key-bytes 64] [--value-bytes 64]
                                 [--large-values 1000] [--write-docs]
 
-The goals: at most 450 MB of resident memory and 20 s for 1,000,000 keys of 64 bytes with one
-version each. Resident memory counts pages of the mapped file that the kernel may take back at any
-time; "anonymous" is what the process itself holds. Peaks are the kernel's own (VmHWM).
+Resident memory includes pages of the mapped file, which the kernel can reclaim at any time.
+Anonymous memory excludes them.
 """
 
 from __future__ import annotations
@@ -22,12 +21,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Mapping
 from pathlib import Path
 
 import psutil
 
 from benchmarks import pages, report
-from benchmarks.report import Goal
 from etcd_pinwheel import Client
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
@@ -41,18 +40,18 @@ class NoLeases:
     """A lessor without leases."""
 
     def exists(self, lease_id: int) -> bool:
-        """There is none."""
+        """Return False: no lease exists."""
         return False
 
     def attach(self, lease_id: int, key: bytes) -> None:
-        """Refuse."""
+        """Reject every lease."""
         raise KeyError(lease_id)
 
     def detach(self, key: bytes) -> None:
         """Do nothing."""
 
     def lease_of(self, key: bytes) -> int:
-        """Return that of no lease."""
+        """Return 0, the ID that means no lease."""
         return 0
 
 
@@ -79,7 +78,7 @@ def fill(path: Path, keys: int, key_bytes: int, value_bytes: int) -> dict[str, f
 
 
 def resident() -> dict[str, float]:
-    """Return this process's memory in MB: all of it, and the part without a file behind it."""
+    """Return this process's memory in MB: resident and anonymous."""
     info = psutil.Process().memory_info()
     return {"rss_mb": info.rss / MB, "anonymous_mb": (info.rss - info.shared) / MB}
 
@@ -135,7 +134,7 @@ def serve(data_dir: Path, keys: int) -> dict[str, float]:
 
 
 def take_large(values: int) -> dict[str, float]:
-    """Put values of 1 MB, kill the server and start it again; return its memory meanwhile."""
+    """Put 1 MB values, then kill and restart the server; return its peak memory."""
     with LocalMember("--quota-backend-bytes=8589934592") as member:
         anonymous_mb = 0.0
         with Client([member.endpoint], timeout=60) as etcd:
@@ -171,12 +170,12 @@ def run_fresh(*arguments: str) -> dict[str, float]:
 def main() -> None:
     """Run the phases, print the tables, write the JSON and, if asked, the page."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--keys", type=int, default=1_000_000)
-    parser.add_argument("--key-bytes", type=int, default=64)
-    parser.add_argument("--value-bytes", type=int, default=64)
-    parser.add_argument("--large-values", type=int, default=1_000)
+    parser.add_argument("--keys", type=int, default=1_000_000, help="keys in the store")
+    parser.add_argument("--key-bytes", type=int, default=64, help="size of each key")
+    parser.add_argument("--value-bytes", type=int, default=64, help="size of each value")
+    parser.add_argument("--large-values", type=int, default=1_000, help="number of 1 MB values")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/memory.md up to date"
+        "--write-docs", action="store_true", help="update docs/benchmarks/server.md"
     )
     parser.add_argument("--phase", choices=["fill", "reopen"], help=argparse.SUPPRESS)
     parser.add_argument("--path", type=Path, help=argparse.SUPPRESS)
@@ -201,62 +200,58 @@ def measure(options: argparse.Namespace) -> None:
     ]
     with tempfile.TemporaryDirectory() as directory:
         with LocalMember(data_dir=Path(directory)):
-            pass  # writes a log; a server refuses a store without one
+            pass  # writes a log; a server rejects a store without one
         snap = Path(directory) / "data" / "member" / "snap"
         path = ["--path", str(snap / "db")]
         measured = run_fresh("--phase", "fill", *path, *flags)
         measured |= serve(Path(directory), options.keys)
         measured |= run_fresh("--phase", "reopen", *path, *flags)
     measured |= take_large(options.large_values)
-    sections = [*tables(measured), report.goals_table(goals(measured))]
+    measured |= {**shape, "large_values": options.large_values}
     console = report.console()
-    report.show(console, sections)
-    numbers = {"machine": facts, **shape, "large_values": options.large_values, **measured}
-    console.print(f"numbers: {report.save_json('memory', numbers)}")
+    report.show(console, [server_table(measured), store_table(measured)])
+    console.print(f"results: {report.save_json('memory', {'machine': facts, **measured})}")
     if options.write_docs:
-        console.print(f"page: {pages.write('memory', pages.section(facts, sections))}")
+        texts = pages.blocks("memory", facts, [server_table(measured)])
+        console.print(f"page: {pages.write_blocks('server', texts)}")
 
 
-def tables(measured: dict[str, float]) -> list[Table]:
-    """Lay the numbers out."""
-
-    def rows(*named: tuple[str, str, str]) -> list[tuple[str, str]]:
-        return [(text, f"{measured[key]:,.1f} {unit}") for text, key, unit in named]
-
-    server = rows(
-        ("from its start to readiness", "server_ready_s", "s"),
-        ("resident memory", "server_rss_mb", "MB"),
-        ("of that anonymous", "server_anonymous_mb", "MB"),
-        ("size of the file", "db_mb", "MB"),
+def server_table(measured: Mapping[str, float]) -> Table:
+    """Tabulate the server's memory and startup time with many keys and with large values."""
+    many = (
+        f"{measured['keys']:,} keys of {measured['key_bytes']} bytes, "
+        f"{measured['value_bytes']}-byte values"
     )
-    store = rows(
-        ("put, while filling (CPU)", "put_cpu_us", "us"),
-        ("restore of the index", "restore_s", "s"),
-        ("get of one key, still serialized (CPU)", "get_cpu_us", "us"),
-        ("count of all keys", "count_all_s", "s"),
-        ("HashKV of everything", "hashkv_s", "s"),
-        ("resident memory after these", "after_rss_mb", "MB"),
-    )
-    large = rows(
-        ("peak of anonymous memory while it takes them", "large_anonymous_mb", "MB"),
-        ("peak of resident memory while it starts with them", "large_start_peak_mb", "MB"),
-        ("from that start to readiness", "large_start_s", "s"),
-    )
-    return [
-        Table("A server on the store", ("what", "measured"), server),
-        Table("The store alone", ("what", "measured"), store),
-        Table("A server with large values", ("what", "measured"), large),
+    large = f"{measured['large_values']:,} values of 1 MB"
+    rows = [
+        (many, *_cells(measured, "server_ready_s", "server_rss_mb", "server_anonymous_mb")),
+        (large, *_cells(measured, "large_start_s", "large_start_peak_mb", "large_anonymous_mb")),
     ]
+    header = ("Store contents", "Startup (s)", "Resident (MB)", "Anonymous (MB)")
+    note = (
+        f"Single run. The first row is measured once the server is ready, on a "
+        f"{measured['db_mb']:,.0f} MB database file. The second row shows peaks: resident memory "
+        "during a restart after SIGKILL, and anonymous memory while the values are written."
+    )
+    return Table("Bundled server, single member", header, rows, note)
 
 
-def goals(measured: dict[str, float]) -> list[Goal]:
-    """Return the limits for a store of a million keys and for large values."""
-    return [
-        Goal("resident memory of the server, MB", measured["server_rss_mb"], at_most=450),
-        Goal("start of the server, s", measured["server_ready_s"], at_most=20),
-        Goal("taking large values, MB", measured["large_anonymous_mb"], at_most=200),
-        Goal("starting with large values, MB", measured["large_start_peak_mb"], at_most=200),
-    ]
+def store_table(measured: Mapping[str, float]) -> Table:
+    """Tabulate the store's operations, measured without a server."""
+    names = {
+        "put, CPU time (µs)": "put_cpu_us",
+        "get without decoding, CPU time (µs)": "get_cpu_us",
+        "Index rebuild (s)": "restore_s",
+        "Count of all keys (s)": "count_all_s",
+        "HashKV (s)": "hashkv_s",
+        "Resident memory afterward (MB)": "after_rss_mb",
+    }
+    rows = [(label, *_cells(measured, name)) for label, name in names.items()]
+    return Table("Store without a server", ("Measurement", "Result"), rows)
+
+
+def _cells(measured: Mapping[str, float], *names: str) -> list[str]:
+    return [f"{measured[name]:,.1f}" for name in names]
 
 
 if __name__ == "__main__":

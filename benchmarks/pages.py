@@ -27,6 +27,19 @@ def section(facts: Mapping[str, str], tables: Sequence[Table]) -> str:
     return "\n\n".join([*(table.markdown() for table in tables), facts_in_words(facts)])
 
 
+def blocks(topic: str, facts: Mapping[str, str], tables: Sequence[Table]) -> dict[str, str]:
+    """Lay out a run for a page that several benchmarks share.
+
+    Returns:
+        The text by topic: the results under ``topic``, and the hardware and versions under
+        ``<topic>-environment``, which the page shows with the method.
+    """
+    return {
+        topic: "\n\n".join(table.markdown() for table in tables),
+        f"{topic}-environment": facts_in_words(facts),
+    }
+
+
 def replace_measured(page: str, measured: str, topic: str = WHOLE) -> str:
     """Replace what is between the page's two markers.
 
@@ -46,6 +59,13 @@ def write(name: str, measured: str, folder: Path = PAGES, topic: str = WHOLE) ->
     path.write_text(replace_measured(path.read_text(), measured, topic))
     write_headlines(folder)
     return path
+
+
+def write_blocks(name: str, texts: Mapping[str, str], folder: Path = PAGES) -> Path:
+    """Write the text of each topic to a page; return the page's path."""
+    for topic, text in texts.items():
+        write(name, text, folder, topic=topic)
+    return (folder / f"{name}.md").resolve()
 
 
 def write_headlines(folder: Path = PAGES) -> Path:

@@ -1,12 +1,10 @@
-"""How long other clients wait while one large operation runs.
+"""Measure how long other clients stall while one large operation runs.
 
-A store is filled, and then one operation after the other runs on all of it. Meanwhile another
-process renews a lease and reads a small key, over and over:
+The benchmark fills a store and runs each operation on all of it. Meanwhile, another process renews
+a lease and reads a small key in a loop. A stall is the longest gap between two responses to the
+same kind of request.
 
     python -m benchmarks.pauses [--keys 500000] [--members 1] [--only etcd-pinwheel] [--write-docs]
-
-The result is the longest time between two answers to the same kind of call during the operation,
-beside that of a real etcd.
 """
 
 from __future__ import annotations
@@ -27,7 +25,6 @@ import grpc
 
 from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
-from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import (
@@ -54,7 +51,7 @@ PUTS_A_TXN: Final = 128
 VALUE_BYTES: Final = 64
 PATIENCE_SECONDS: Final = 300.0
 PAUSE_SECONDS: Final = 0.01
-"""Between an answer and the next call of the same kind."""
+"""Delay between a response and the next request of the same kind."""
 SMALL_KEY: Final = b"small"
 FIRST: Final = b"k/"
 BEHIND: Final = b"k0"
@@ -74,8 +71,8 @@ class Server:
     def call(self, rpc: Rpc[Any, Any], request: Any) -> bytes:
         """Return the serialized response."""
         unary = self.channel.unary_unary(rpc.path, type(request).SerializeToString, bytes)
-        answer: bytes = unary(request, timeout=PATIENCE_SECONDS)
-        return answer
+        response: bytes = unary(request, timeout=PATIENCE_SECONDS)
+        return response
 
     def drain(self, rpc: Rpc[Any, Any], request: Any) -> None:
         """Receive all responses of a stream."""
@@ -144,12 +141,26 @@ OPERATIONS: Final[Mapping[str, Callable[[Server], object]]] = {
     "compaction": _compact,
     "defragmentation": lambda server: server.call(rpcs.MAINTENANCE_DEFRAGMENT, DefragmentRequest()),
 }
-"""In this order each finds the data that it needs."""
+"""The order matters: later operations delete the data that earlier ones read."""
+LABELS: Final = {
+    "nothing": "Idle (baseline)",
+    "range": "Range",
+    "range, sorted by value": "Range, sorted by value",
+    "count of a past revision": "Count at a past revision",
+    "txn that reads all": "Range in a transaction",
+    "hash of the keys": "HashKV",
+    "hash of the backend": "Hash",
+    "snapshot": "Snapshot",
+    "delete": "DeleteRange",
+    "revocation of a lease": "LeaseRevoke",
+    "compaction": "Compact",
+    "defragmentation": "Defragment",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Pause:
-    """How long others waited during one operation, in seconds."""
+    """Duration of one operation and the stalls it caused, in seconds."""
 
     operation: str
     took: float
@@ -170,26 +181,29 @@ def measure(keys: int, members: int, binary: Any, only: Sequence[str]) -> list[P
         server.fill(keys)
         server.fill(keys // 5, lease=1)
         pauses: list[Pause] = []
-        with probing(target) as answers:
+        with probing(target) as response_times:
             for name, operation in OPERATIONS.items():
                 if only and name not in only:
                     continue
                 term = _term(server)
                 began = time.monotonic()
-                carry_out(operation, server)
+                run_to_completion(operation, server)
                 ended = time.monotonic()
                 time.sleep(10 * PAUSE_SECONDS)
-                gaps = {kind: longest_gap(times, began, ended) for kind, times in answers().items()}
+                gaps = {
+                    kind: longest_gap(times, began, ended)
+                    for kind, times in response_times().items()
+                }
                 pauses.append(Pause(name, ended - began, **gaps, elections=_term(server) - term))
                 print(pauses[-1], file=sys.stderr)
         return pauses
 
 
-def carry_out(operation: Callable[[Server], object], server: Server) -> None:
+def run_to_completion(operation: Callable[[Server], object], server: Server) -> None:
     """Run an operation until it is applied.
 
-    If the server answers earlier that the request timed out, the operation still runs. A put that
-    is behind it in the log is answered when it is done.
+    The operation continues after the server reports a timeout. A put that follows it in the log
+    completes only once the operation has been applied.
     """
     call = operation
     while True:
@@ -208,20 +222,20 @@ def _put_small(server: Server) -> None:
 
 
 def _term(server: Server) -> int:
-    answer = server.call(rpcs.MAINTENANCE_STATUS, StatusRequest())
-    term: int = rpcs.MAINTENANCE_STATUS.reply.FromString(answer).raftTerm
+    response = server.call(rpcs.MAINTENANCE_STATUS, StatusRequest())
+    term: int = rpcs.MAINTENANCE_STATUS.reply.FromString(response).raftTerm
     return term
 
 
 def longest_gap(times: Sequence[float], began: float, ended: float) -> float:
-    """Return the longest time between two answers that overlaps with ``began`` to ``ended``."""
+    """Return the longest gap between two responses that overlaps ``began`` to ``ended``."""
     pairs = zip(times, [*times[1:], time.monotonic()], strict=True)
     return max((after - one for one, after in pairs if after > began and one < ended), default=0.0)
 
 
 @contextmanager
 def probing(target: str) -> Iterator[Callable[[], dict[str, list[float]]]]:
-    """Renew a lease and read a small key in another process; yield when each was answered."""
+    """Renew a lease and read a small key in another process; yield the response times."""
     command = [sys.executable, "-m", "benchmarks.pauses", "--probe", target]
     with subprocess.Popen(
         command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=report.ROOT
@@ -230,21 +244,21 @@ def probing(target: str) -> Iterator[Callable[[], dict[str, list[float]]]]:
         assert process.stdout is not None
         requests, responses = process.stdin, process.stdout
 
-        def answers() -> dict[str, list[float]]:
+        def response_times() -> dict[str, list[float]]:
             requests.write("\n")
             requests.flush()
             found: dict[str, list[float]] = json.loads(responses.readline())
             return found
 
-        answers()
+        response_times()
         try:
-            yield answers
+            yield response_times
         finally:
             requests.close()
 
 
 def probe(target: str) -> None:
-    """Call until killed; print the times of the answers for every line on stdin."""
+    """Send requests until killed; print the response times for every line on stdin."""
     times: dict[str, list[float]] = {"renewals": [], "reads": [], "stale_reads": []}
     small, stale = RangeRequest(key=SMALL_KEY), RangeRequest(key=SMALL_KEY, serializable=True)
     calls = {
@@ -253,14 +267,14 @@ def probe(target: str) -> None:
         "stale_reads": partial(Server(target).call, rpcs.KV_RANGE, stale),
     }
 
-    def repeat(call: Callable[[], object], answered: list[float]) -> None:
+    def repeat(call: Callable[[], object], times: list[float]) -> None:
         while True:
             try:
                 call()
-            except grpc.RpcError:  # refused, or without a leader: no answer
+            except grpc.RpcError:  # rejected or no leader: counts toward the stall
                 time.sleep(PAUSE_SECONDS)
                 continue
-            answered.append(time.monotonic())
+            times.append(time.monotonic())
             time.sleep(PAUSE_SECONDS)
 
     for kind, call in calls.items():
@@ -281,39 +295,54 @@ def _renewals(target: str) -> Callable[[], object]:
 
 
 def table(measured: Mapping[str, Sequence[Pause]], keys: int, members: int) -> Table:
-    """Lay the numbers out."""
-    header = ["operation"]
-    for side in measured:
-        header += [f"{side}: took", "renewals", "reads", "stale reads"]
-    rows = []
-    for pauses in zip(*measured.values(), strict=True):
-        row = [pauses[0].operation]
-        for pause in pauses:
-            row += [f"{pause.took:.2f} s"]
-            gaps = (pause.renewals, pause.reads, pause.stale_reads)
-            row += [f"{1e3 * gap:,.0f} ms" for gap in gaps]
-        rows.append(row)
-    elections = {side: sum(each.elections for each in pauses) for side, pauses in measured.items()}
-    counts = ", ".join(f"{side} {number}" for side, number in elections.items())
-    note = f"Renewals and reads: the longest time without an answer. Elections meanwhile: {counts}."
-    which = "A single member" if members == 1 else f"{members} members"
-    return Table(f"{which}, {keys:,} keys and a fifth as many on one lease", header, rows, note)
+    """Tabulate each operation's duration and stalls, with the servers side by side."""
+    names = {side: "etcd" if side == ETCD else "Bundled" for side in measured}
+    columns: Mapping[str, Callable[[Pause], str]] = {
+        "duration (s)": lambda pause: f"{pause.took:.2f}",
+        "read stall (ms)": lambda pause: f"{1e3 * pause.reads:,.0f}",
+        "keepalive stall (ms)": lambda pause: f"{1e3 * pause.renewals:,.0f}",
+    }
+    header = ["Operation", *(f"{name} {column}" for column in columns for name in names.values())]
+    rows = [
+        [LABELS[pauses[0].operation], *(cell(each) for cell in columns.values() for each in pauses)]
+        for pauses in zip(*measured.values(), strict=True)
+    ]
+    stale, elections = [], []
+    for side, pauses in measured.items():
+        name = names[side].lower()
+        stale.append(f"{1e3 * max(each.stale_reads for each in pauses):,.0f} ms ({name})")
+        elections.append(f"{sum(each.elections for each in pauses)} ({name})")
+    note = (
+        "Single run. A stall is the longest gap between two responses to another client's "
+        f"linearizable reads or lease keepalives. Longest stall of serializable reads: "
+        f"{', '.join(stale)}. Leader elections: {', '.join(elections)}."
+    )
+    size = "Single member" if members == 1 else f"{members} members"
+    return Table(f"{size}, {keys:,} keys plus {keys // 5:,} on one lease", header, rows, note)
 
 
 def main() -> None:
     """Measure, print the table, write the JSON and, if asked, the page."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--keys", type=int, default=500_000)
-    parser.add_argument("--members", type=int, default=1)
-    parser.add_argument("--only", choices=[OURS, ETCD], help="one of the two servers")
-    parser.add_argument("--operation", action="append", default=[], choices=list(OPERATIONS))
-    parser.add_argument("--write-docs", action="store_true", help="bring its page up to date")
+    parser.add_argument("--keys", type=int, default=500_000, help="keys in the store")
+    parser.add_argument("--members", type=int, default=1, help="cluster size")
+    parser.add_argument("--only", choices=[OURS, ETCD], help="measure only this server")
+    parser.add_argument(
+        "--operation",
+        action="append",
+        default=[],
+        choices=list(OPERATIONS),
+        help="run only this operation (repeatable)",
+    )
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/benchmarks/server.md"
+    )
     parser.add_argument("--probe", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.probe:
         probe(options.probe)
         return
-    facts = hardware.machine()
+    facts = report.machine_with_etcd()
     sides = {ETCD: etcd_binary(), OURS: None}
     measured = {
         side: measure(options.keys, options.members, binary, options.operation)
@@ -323,10 +352,11 @@ def main() -> None:
     console = report.console()
     found = table(measured, options.keys, options.members)
     report.show(console, [found])
-    numbers = {side: [asdict(pause) for pause in pauses] for side, pauses in measured.items()}
-    console.print(f"numbers: {report.save_json('pauses', {'machine': facts, **numbers})}")
+    results = {side: [asdict(pause) for pause in pauses] for side, pauses in measured.items()}
+    console.print(f"results: {report.save_json('pauses', {'machine': facts, **results})}")
     if options.write_docs:
-        console.print(f"page: {pages.write('large-operations', pages.section(facts, [found]))}")
+        texts = pages.blocks("large-operations", facts, [found])
+        console.print(f"page: {pages.write_blocks('server', texts)}")
 
 
 if __name__ == "__main__":

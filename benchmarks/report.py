@@ -1,74 +1,59 @@
-"""What a benchmark reports: tables in the terminal, goals, and all numbers as JSON."""
+"""Output shared by the benchmarks: terminal tables, number formats and raw results as JSON."""
 
 from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
-from dataclasses import dataclass
+import re
+from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
 from rich.console import Console
 
+from benchmarks import real_etcd
+from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 ROOT = Path(__file__).resolve().parents[1]
 RESULTS = ROOT / "results"
 
-
-@dataclass(frozen=True, slots=True)
-class Goal:
-    """A limit for a number; ``measured`` is None if it was not measured."""
-
-    text: str
-    measured: float | None
-    at_least: float | None = None
-    at_most: float | None = None
-
-    @property
-    def met(self) -> bool:
-        """Whether it was measured and is within its limits."""
-        if self.measured is None:
-            return False
-        above = self.at_least is None or self.measured >= self.at_least
-        return above and (self.at_most is None or self.measured <= self.at_most)
-
-    @property
-    def limit(self) -> str:
-        if self.at_least is not None and self.at_most is not None:
-            return f"{self.at_least:g} to {self.at_most:g}"
-        if self.at_least is not None:
-            return f">= {self.at_least:g}"
-        return f"<= {self.at_most:g}"
-
-    @property
-    def verdict(self) -> str:
-        if self.measured is None:
-            return "not measured"
-        return "met" if self.met else "missed"
-
-
-def goals_table(goals: Sequence[Goal]) -> Table:
-    rows = [
-        (
-            goal.text,
-            "-" if goal.measured is None else f"{goal.measured:.2f}",
-            goal.limit,
-            goal.verdict,
-        )
-        for goal in goals
-    ]
-    return Table("Goals", ("goal", "measured", "limit", "verdict"), rows)
-
-
 COMPILED = {"PYTHONDONTWRITEBYTECODE": ""}
-"""The environment of local members that start as usual, not by compiling the whole server."""
+"""Environment that lets local members use cached bytecode, as an installed package does."""
 
 
 def compiling_to(folder: str) -> dict[str, str]:
-    """Return the environment of new interpreters that keep compiled modules in a folder."""
+    """Return an environment in which new interpreters cache bytecode in ``folder``."""
     return {**os.environ, "PYTHONPYCACHEPREFIX": folder, "PYTHONDONTWRITEBYTECODE": ""}
+
+
+def machine_with_etcd() -> dict[str, str]:
+    """Describe the machine and the software versions, including that of etcd."""
+    return hardware.machine() | {"etcd": real_etcd.newest().version}
+
+
+def number(value: float | None, form: str) -> str:
+    """Format a table cell; a value that was not measured becomes a dash."""
+    return "-" if value is None else format(value, form)
+
+
+def span(values: Iterable[float | None], form: str) -> str:
+    """Format the range of the measured values, or one value if both ends look the same."""
+    known = [value for value in values if value is not None]
+    if not known:
+        return "-"
+    low, high = format(min(known), form), format(max(known), form)
+    return high if low == high else f"{low.removesuffix('%')}\N{EN DASH}{high}"
+
+
+def counted(count: int, noun: str) -> str:
+    """Return a count with its noun, such as "1 round" or "5 rounds"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def chart_label(text: str) -> str:
+    """Protect a version number from ``plots.save``, which would shorten 0.12.0 to 0.1.0."""
+    return re.sub(r"\.(?=\d\d)", ".\N{WORD JOINER}", text)
 
 
 def console(width: int = 140) -> Console:
@@ -91,7 +76,7 @@ def new_folder(name: str) -> Path:
 
 
 def save_json(name: str, content: object) -> Path:
-    """Write the numbers of a run to a new file in results/ and return its path."""
+    """Write the raw results of a run to a new file in results/ and return its path."""
     RESULTS.mkdir(exist_ok=True)
     path = RESULTS / f"{name}-{datetime.now(UTC):%Y%m%d-%H%M%S}.json"
     path.write_text(json.dumps(content, indent=1) + "\n")

@@ -1,12 +1,9 @@
-"""How long three members take from nothing to their first put.
+"""Measure the time from a cold start to the first put on a three-member cluster.
 
-Each start has a new interpreter, and its clock starts before anything of the server is imported.
-Our members in one process, as processes, and etcd's own take turns:
+Each start uses a new interpreter. The clock starts after the gRPC client is loaded and before the
+server is imported. The bundled server (in-process and as subprocesses) and etcd alternate.
 
     python -m benchmarks.startup [--runs 5] [--write-docs]
-
-The goals: under 0.6 s in one process, under 2 s as processes. The client that puts is loaded
-before the clock starts.
 """
 
 from __future__ import annotations
@@ -26,8 +23,6 @@ import grpc
 
 from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import Goal
-from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 SIZE = 3
@@ -36,7 +31,11 @@ KINDS: Mapping[str, Mapping[str, Any]] = {
     "processes": {"processes": True},
     "etcd": {"binary": etcd_binary()},
 }
-GOALS = {"one process": 0.6, "processes": 2.0}
+LABELS = {
+    "one process": "Bundled, in-process",
+    "processes": "Bundled, subprocesses",
+    "etcd": "etcd",
+}
 PUT_SECONDS = 20.0
 
 
@@ -62,13 +61,13 @@ def start_once(kind: str) -> dict[str, float]:
 
 
 def cpu_seconds() -> float:
-    """Return the processor time of this process and of its children that have ended."""
+    """Return the CPU time of this process and of its exited children."""
     used = (resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
     return sum(each.ru_utime + each.ru_stime for each in used)
 
 
 def start_fresh(kind: str, compiled: str) -> dict[str, float]:
-    """Do the same in a new interpreter, with all modules compiled, as pip installs them."""
+    """Run ``start_once`` in a new interpreter with cached bytecode, as after ``pip install``."""
     command = [sys.executable, "-m", "benchmarks.startup", "--one", kind]
     done = subprocess.run(
         command,
@@ -83,7 +82,7 @@ def start_fresh(kind: str, compiled: str) -> dict[str, float]:
 
 
 def start_in_turn(runs: int) -> dict[str, list[dict[str, float]]]:
-    """Start each kind so often, after one start that compiles everything."""
+    """Start each kind of cluster ``runs`` times, after a warm-up that caches the bytecode."""
     measured: dict[str, list[dict[str, float]]] = {kind: [] for kind in KINDS}
     with tempfile.TemporaryDirectory() as compiled:
         for kind in KINDS:
@@ -94,49 +93,39 @@ def start_in_turn(runs: int) -> dict[str, list[dict[str, float]]]:
     return measured
 
 
-def tables(measured: Mapping[str, Sequence[Mapping[str, float]]]) -> list[Table]:
-    """Lay the numbers out."""
+def table(measured: Mapping[str, Sequence[Mapping[str, float]]]) -> Table:
+    """Tabulate the medians and the slowest start."""
     rows = []
     for kind, runs in measured.items():
         put, cpu, close = ([run[name] for run in runs] for name in ("put_s", "cpu_s", "close_s"))
-        cells = (*map(statistics.median, (put, cpu, close)), max(put))
-        rows.append((kind, *(f"{cell:.2f} s" for cell in cells)))
-    header = ("three members", "first put", "CPU of all", "end", "slowest first put")
-    note = "Medians, except for the slowest. CPU: of all processes, from start to end."
-    return [Table("From nothing to the first put", header, rows, note)]
-
-
-def goals(measured: Mapping[str, Sequence[Mapping[str, float]]]) -> list[Goal]:
-    """Return the limits for a local cluster."""
-    return [
-        Goal(
-            f"first put, {kind}, s",
-            statistics.median(run["put_s"] for run in measured[kind]),
-            at_most=limit,
-        )
-        for kind, limit in GOALS.items()
-    ]
+        cells = (statistics.median(put), max(put), *map(statistics.median, (close, cpu)))
+        rows.append((LABELS[kind], *(f"{cell:.2f}" for cell in cells)))
+    header = ("Server", "First put (s)", "Slowest run (s)", "Shutdown (s)", "CPU time (s)")
+    count = report.counted(min(map(len, measured.values())), "run")
+    note = f"Medians of {count}. CPU time covers all processes from start to shutdown."
+    return Table("Cold start of a three-member cluster", header, rows, note)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=5, help="starts per kind of cluster")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/startup.md up to date"
+        "--write-docs", action="store_true", help="update docs/benchmarks/server.md"
     )
     parser.add_argument("--one", choices=KINDS, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.one:
         print(json.dumps(start_once(options.one)))
         return
-    facts = hardware.machine()
+    facts = report.machine_with_etcd()
     measured = start_in_turn(options.runs)
     console = report.console()
-    sections = [*tables(measured), report.goals_table(goals(measured))]
+    sections = [table(measured)]
     report.show(console, sections)
-    console.print(f"numbers: {report.save_json('startup', {'machine': facts, **measured})}")
+    console.print(f"results: {report.save_json('startup', {'machine': facts, **measured})}")
     if options.write_docs:
-        console.print(f"page: {pages.write('startup', pages.section(facts, sections))}")
+        texts = pages.blocks("startup", facts, sections)
+        console.print(f"page: {pages.write_blocks('server', texts)}")
 
 
 if __name__ == "__main__":

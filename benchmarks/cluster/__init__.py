@@ -1,1 +1,1 @@
-"""What a cluster of three does a second, beside the real etcd's."""
+"""Throughput and latency of a three-member cluster: the bundled server versus etcd."""

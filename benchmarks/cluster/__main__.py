@@ -1,4 +1,4 @@
-"""Measure a cluster of three: ``python -m benchmarks.cluster [--quick] [--write-docs]``."""
+"""Compare three-member clusters of the bundled server and etcd: throughput, latency and CPU."""
 
 from __future__ import annotations
 
@@ -13,12 +13,11 @@ from rich.console import Console
 from rich.progress import Progress
 
 from benchmarks import pages, report
-from benchmarks.cluster import tables
+from benchmarks.cluster import page, tables
 from benchmarks.cluster.run import Bench, Plan
 from benchmarks.cluster.samples import Sample, Samples
 from benchmarks.cluster.sides import ETCD, OURS, side
 from benchmarks.earlier import server_of
-from etcd_pinwheel.benchmarks.reporting import hardware
 
 FULL = Plan(rounds=5, seconds=1.0, fanout_puts=20, sizes=(1_000, 10_000, 100_000, 1_000_000))
 QUICK = Plan(rounds=1, seconds=0.3, fanout_puts=5, sizes=(1_000, 10_000))
@@ -26,21 +25,24 @@ QUICK = Plan(rounds=1, seconds=0.3, fanout_puts=5, sizes=(1_000, 10_000))
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.cluster", description=__doc__)
-    parser.add_argument("--quick", action="store_true", help="one short round: under a minute")
-    parser.add_argument("--rounds", type=int, help="how often both clusters take their turns")
-    parser.add_argument("--seconds", type=float, help="length of a turn")
-    parser.add_argument("--sizes", type=int, nargs="*", help="numbers of keys in the store")
+    parser.add_argument("--quick", action="store_true", help="run one short round (under a minute)")
+    parser.add_argument("--rounds", type=int, help="measurements per workload and cluster")
+    parser.add_argument("--seconds", type=float, help="duration of each measurement")
+    parser.add_argument("--sizes", type=int, nargs="*", help="store sizes to measure, in keys")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/cluster.md up to date"
+        "--write-docs", action="store_true", help="update docs/benchmarks/server.md and its chart"
     )
     parser.add_argument(
-        "--beside", metavar="COMMIT", help="compare the calls with that commit's, not with etcd's"
+        "--baseline",
+        "--beside",
+        metavar="COMMIT",
+        help="compare with the bundled server of this commit instead of etcd",
     )
     return parser.parse_args(argv)
 
 
 def plan_of(options: argparse.Namespace) -> Plan:
-    """Return the full or the quick plan, changed by the options."""
+    """Return the full or the quick plan with the options applied."""
     plan = QUICK if options.quick else FULL
     return replace(
         plan,
@@ -54,30 +56,25 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = arguments(argv)
     plan = plan_of(options)
     console = report.console()
-    if options.beside:
-        return compare(options.beside, replace(plan, watchers=(), sizes=()), console)
-    facts = hardware.machine()
+    if options.baseline:
+        return compare(options.baseline, replace(plan, watchers=(), sizes=()), console)
+    facts = report.machine_with_etcd()
     taken = measure(plan, console)
     samples = Samples(taken)
-    goals = tables.goals(samples)
-    sections = [*tables.tables(samples, plan), report.goals_table(goals)]
-    report.show(console, sections)
+    report.show(console, tables.tables(samples, plan))
     failed = [sample for sample in taken if sample.error]
     for sample in failed:
-        console.print(f"not counted: {sample.row}, round {sample.round}: {sample.error}")
-    numbers = {
-        "machine": facts,
-        "goals": [asdict(goal) | {"verdict": goal.verdict} for goal in goals],
-        "samples": [asdict(sample) for sample in taken],
-    }
-    console.print(f"numbers: {report.save_json('cluster', numbers)}")
+        console.print(f"discarded: {sample.row}, round {sample.round}: {sample.error}")
+    results = {"machine": facts, "samples": [asdict(sample) for sample in taken]}
+    console.print(f"results: {report.save_json('cluster', results)}")
     if options.write_docs:
-        console.print(f"page: {pages.write('cluster', pages.section(facts, sections))}")
+        console.print(f"chart: {page.draw(pages.PAGES / 'server.svg', samples, plan, facts)}")
+        console.print(f"page: {pages.write_blocks('server', page.blocks(samples, plan, facts))}")
     return 1 if failed else 0
 
 
 def compare(commit: str, plan: Plan, console: Console) -> int:
-    """Show what a call costs now, and what it did in an earlier commit."""
+    """Compare the working tree's server with that of an earlier commit."""
     with tempfile.TemporaryDirectory() as place:
         try:
             earlier = server_of(commit, Path(place))
@@ -90,15 +87,15 @@ def compare(commit: str, plan: Plan, console: Console) -> int:
 
 
 def measure(plan: Plan, console: Console, instead_of_etcd: Path | None = None) -> list[Sample]:
-    """Start both clusters, let them take their turns, stop them."""
+    """Start both clusters, run the plan and stop them."""
     with ExitStack() as stack:
-        with console.status("starting two clusters of three"):
+        with console.status("starting both clusters"):
             sides = {
                 name: stack.enter_context(side(name, instead_of_etcd)) for name in (ETCD, OURS)
             }
             bench = Bench(plan, sides, stack)
         with Progress(console=console, transient=True) as progress:
-            task = progress.add_task("turns", total=2 * plan.steps)
+            task = progress.add_task("measuring", total=2 * plan.steps)
             return list(bench.run(lambda: progress.advance(task)))
 
 

@@ -1,4 +1,4 @@
-"""A run: the same load on etcd's cluster and on ours, in turns."""
+"""The benchmark plan, and the runner that alternates between the two clusters."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from benchmarks.cluster.fanout import until_all_have_it_ms
 from benchmarks.cluster.samples import Sample
 from benchmarks.cluster.sides import ETCD, OURS, Side
+from benchmarks.report import counted
 from benchmarks.throughput.contenders import WIRE, WorkerFailed, working
 from benchmarks.throughput.wire import SERIALIZABLE_GET
 from benchmarks.throughput.worker import KEYS
@@ -20,30 +21,37 @@ MEGABYTE = 1 << 20
 
 @dataclass(frozen=True, slots=True)
 class Load:
-    """One row of a table: an operation, by so many callers at one member."""
+    """A workload: one operation, sent to one member by a number of concurrent callers."""
 
     operation: str
     callers: int
     at: str
 
     @property
+    def label(self) -> str:
+        """The name in tables and charts."""
+        role = "leader" if self.at == LEADER else "follower"
+        return f"{self.operation}, {counted(self.callers, 'caller')}, {role}"
+
+    @property
     def row(self) -> str:
+        """The key of its samples."""
         some = "1 caller" if self.callers == 1 else f"{self.callers} callers"
         return f"{self.operation}, {some}, {self.at}"
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """How much is measured."""
+    """The workloads, and how long and how often each runs."""
 
     rounds: int
     seconds: float
-    """Of one turn."""
+    """Duration of one measurement."""
     fanout_puts: int
     watchers: Sequence[int] = (1, 100, 1000)
     callers: Sequence[int] = (1, 32, CROWD)
     sizes: Sequence[int] = (1_000, 10_000, 100_000)
-    """Numbers of keys in the store, for the tables with more keys."""
+    """Store sizes to measure, in keys."""
 
     @property
     def loads(self) -> list[Load]:
@@ -58,7 +66,7 @@ class Plan:
 
     @property
     def steps(self) -> int:
-        """How many samples a run takes of each cluster."""
+        """The number of samples per cluster."""
         growth = len(self.sizes) * (len(GROWTH) + 1)
         return self.rounds * (len(self.loads) + len(self.watchers) + growth)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from statistics import median
 
@@ -43,10 +43,3 @@ class Samples:
             if number in others and name in ours[number] and others[number].get(name)
         ]
         return median(ratios) if ratios else None
-
-    def derived(
-        self, side: str, row: str, of: Callable[[Mapping[str, float]], float]
-    ) -> float | None:
-        """Return the median of something computed from each round's values."""
-        rounds = self._by_row.get((side, row), {})
-        return median(map(of, rounds.values())) if rounds else None

@@ -1,8 +1,9 @@
-"""The samples as tables: calls a second, processor time, memory, also with more keys."""
+"""Result tables of the cluster benchmark: throughput, latency, CPU time, memory and fan-out."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Mapping
+from typing import Final
 
 from benchmarks.cluster.run import (
     CROWD,
@@ -16,120 +17,145 @@ from benchmarks.cluster.run import (
 )
 from benchmarks.cluster.samples import Samples
 from benchmarks.cluster.sides import ETCD, OURS
-from benchmarks.report import Goal
+from benchmarks.report import number
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
-PUT_LIMIT, GET_LIMIT = 0.5, 0.35
-"""Least share of etcd's calls a second."""
-FOLLOWER_LIMIT = 0.5
-"""Most processor time of a put on a follower, as a share of the leader's."""
-CROWD_PUTS = Load("put", CROWD, LEADER)
-CROWD_GETS = Load("get", CROWD, LEADER)
+SIDES: Final = (ETCD, OURS)
+CROWD_PUTS: Final = Load("put", CROWD, LEADER)
 
 
-def number(value: float | None, form: str) -> str:
-    return "-" if value is None else format(value, form)
+def throughput_ratio(samples: Samples, row: str) -> float | None:
+    """Return the bundled server's throughput as a fraction of etcd's."""
+    return samples.ratio(row, "rate", OURS, ETCD)
 
 
-def speed_table(title: str, samples: Samples, rows: Sequence[str]) -> Table:
-    def cells(row: str) -> Iterator[str]:
-        yield row
-        for side in (ETCD, OURS):
-            yield number(samples.median(side, row, "rate"), ",.0f")
-            yield number(samples.median(side, row, "p50_ms"), ".2f")
-            yield number(samples.median(side, row, "p99_ms"), ".1f")
-        yield number(samples.ratio(row, "rate", OURS, ETCD), ".2f")
+def labels(plan: Plan) -> dict[str, str]:
+    """Return the label of each workload on the initial store, by sample key."""
+    return {load.row: load.label for load in plan.loads}
 
+
+def growth_labels(plan: Plan) -> dict[str, str]:
+    """Return the label of each workload at each store size, by sample key."""
+    return {
+        growth_row(size, load.row): growth_row(size, load.label)
+        for size in plan.sizes
+        for load in GROWTH
+    }
+
+
+def speed_table(title: str, samples: Samples, rows: Iterable[str] | Mapping[str, str]) -> Table:
+    """Tabulate throughput and latency; ``rows`` has sample keys, or maps them to labels."""
+
+    def latency(side: str, row: str) -> str:
+        p50, p99 = (samples.median(side, row, name) for name in ("p50_ms", "p99_ms"))
+        return f"{number(p50, '.2f')} / {number(p99, '.1f')}"
+
+    cells = [
+        [
+            rows[row] if isinstance(rows, Mapping) else row,
+            *(number(samples.median(side, row, "rate"), ",.0f") for side in SIDES),
+            number(throughput_ratio(samples, row), ".0%"),
+            *(latency(side, row) for side in SIDES),
+        ]
+        for row in rows
+    ]
     header = (
-        "",
-        "etcd: a second",
-        "p50 ms",
-        "p99 ms",
-        "ours: a second",
-        "p50 ms",
-        "p99 ms",
-        "ratio",
+        "Workload",
+        "etcd (req/s)",
+        "Bundled (req/s)",
+        "Bundled vs. etcd",
+        "etcd p50 / p99 (ms)",
+        "Bundled p50 / p99 (ms)",
     )
-    note = "Ratio: our calls a second to etcd's, within a round."
-    return Table(title, header, [list(cells(row)) for row in rows], note)
+    return Table(title, header, cells)
 
 
-def cost_table(title: str, samples: Samples, rows: Sequence[str]) -> Table:
-    header = ("", "etcd: leader us", "follower us", "ours: leader us", "follower us")
-    note = "CPU time of a process, in microseconds a call; of the followers, the mean."
-    return Table(title, header, [_of_each(samples, row, "us") for row in rows], note)
+def cost_table(title: str, samples: Samples, rows: Mapping[str, str]) -> Table:
+    """Tabulate the CPU time per request of the leader and the followers."""
+    header = ("Workload", "etcd leader", "etcd follower", "Bundled leader", "Bundled follower")
+    cells = [
+        [
+            label,
+            *(
+                number(samples.median(side, row, name), ",.0f")
+                for side in SIDES
+                for name in ("leader_us", "follower_us")
+            ),
+        ]
+        for row, label in rows.items()
+    ]
+    return Table(title, header, cells, "The follower columns are the mean of both followers.")
 
 
 def change_table(commit: str, samples: Samples, plan: Plan) -> Table:
-    """For a run in which an earlier commit had etcd's side."""
+    """Tabulate a run in which an earlier commit took etcd's place."""
     names = ("leader_us", "follower_us", "rate")
     rows = [
-        [load.row, *(number(samples.ratio(load.row, name, OURS, ETCD), ".2f") for name in names)]
+        [load.label, *(number(samples.ratio(load.row, name, OURS, ETCD), ".2f") for name in names)]
         for load in plan.loads
     ]
-    header = ("", "CPU: leader", "follower", "calls a second")
-    return Table(f"Now : {commit}", header, rows, "Ratios within a round; the median of them.")
+    header = ("Workload", "Leader CPU time", "Follower CPU time", "Throughput")
+    return Table(f"Working tree relative to {commit}", header, rows, "Medians of per-round ratios.")
 
 
-def memory_table(samples: Samples, plan: Plan) -> Table:
-    header = ("", "etcd: leader MB", "follower MB", "ours: leader MB", "follower MB")
+def store_size_table(samples: Samples, plan: Plan) -> Table:
+    """Tabulate relative throughput, put latency and memory at each store size."""
+
+    def both(size: int, name: str) -> str:
+        row = growth_row(size, CROWD_PUTS.row)
+        return " / ".join(number(samples.median(side, row, name), ",.0f") for side in SIDES)
+
     rows = [
-        [f"{size:,} keys", *_of_each(samples, growth_row(size, CROWD_PUTS.row), "mb")[1:]]
+        [
+            f"{size:,}",
+            *(
+                number(throughput_ratio(samples, growth_row(size, load.row)), ".0%")
+                for load in GROWTH
+            ),
+            both(size, "p99_ms"),
+            both(size, "leader_mb"),
+        ]
         for size in plan.sizes
     ]
-    return Table("Memory", header, rows, "Resident in a process; of the followers, the mean.")
+    header = (
+        "Keys added",
+        *(f"{load.operation} vs. etcd" for load in GROWTH),
+        "put p99, etcd / bundled (ms)",
+        "Leader RSS, etcd / bundled (MiB)",
+    )
+    note = "Puts and gets go to the leader, and serializable gets to a follower."
+    return Table(f"Throughput by store size, {CROWD} callers", header, rows, note)
 
 
-def _of_each(samples: Samples, row: str, unit: str) -> list[str]:
-    """Return a row: the leader's value and the followers', for both clusters."""
-    return [
-        row,
-        *(
-            number(samples.median(side, row, f"{member}_{unit}"), ",.0f")
-            for side in (ETCD, OURS)
-            for member in ("leader", "follower")
-        ),
-    ]
-
-
-def fanout_table(samples: Samples, plan: Plan) -> Table:
+def fanout_table(samples: Samples, plan: Plan, *, by_size: bool = True) -> Table:
+    """Tabulate watch latency by number of watchers and, optionally, by store size."""
     names = [fanout_row(watchers) for watchers in plan.watchers]
-    names += [growth_row(size, fanout_row(GROWTH_WATCHERS)) for size in plan.sizes]
+    if by_size:
+        names += [growth_row(size, fanout_row(GROWTH_WATCHERS)) for size in plan.sizes]
     rows = [
         [
             name,
-            *(number(samples.median(side, name, "all_ms"), ".2f") for side in (ETCD, OURS)),
+            *(number(samples.median(side, name, "all_ms"), ".2f") for side in SIDES),
             number(samples.ratio(name, "all_ms", OURS, ETCD), ".2f"),
         ]
         for name in names
     ]
     note = (
-        "Milliseconds from a put at the leader until every watcher, all at a follower and on one "
-        "stream, has its event. The watching client is the same Python process for both."
+        "Time from a put at the leader until the last watcher has the event. All watchers share "
+        "one stream to a follower."
     )
-    return Table("Watch fan-out", ("", "etcd", "ours", "ratio"), rows, note)
+    header = ("Watchers of one key", "etcd (ms)", "Bundled (ms)", "Latency ratio")
+    return Table("Watch fan-out latency", header, rows, note)
 
 
 def tables(samples: Samples, plan: Plan) -> list[Table]:
-    """Return all tables of a run."""
-    rows = [load.row for load in plan.loads]
-    grown = [growth_row(size, load.row) for size in plan.sizes for load in GROWTH]
+    """Return all tables of a run, for the terminal."""
+    initial, grown = labels(plan), growth_labels(plan)
     return [
-        speed_table("Calls", samples, rows),
-        cost_table("Processor time of a call", samples, rows),
+        speed_table("Throughput and latency", samples, initial),
+        cost_table("CPU time per request (µs)", samples, initial),
         fanout_table(samples, plan),
-        speed_table("Calls with more keys", samples, grown),
-        cost_table("Processor time of a call with more keys", samples, grown),
-        memory_table(samples, plan),
-    ]
-
-
-def goals(samples: Samples) -> list[Goal]:
-    """Return the goals of this project, with the measured values."""
-    puts, gets = CROWD_PUTS.row, CROWD_GETS.row
-    follower = samples.derived(OURS, puts, lambda each: each["follower_us"] / each["leader_us"])
-    return [
-        Goal(f"{puts} : etcd's", samples.ratio(puts, "rate", OURS, ETCD), at_least=PUT_LIMIT),
-        Goal(f"{gets} : etcd's", samples.ratio(gets, "rate", OURS, ETCD), at_least=GET_LIMIT),
-        Goal("CPU of a put, a follower's : the leader's", follower, at_most=FOLLOWER_LIMIT),
+        speed_table("Throughput and latency by store size", samples, grown),
+        cost_table("CPU time per request by store size (µs)", samples, grown),
+        store_size_table(samples, plan),
     ]

@@ -1,1 +1,1 @@
-"""Simulates thousands of clients, with their real balancers, in front of one cluster."""
+"""Simulation of thousands of clients, with their real balancers, against one cluster."""

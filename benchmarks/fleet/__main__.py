@@ -1,4 +1,4 @@
-"""Simulate thousands of clients: ``python -m benchmarks.fleet [--clients N] [--write-docs]``."""
+"""Simulate thousands of clients and their balancers while one cluster member fails."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from rich.progress import Progress
 from benchmarks import pages, report
 from benchmarks.fleet import timelines
 from benchmarks.fleet.run import FAULTS, Fleet, Outcome, Run
-from benchmarks.fleet.tables import callers_table, members_table, title
+from benchmarks.fleet.tables import blocks, callers_table, members_table, title
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.client.balancing import BUILT_IN
 
@@ -25,21 +25,30 @@ def simulate(policy: str, fault: int, fleet: Fleet) -> Outcome:
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.fleet", description=__doc__)
-    parser.add_argument("--clients", type=int, default=Fleet.clients)
-    parser.add_argument("--members", type=int, default=Fleet.members)
+    parser.add_argument("--clients", type=int, default=Fleet.clients, help="number of clients")
+    parser.add_argument("--members", type=int, default=Fleet.members, help="cluster size")
     parser.add_argument(
-        "--slowness", type=float, default=1.0, help="of the members, to simulate fewer clients"
-    )
-    parser.add_argument("--policy", nargs="+", choices=list(BUILT_IN), default=list(BUILT_IN))
-    parser.add_argument(
-        "--fault", nargs="+", choices=[fault.name for fault in FAULTS], help="some of the faults"
-    )
-    parser.add_argument("--seed", type=int, default=Fleet.seed, help="of everything random")
-    parser.add_argument(
-        "--jobs", type=int, default=os.cpu_count(), help="how many runs to simulate at a time"
+        "--slowness",
+        type=float,
+        default=1.0,
+        help="slow the members down by this factor, so that fewer clients cause the same load",
     )
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/fleet.md up to date"
+        "--policy",
+        nargs="+",
+        choices=list(BUILT_IN),
+        default=list(BUILT_IN),
+        help="balancers to simulate",
+    )
+    parser.add_argument(
+        "--fault", nargs="+", choices=[fault.name for fault in FAULTS], help="faults to simulate"
+    )
+    parser.add_argument("--seed", type=int, default=Fleet.seed, help="random seed")
+    parser.add_argument(
+        "--jobs", type=int, default=os.cpu_count(), help="simulations to run in parallel"
+    )
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/benchmarks/fleet.md and its charts"
     )
     return parser.parse_args(argv)
 
@@ -68,23 +77,16 @@ def main(argv: Sequence[str] | None = None) -> int:
         for _ in progress.track(as_completed(futures), len(futures), description="runs"):
             pass
     outcomes = [each.result() for each in futures]
-    sections = [callers_table(outcomes), members_table(outcomes)]
-    report.show(console, sections)
-    numbers = {title(each): asdict(each) for each in outcomes}
-    saved = report.save_json("fleet", {"machine": facts, "seed": fleet.seed, **numbers})
-    console.print(f"numbers: {saved}")
+    report.show(console, [callers_table(outcomes), members_table(outcomes)])
+    results = {title(each): asdict(each) for each in outcomes}
+    saved = report.save_json("fleet", {"machine": facts, "seed": fleet.seed, **results})
+    console.print(f"results: {saved}")
     folder = report.RESULTS
     if options.write_docs:
         folder = pages.PAGES
-        size = {
-            "clients": f"{fleet.clients:,}",
-            "members": str(fleet.members),
-            "slowness": f"{fleet.slowness:g}",
-        }
-        about = {"date": facts["date"], **size, "seed": str(fleet.seed)}
-        console.print(f"page: {pages.write('fleet', pages.section(about, sections))}")
-    for picture in timelines.draw(folder, outcomes):
-        console.print(f"picture: {picture}")
+        console.print(f"page: {pages.write_blocks('fleet', blocks(outcomes, facts['date']))}")
+    for chart in timelines.draw(folder, outcomes):
+        console.print(f"chart: {chart}")
     return 0
 
 

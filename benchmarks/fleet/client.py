@@ -42,11 +42,11 @@ from etcd_pinwheel.protos.rpcs import KV_RANGE
 DEADLINE_SECONDS = 3.0
 SLOW_SECONDS = 0.25
 CONNECT_TIMEOUT_SECONDS = 3.0
-MOST_RECONNECT_SECONDS = Config().reconnect_backoff_max
+MAX_RECONNECT_SECONDS = Config().reconnect_backoff_max
 TIMER_SECONDS = 0.001
-"""How late timers are."""
+"""The delay with which timers fire."""
 READ = RangeRequest(key=b"k")
-"""What calls that may be repeated send."""
+"""The request of an idempotent call."""
 FAILURES = {
     Cause.BROKEN: Failure.BROKEN,
     Cause.NO_ANSWER: Failure.TIMED_OUT,
@@ -81,7 +81,7 @@ class Line:
 
 @dataclass(slots=True, eq=False)
 class Call:
-    """A call under way."""
+    """A request in flight."""
 
     kind: Kind
     started: float
@@ -115,8 +115,7 @@ class SimulatedClient:
         self._tally = tally
         self._rate = calls_per_second
         self._lines = {
-            member.name: Line(member, Attempts(MOST_RECONNECT_SECONDS, random))
-            for member in members
+            member.name: Line(member, Attempts(MAX_RECONNECT_SECONDS, random)) for member in members
         }
         self._waiting: list[Call] = []
         self._alarm = 0
@@ -279,7 +278,7 @@ class SimulatedClient:
         self._clock.at(now + taken, self._due, call, call.attempts, now + left)
 
     def _due(self, call: Call, attempt: int, until: float) -> None:
-        """Handle the answer, or the timeout if there is none."""
+        """Handle the response, or the timeout if there is none."""
         line = call.line
         if line is None or call.attempts != attempt:
             return  # it has ended already

@@ -15,7 +15,7 @@ HANDSHAKE_SECONDS = 0.0005
 """The time that it needs for a new connection, mostly for TLS."""
 ROUND_TRIP_SECONDS = 0.001
 UNNOTICED_SECONDS = 1.5
-"""How long a member that is cut off from its peers reports a leader."""
+"""Time until a member notices that it is partitioned from its peers."""
 
 
 class Clock:
@@ -50,7 +50,7 @@ class Member:
     reachable: bool = True
     """Whether what clients send arrives; if not, they get no error."""
     cut_off_at: float | None = None
-    """Since when it has been cut off from its peers."""
+    """The start of its partition from its peers."""
     connections: int = 0
     picks: Counter[int] = field(default_factory=Counter)
     dials: Counter[int] = field(default_factory=Counter)
@@ -60,7 +60,7 @@ class Member:
     _busy_until: float = 0.0
 
     def seconds_to_answer(self, now: float, work_seconds: float) -> float:
-        """Queue some work; return how long it takes until the answer is back."""
+        """Queue some work; return the time until the response arrives."""
         self._busy_until = max(now, self._busy_until) + self.slowness * work_seconds
         return self._busy_until - now + ROUND_TRIP_SECONDS
 

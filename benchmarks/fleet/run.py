@@ -44,12 +44,12 @@ class Fleet:
     are simulated in a tenth of the time."""
     struck_at: float = 20.0
     seconds_after: float = 25.0
-    """How long the simulation goes on after the fault is undone."""
+    """Simulated time after the fault ends."""
     seed: int = 1
 
     @property
     def even_picks(self) -> float:
-        """Each member's share of the calls a second."""
+        """Each member's share of the requests per second."""
         return self.clients * self.calls_per_second / self.members
 
 
@@ -79,7 +79,7 @@ class Run:
         ]
 
     @property
-    def struck(self) -> Member:
+    def faulted(self) -> Member:
         return self.members[0]
 
     @property
@@ -153,7 +153,7 @@ class Outcome:
 
     @property
     def most_dials_once_back(self) -> int:
-        """The most attempts to connect to the struck member in a second after it is back."""
+        """The most attempts to connect to the faulted member in a second after it is back."""
         return max(self.dials[0][int(self.undone_at) :])
 
     @property
@@ -167,7 +167,7 @@ class Outcome:
 
     @property
     def most_probes_once_back(self) -> int:
-        """The most probes of the struck member in a second after it is back."""
+        """The most probes of the faulted member in a second after it is back."""
         return max(self.probes[0][int(self.undone_at) :])
 
     @property
@@ -193,38 +193,38 @@ class Outcome:
 
 
 def _stop(run: Run) -> None:
-    run.struck.running = False
+    run.faulted.running = False
     for client in run.clients:
-        client.broken(run.struck.name)
+        client.broken(run.faulted.name)
 
 
 def _start(run: Run) -> None:
-    run.struck.running = True
+    run.faulted.running = True
 
 
 def _hide(run: Run) -> None:
     """Drop what clients send. Each client finds out by its next ping."""
-    run.struck.reachable = False
+    run.faulted.reachable = False
     for client in run.clients:
         found_out = run.random.uniform(0.0, PING_SECONDS) + PING_TIMEOUT_SECONDS
         run.clock.at(run.clock.now + found_out, _ping_lost, run, client)
 
 
 def _ping_lost(run: Run, client: SimulatedClient) -> None:
-    if not run.struck.reachable:
-        client.broken(run.struck.name)
+    if not run.faulted.reachable:
+        client.broken(run.faulted.name)
 
 
 def _show(run: Run) -> None:
-    run.struck.reachable = True
+    run.faulted.reachable = True
 
 
 def _cut_off(run: Run) -> None:
-    run.struck.cut_off_at = run.clock.now
+    run.faulted.cut_off_at = run.clock.now
 
 
 def _rejoin(run: Run) -> None:
-    run.struck.cut_off_at = None
+    run.faulted.cut_off_at = None
 
 
 FAULTS = (

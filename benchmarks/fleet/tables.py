@@ -1,68 +1,98 @@
-"""The outcomes as tables."""
+"""Tables and summary of the fleet simulation."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from benchmarks.fleet.run import Outcome
+from benchmarks import pages
+from benchmarks.fleet.run import EVEN_SECONDS, EVEN_WITHIN, Outcome
+from benchmarks.report import span
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 
 def callers_table(outcomes: Sequence[Outcome]) -> Table:
-    """Lay out what callers saw in the whole run."""
+    """Tabulate failed, slow and retried requests over the whole run."""
     return Table(
-        "What callers saw",
-        ("", "calls", "failed", "failed %", "slow %", "retries", "most retries/s"),
+        "Requests",
+        ("Fault", "Balancer", "Requests", "Failed", "Slow", "Retries", "Peak retries/s"),
         [
             (
-                title(each),
+                each.fault.capitalize(),
+                each.policy,
                 f"{each.calls:,}",
-                f"{each.failed:,}",
-                f"{100 * each.failed / each.calls:.2f}",
-                f"{100 * each.slow / each.calls:.2f}",
+                f"{each.failed:,} ({each.failed / each.calls:.2%})",
+                f"{each.slow / each.calls:.2%}",
                 f"{sum(each.retries):,}",
                 f"{each.most_retries:,}",
             )
             for each in outcomes
         ],
-        "Slow: answered, after more than 250 ms.",
+        "A slow request succeeded after more than 250 ms.",
     )
 
 
 def members_table(outcomes: Sequence[Outcome]) -> Table:
-    """Lay out the load of the members."""
+    """Tabulate the load on the members."""
     return Table(
-        "What the members saw",
+        "Load on the members",
         (
-            "",
-            "connections",
-            "probes/s",
-            "most picks/s",
-            "most dials/s, struck",
-            "most dials/s, others",
-            "most probes/s, struck",
-            "s until even",
+            "Fault",
+            "Balancer",
+            "Open connections",
+            "Peak load",
+            "Peak connects/s, faulted / other",
+            "Peak probes/s",
+            "Rebalanced after",
         ),
         [
             (
-                title(each),
+                each.fault.capitalize(),
+                each.policy,
                 f"{each.connections_before:,}",
-                f"{each.probes_before:,.0f}",
-                f"{each.most_picks:.2f} x even",
-                f"{each.most_dials_once_back:,}",
-                f"{each.most_dials_elsewhere:,}",
+                f"{each.most_picks:.0%}",
+                f"{each.most_dials_once_back:,} / {each.most_dials_elsewhere:,}",
                 f"{each.most_probes_once_back:,}",
-                "never" if each.seconds_until_even is None else f"{each.seconds_until_even:g}",
+                "never" if each.seconds_until_even is None else f"{each.seconds_until_even:g} s",
             )
             for each in outcomes
         ],
-        "Connections and probes: of all members together, before the fault. Most picks: of one "
-        "member in a second, from the fault on, in shares of an even load. Most dials: attempts to "
-        "connect in a second, to the struck member once it is back, and to any other from the "
-        "fault on. Most probes: of the struck member in a second, once it is back. Until even: "
-        "after the fault is undone, until each member has its share within 10 % for 3 s; never: "
-        "not within the run.",
+        "Open connections are the cluster's total before the fault. Peak load is the busiest "
+        "member's request rate relative to an even share. Connection attempts and probes are "
+        "counted at the faulted member once it is back; attempts at any other member count from "
+        "the start of the fault. The load is rebalanced once every member stays within "
+        f"{EVEN_WITHIN:.0%} of an even share for {EVEN_SECONDS} s after the fault ends; "
+        '"never" means not within the run.',
     )
+
+
+def summary(outcomes: Sequence[Outcome]) -> str:
+    """Summarize each balancer's share of failed requests over all faults."""
+    shares: dict[str, list[float]] = {}
+    for each in outcomes:
+        shares.setdefault(each.policy, []).append(each.failed / each.calls)
+    ranges = ", ".join(f"{span(found, '.2%')} with `{policy}`" for policy, found in shares.items())
+    fleet = outcomes[0].fleet
+    return (
+        f"In a simulation of {fleet.clients:,} clients and {fleet.members} members in which one "
+        f"member fails, the share of failed requests depends on the fault and the balancer: "
+        f"{ranges}."
+    )
+
+
+def blocks(outcomes: Sequence[Outcome], date: str) -> dict[str, str]:
+    """Return the generated text of docs/benchmarks/fleet.md by topic."""
+    fleet = outcomes[0].fleet
+    facts = {
+        "date": date,
+        "clients": f"{fleet.clients:,}",
+        "members": str(fleet.members),
+        "slowness": f"{fleet.slowness:g}",
+        "seed": str(fleet.seed),
+    }
+    return {
+        "fleet-summary": summary(outcomes),
+        **pages.blocks("fleet", facts, [callers_table(outcomes), members_table(outcomes)]),
+    }
 
 
 def title(outcome: Outcome) -> str:

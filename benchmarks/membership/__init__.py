@@ -1,1 +1,1 @@
-"""What adding a member does to a cluster, as a voter and as a learner."""
+"""Availability of a cluster while a member is added as a voter or as a learner."""

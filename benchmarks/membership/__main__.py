@@ -1,8 +1,9 @@
-"""Add members in the ways that can go wrong: ``python -m benchmarks.membership [--etcd] [...]``."""
+"""Measure write availability while a member is added as a voter or as a learner."""
 
 from __future__ import annotations
 
 import argparse
+import time
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -16,9 +17,10 @@ from benchmarks.membership.timelines import draw
 from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
+from etcd_pinwheel.server_stub.services.admission import HEALTHY_SECONDS
 
 UNCHECKED = ("--strict-reconfig-check=false",)
-"""The check prevents the cases that are to be seen."""
+"""The check would prevent some of the scenarios."""
 VOTER, LEARNER, CHECKED = "voter", "learner", "voter, checked"
 Runs = dict[tuple[str, str], Record]
 
@@ -26,11 +28,17 @@ Runs = dict[tuple[str, str], Record]
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.membership", description=__doc__)
     names = [each.name for each in CASES]
-    parser.add_argument("--only", nargs="+", choices=names, help="some of the cases")
-    parser.add_argument("--etcd", action="store_true", help="on the real etcd instead of ours")
-    parser.add_argument("--mixed", action="store_true", help="the new member is of the other kind")
+    parser.add_argument("--only", nargs="+", choices=names, help="run only these scenarios")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/membership.md up to date"
+        "--etcd", action="store_true", help="use etcd instead of the bundled server"
+    )
+    parser.add_argument(
+        "--mixed",
+        action="store_true",
+        help="add an etcd member to a bundled cluster, or the reverse with --etcd",
+    )
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/benchmarks/server.md"
     )
     return parser.parse_args(argv)
 
@@ -41,25 +49,25 @@ def main(argv: Sequence[str] | None = None) -> int:
     binary = etcd_binary() if options.etcd else None
     newcomer = etcd_binary() if options.etcd != options.mixed else None
     chosen = [each for each in CASES if not options.only or each.name in options.only]
-    facts = hardware.machine()
+    facts = report.machine_with_etcd() if binary or newcomer else hardware.machine()
+    facts["server"] = "mixed" if options.mixed else "etcd" if options.etcd else "bundled"
     runs: Runs = {}
     with Progress(console=console, transient=True) as progress:
-        task = progress.add_task("cases", total=3 * len(chosen))
+        task = progress.add_task("scenarios", total=3 * len(chosen))
         for case in chosen:
             for kind in (VOTER, LEARNER, CHECKED):
-                progress.update(task, description=f"{case.name}, {kind}")
+                progress.update(task, description=f"{case.title}, {kind}")
                 runs[case.name, kind] = run(case, kind, binary, newcomer)
                 progress.advance(task)
     section = table(chosen, runs)
-    report.show(console, [section])
-    numbers = {f"{name}, {kind}": asdict(record) for (name, kind), record in runs.items()}
-    console.print(f"numbers: {report.save_json('membership', {'machine': facts, **numbers})}")
-    folder = report.RESULTS
+    report.show(console, [section, details_table(chosen, runs)])
+    results = {f"{name}, {kind}": asdict(record) for (name, kind), record in runs.items()}
+    console.print(f"results: {report.save_json('membership', {'machine': facts, **results})}")
     if options.write_docs:
-        folder = pages.PAGES
-        console.print(f"page: {pages.write('membership', pages.section(facts, [section]))}")
-    drawn = {each.name: (runs[each.name, VOTER], runs[each.name, LEARNER]) for each in chosen}
-    console.print(f"picture: {draw(folder / 'membership.svg', 'A new member', drawn)}")
+        texts = pages.blocks("membership", facts, [section])
+        console.print(f"page: {pages.write_blocks('server', texts)}")
+    drawn = {each.title: (runs[each.name, VOTER], runs[each.name, LEARNER]) for each in chosen}
+    console.print(f"chart: {draw(report.RESULTS / 'membership.svg', 'Adding a member', drawn)}")
     return 0
 
 
@@ -69,53 +77,80 @@ def run(case: Case, kind: str, binary: Path | None, newcomer: Path | None) -> Re
     with testbed(
         case.size, flags, as_learner=kind == LEARNER, binary=binary, newcomer=newcomer
     ) as bed:
+        if kind == CHECKED:
+            # The check rejects every new member until the others have been connected this long
+            time.sleep(HEALTHY_SECONDS)
         case.steps(bed)
     return bed.record
 
 
 def table(chosen: Sequence[Case], runs: Runs) -> Table:
-    """Lay the runs out: a row for each case and kind of new member."""
+    """Tabulate the outage in each scenario, with voter and learner side by side."""
+    rows = []
+    for case in chosen:
+        records = runs[case.name, VOTER], runs[case.name, LEARNER]
+        rows.append(
+            (
+                case.title,
+                *(f"{record.seconds_without_write:.1f}" for record in records),
+                *(f"{record.failed_writes} of {len(record.writes)}" for record in records),
+                " / ".join(map(removable, records)),
+            )
+        )
+    header = (
+        "Scenario",
+        "Voter: outage (s)",
+        "Learner: outage (s)",
+        "Voter: failed writes",
+        "Learner: failed writes",
+        "Removable, voter / learner",
+    )
+    note = (
+        "Single run per scenario. Outage is the longest time without a successful write. Removable "
+        "means that the new member can be removed while the fault lasts. If it cannot, the outage "
+        "lasts until the run ends."
+    )
+    return Table("Adding a member as a voter or as a learner", header, rows, note)
+
+
+def removable(record: Record) -> str:
+    """Return whether the new member could be removed again."""
+    return record.undone.partition(":")[0] or "not added"
+
+
+def strict_check(record: Record) -> str:
+    """Return the verdict of --strict-reconfig-check on the new voter."""
+    return f"rejects: {record.refused}" if record.refused else "accepts"
+
+
+def details_table(chosen: Sequence[Case], runs: Runs) -> Table:
+    """Tabulate the secondary results, for the terminal."""
     rows = []
     for case in chosen:
         for kind in (VOTER, LEARNER):
             record = runs[case.name, kind]
             rows.append(
                 (
-                    f"{case.name}: {kind}",
+                    f"{case.title}: {kind}",
                     f"{record.seconds_without_leader:.1f}",
-                    f"{record.seconds_without_write:.1f}",
-                    f"{record.failed_writes} of {len(record.writes)}",
-                    f"{record.slowest_ms:,.0f}",
                     str(record.elections),
+                    f"{record.slowest_ms:,.0f}",
                     f"{record.newcomer_bytes / 1e6:,.1f}",
-                    record.undone or f"was refused: {record.refused}",
-                    checked(runs[case.name, CHECKED]) if kind == VOTER else "",
+                    record.undone or f"add rejected: {record.refused}",
+                    strict_check(runs[case.name, CHECKED]) if kind == VOTER else "",
                 )
             )
-    return Table(
-        "A new member",
-        (
-            "",
-            "s without a leader",
-            "s without a write",
-            "failed writes",
-            "slowest ms",
-            "elections",
-            "MB to the new member",
-            "can it be undone?",
-            "with the strict check",
-        ),
-        rows,
-        "Without a leader: no majority has one; a leader that died or is cut off counts until its "
-        "followers notice. Without a write: the longest time in which none succeeded. A write "
-        "every 20 ms, with a timeout of one second. MB: on the connections between members. "
-        "Undone: the new member can be removed while the fault lasts.",
+    header = (
+        "Scenario",
+        "No leader (s)",
+        "Elections",
+        "Slowest write (ms)",
+        "Sent to new member (MB)",
+        "Removable",
+        "Strict check",
     )
-
-
-def checked(record: Record) -> str:
-    """Return the answer of --strict-reconfig-check, which is the default."""
-    return f"refused: {record.refused}" if record.refused else "accepted"
+    note = "A dead or partitioned leader counts as the leader until its followers notice."
+    return Table("Details", header, rows, note)
 
 
 if __name__ == "__main__":

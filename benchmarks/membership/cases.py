@@ -1,4 +1,4 @@
-"""The dangers that etcd's learner design page lists, each as steps to reproduce it."""
+"""The failure scenarios from etcd's learner design document, as reproducible steps."""
 
 from __future__ import annotations
 
@@ -21,9 +21,11 @@ SMALL_LOG: Final = ("--snapshot-count=100", "--snapshot-catchup-entries=50")
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """What can go wrong, and the steps to it."""
+    """A failure scenario and the steps that reproduce it."""
 
     name: str
+    """Its name on the command line and in the raw results."""
+    title: str
     size: int
     steps: Callable[[Testbed], None]
     flags: Sequence[str] = ()
@@ -41,13 +43,13 @@ def overload(testbed: Testbed) -> None:
 
 
 def isolated_leader(testbed: Testbed) -> None:
-    """Cut the leader off from all others, one of which is new."""
+    """Isolate the leader after a member was added."""
     if _newcomer_settled(testbed):
         _mark_and_isolate(testbed, "leader")
 
 
 def three_and_one(testbed: Testbed) -> None:
-    """Cut the new member off from all others."""
+    """Isolate the new member."""
     if _newcomer_settled(testbed):
         _mark_and_isolate(testbed, "new member")
 
@@ -64,9 +66,9 @@ def two_and_two(testbed: Testbed) -> None:
 
 
 def added_during_a_partition(testbed: Testbed) -> None:
-    """Add a member that is not started yet, while one of three is cut off."""
+    """Add a member that is not started yet, while one of three is partitioned."""
     time.sleep(CALM_SECONDS)
-    testbed.record.mark("one is cut off")
+    testbed.record.mark("follower isolated")
     testbed.cluster.isolate(testbed.followers[0])
     time.sleep(CALM_SECONDS)
     if testbed.announce():
@@ -85,7 +87,7 @@ def one_to_two(testbed: Testbed) -> None:
 
 
 def wrong_url(testbed: Testbed) -> None:
-    """Add a member with a URL where none runs."""
+    """Add a member with a wrong peer URL."""
     time.sleep(CALM_SECONDS)
     if testbed.announce():
         time.sleep(TROUBLE_SECONDS)
@@ -93,11 +95,11 @@ def wrong_url(testbed: Testbed) -> None:
 
 
 def wrong_url_then_a_loss(testbed: Testbed) -> None:
-    """Add a member with a URL where none runs; then one of the three dies."""
+    """Add a member with a wrong peer URL, then kill a follower."""
     time.sleep(CALM_SECONDS)
     if testbed.announce():
         time.sleep(CALM_SECONDS)
-        testbed.record.mark("one dies")
+        testbed.record.mark("follower killed")
         testbed.followers[0].kill()
         time.sleep(TROUBLE_SECONDS)
         testbed.try_to_undo()
@@ -114,7 +116,7 @@ def _newcomer_settled(testbed: Testbed) -> bool:
 
 
 def _mark_and_isolate(testbed: Testbed, who: str) -> None:
-    testbed.record.mark(f"{who} cut off")
+    testbed.record.mark(f"{who} isolated")
     victim = testbed.leader if who == "leader" else testbed.newcomer_process
     assert victim is not None
     testbed.cluster.isolate(victim)
@@ -123,13 +125,13 @@ def _mark_and_isolate(testbed: Testbed, who: str) -> None:
 
 
 CASES: Final = (
-    Case("overload", 3, overload, SMALL_LOG),
-    Case("leader isolated", 3, isolated_leader),
-    Case("3 + 1", 3, three_and_one),
-    Case("2 + 2", 3, two_and_two),
-    Case("during a partition", 3, added_during_a_partition),
-    Case("1 to 2", 1, one_to_two),
-    Case("wrong URL, of one", 1, wrong_url),
-    Case("wrong URL, of three", 3, wrong_url),
-    Case("wrong URL, then a loss", 3, wrong_url_then_a_loss),
+    Case("overload", "Snapshot of a 40 MB store", 3, overload, SMALL_LOG),
+    Case("leader isolated", "Leader isolated", 3, isolated_leader),
+    Case("3 + 1", "New member isolated", 3, three_and_one),
+    Case("2 + 2", "2 + 2 partition", 3, two_and_two),
+    Case("during a partition", "Added during a partition", 3, added_during_a_partition),
+    Case("1 to 2", "Second member starts late", 1, one_to_two),
+    Case("wrong URL, of one", "Wrong URL, 1 member", 1, wrong_url),
+    Case("wrong URL, of three", "Wrong URL, 3 members", 3, wrong_url),
+    Case("wrong URL, then a loss", "Wrong URL, then a crash", 3, wrong_url_then_a_loss),
 )

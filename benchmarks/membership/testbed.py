@@ -158,7 +158,7 @@ class Testbed:
 
     def try_to_undo(self) -> None:
         """Ask every member in turn to remove the new one again."""
-        self.record.mark("undo")
+        self.record.mark("remove")
         reasons = []
         for endpoint in self._voters():
             with Client([endpoint], timeout=CHANGE_TIMEOUT_SECONDS) as client:

@@ -1,4 +1,4 @@
-"""Draws all cases over time: what was done, the writes that failed, the time without a leader."""
+"""Timeline chart of each scenario: its steps, failed writes and time without a leader."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import INK, ORANGE, PALE, RED
 
 TOGETHER: Final = 0.35
-"""Things that were done within this share of a run have one label."""
+"""Steps within this fraction of a run share one label."""
 
 
 def draw(path: Path, title: str, runs: Mapping[str, tuple[Record, Record]]) -> Path:
@@ -26,7 +26,9 @@ def draw(path: Path, title: str, runs: Mapping[str, tuple[Record, Record]]) -> P
     for heading, plot in zip(("Added as a voter", "Added as a learner"), rows[0], strict=True):
         plot.set_title(heading, pad=18)
     plots.name_rows(rows, list(runs))
-    legend = {"failed writes": RED, "over 250 ms": ORANGE, "no leader": INK}
+    figure.supxlabel("Time since the start of the run", size=10)
+    figure.supylabel("Share of writes", size=10)
+    legend = {"failed writes": RED, "slow writes (over 250 ms)": ORANGE, "no leader": INK}
     plots.head(figure, title, legend)
     return plots.save(figure, path)
 
@@ -45,11 +47,11 @@ def _draw(plot: Axes, record: Record) -> None:
         side = "right" if when > 0.8 * seconds else "left"
         plot.text(when, 104, words, color=PALE, ha=side, size=9)
     if record.refused:
-        plot.text(seconds / 2, 50, f"refused: {record.refused}", ha="center", va="center")
+        plot.text(seconds / 2, 50, f"rejected: {record.refused}", ha="center", va="center")
 
 
 def _labels(marks: Sequence[tuple[float, str]], seconds: float) -> Iterator[tuple[float, str]]:
-    """Yield what was done, with the time; what was done soon after it is told with it."""
+    """Yield the time and label of each step, merging steps within ``seconds`` of the first."""
     since, words = 0.0, list[str]()
     for when, what in marks:
         if words and when - since > seconds:

@@ -1,1 +1,1 @@
-"""A thousand instances and a thousand views of them, while the whole cluster restarts."""
+"""Service discovery with a thousand instances and watchers during a full cluster restart."""

@@ -1,12 +1,12 @@
-"""How long until every view is right after the whole cluster has restarted.
+"""Measure how fast service discovery converges after a full etcd restart.
 
-A thousand instances of twenty services are registered, and a thousand programs follow one service
-each. All members of a real etcd are killed, and started again: with their data, and with an empty
-store, as after a restore from an old backup. Meanwhile one more instance of each service starts::
+A thousand instances of twenty services register, and a thousand watchers follow one service each.
+All etcd members are killed and restarted, once with their data and once with an empty store. One
+more instance of each service starts during the outage::
 
     python -m benchmarks.registry [--instances 1000] [--write-docs]
 
-The same programs, written by hand with python-etcd3, are measured in the same run.
+The same run measures an equivalent implementation on top of python-etcd3.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ import threading
 import time
 import urllib.request
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Final
 
@@ -27,7 +27,7 @@ from benchmarks import pages, report
 from benchmarks.peers import PYTHON_ETCD3, interpreter
 from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel import Client
-from etcd_pinwheel.benchmarks.reporting import hardware, plots
+from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, FAULT, ORANGE
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalCluster
@@ -38,11 +38,12 @@ PROCESSES: Final = 4
 DOWN_SECONDS: Final = 3.0
 PATIENCE_SECONDS: Final = 90.0
 WAYS: Final = {"with its data": False, "with an empty store": True}
+"""Whether the data is deleted, by kind of restart."""
 
 
 @dataclass
 class Samples:
-    """What all processes have reported, in steps of a tenth of a second."""
+    """Up-to-date and empty watchers reported by each process, in steps of 0.1 s."""
 
     right: dict[tuple[int, int], int] = field(default_factory=dict)
     empty: dict[tuple[int, int], int] = field(default_factory=dict)
@@ -63,13 +64,13 @@ class Samples:
 
 @dataclass(frozen=True)
 class Outcome:
-    """What happened after a restart."""
+    """The result of one restart."""
 
     curve: Sequence[tuple[float, int]]
-    """How many views were right, by the seconds since the first member was started again."""
+    """Seconds since the first member restarted, and the number of up-to-date watchers."""
     most_empty: int
     seconds: float | None
-    """Until every view was right; None: it never was."""
+    """Time until every watcher was up to date; None if that never happened."""
     requests: int
 
 
@@ -103,7 +104,8 @@ class Fleet:
     def _read(self, number: int, process: subprocess.Popen[str]) -> None:
         assert process.stdout is not None
         for line in process.stdout:
-            self.samples.add(number, line)
+            if line.endswith("\n"):  # a killed process may leave a partial last line
+                self.samples.add(number, line)
 
     def expect(self, more: Sequence[int]) -> None:
         """Say what is right from now on; the first process starts these instances."""
@@ -168,8 +170,8 @@ def restart(cluster: LocalCluster, fleet: Fleet, views: int, *, empty: bool) -> 
 def messages_received(endpoint: str) -> int:
     """Return how many messages a member has received from clients since its start."""
     url = f"http://{endpoint.removeprefix('http://')}/metrics"
-    with urllib.request.urlopen(url, timeout=10) as answer:
-        lines = answer.read().decode().splitlines()
+    with urllib.request.urlopen(url, timeout=10) as response:
+        lines = response.read().decode().splitlines()
     own = (line for line in lines if line.startswith("grpc_server_msg_received_total"))
     return round(sum(float(line.rpartition(" ")[2]) for line in own))
 
@@ -185,61 +187,107 @@ def measure(command: Sequence[str], instances: int) -> dict[str, Outcome]:
             fleet = Fleet(command, instances, cluster.endpoints)
             try:
                 if fleet.wait_until_right(time.time(), instances) is None:
-                    raise SystemExit(f"the views were never right at first: {command}")
+                    raise SystemExit(
+                        f"the watchers of {command[-1]} did not converge before the restart; "
+                        "if the machine is overloaded, lower --instances"
+                    )
                 outcomes[way] = restart(cluster, fleet, instances, empty=empty)
             finally:
                 fleet.close()
     return outcomes
 
 
-def tables(measured: Mapping[str, Mapping[str, Outcome]]) -> list[Table]:
-    header = ("programs", "every view right after", "views empty at worst", "requests")
-    found = []
-    for way in WAYS:
-        rows = []
-        for kind, outcomes in measured.items():
-            each = outcomes[way]
-            taken = f"{each.seconds:.1f} s" if each.seconds else f"over {PATIENCE_SECONDS:g} s"
-            rows.append((kind, taken, f"{each.most_empty:,}", f"{each.requests:,}"))
-        found.append(Table(f"The whole cluster restarts {way}", header, rows))
-    note = "From the start of the first member. Requests: messages to all members until then."
-    return [*found[:-1], replace(found[-1], note=note)]
+def table(measured: Mapping[str, Mapping[str, Outcome]]) -> Table:
+    """Tabulate each implementation's recovery from each kind of restart."""
+    rows = [
+        (
+            f"Restart {way}",
+            client,
+            _converged(outcomes[way]),
+            f"{outcomes[way].most_empty:,}",
+            f"{outcomes[way].requests:,}",
+        )
+        for way in WAYS
+        for client, outcomes in measured.items()
+    ]
+    header = ("Scenario", "Client", "Converged after", "Peak empty watchers", "Messages to etcd")
+    note = (
+        "Single run. Time and messages count from the restart of the first member until every "
+        "watcher has the current instance list. An empty watcher lists no instances at all."
+    )
+    return Table("Recovery from a full cluster restart", header, rows, note)
+
+
+def _converged(outcome: Outcome) -> str:
+    return f"{outcome.seconds:.1f} s" if outcome.seconds else f"over {PATIENCE_SECONDS:g} s"
+
+
+def summary(measured: Mapping[str, Mapping[str, Outcome]], etcd_version: str) -> str:
+    """Summarize the time to converge over both kinds of restart."""
+    ranges = []
+    for client, outcomes in measured.items():
+        seconds = [each.seconds for each in outcomes.values()]
+        took = f"over {PATIENCE_SECONDS:g}" if None in seconds else report.span(seconds, ".1f")
+        ranges.append(f"{took} s with `{client}`")
+    return (
+        f"After a full restart of a real etcd {etcd_version} cluster, service discovery converges "
+        f"in {' and '.join(ranges)} (one run per scenario)."
+    )
+
+
+def blocks(
+    measured: Mapping[str, Mapping[str, Outcome]], facts: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the generated text of docs/benchmarks/fleet.md by topic."""
+    return {
+        "discovery-summary": summary(measured, facts["etcd"]),
+        **pages.blocks("discovery", facts, [table(measured)]),
+    }
 
 
 def draw(path: Path, measured: Mapping[str, Mapping[str, Outcome]]) -> Path:
-    """Draw how many views are right over time, after each way to restart."""
-    figure, rows = plots.grid(len(WAYS), 1, 300)
+    """Chart the number of up-to-date watchers over time, for each kind of restart."""
+    figure, rows = plots.grid(len(WAYS), 1, 320)
     legend = dict(zip(measured, (BLUE, ORANGE), strict=True))
     for way, (plot,) in zip(WAYS, rows, strict=True):
-        plot.set_title(f"restarted {way}")
+        plot.set_title(f"Restart {way}")
         for kind, outcomes in measured.items():
             plot.plot(*zip(*outcomes[way].curve, strict=True), color=legend[kind], linewidth=2)
         plot.axvspan(plot.dataLim.xmin, 0, color=FAULT, linewidth=0)
         plot.margins(x=0)
         plot.xaxis.set_major_formatter("{x:g} s")
-    plots.head(figure, "Views that are right", {**legend, "no member runs": FAULT})
+    figure.supxlabel("Time since the first member restarted", size=10)
+    figure.supylabel("Up-to-date watchers", size=10)
+    labels = {report.chart_label(client): color for client, color in legend.items()}
+    plots.head(figure, "Service discovery", {**labels, "cluster down": FAULT})
     return plots.save(figure, path)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--instances", type=int, default=1000)
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/registry.md up to date"
+        "--instances", type=int, default=1000, help="number of instances, and of watchers"
+    )
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/benchmarks/fleet.md and its chart"
     )
     options = parser.parse_args()
     commands = {
         "etcd-pinwheel": [sys.executable, "-m", "benchmarks.registry.ours"],
-        "by hand": [str(interpreter(PYTHON_ETCD3)), str(HERE / "by_hand.py")],
+        PYTHON_ETCD3.requirements[0]: [str(interpreter(PYTHON_ETCD3)), str(HERE / "by_hand.py")],
     }
-    facts = hardware.machine()
+    facts = report.machine_with_etcd() | {"instances": f"{options.instances:,}"}
     measured = {kind: measure(command, options.instances) for kind, command in commands.items()}
     console = report.console()
-    sections = tables(measured)
-    report.show(console, sections)
+    report.show(console, [table(measured)])
+    results = {
+        client: {way: asdict(outcome) for way, outcome in outcomes.items()}
+        for client, outcomes in measured.items()
+    }
+    console.print(f"results: {report.save_json('registry', {'machine': facts, **results})}")
     if options.write_docs:
-        draw(pages.PAGES / "registry.svg", measured)
-        console.print(f"page: {pages.write('registry', pages.section(facts, sections))}")
+        console.print(f"chart: {draw(pages.PAGES / 'fleet-discovery.svg', measured)}")
+        console.print(f"page: {pages.write_blocks('fleet', blocks(measured, facts))}")
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from contextlib import AsyncExitStack
 from etcd_pinwheel import AsyncClient, AsyncServices
 
 PER_CLIENT = 25
-"""How many instances and views share a client."""
+"""Instances, and watchers, per client."""
 TTL_SECONDS = 10
 
 

@@ -1,4 +1,4 @@
-"""Measure what a call costs: ``python -m benchmarks.throughput [--quick] [--write-docs]``."""
+"""Measure CPU time per request and throughput of etcd clients and single-member servers."""
 
 from __future__ import annotations
 
@@ -12,11 +12,10 @@ from rich.console import Console
 from rich.progress import Progress
 
 from benchmarks import pages, report
-from benchmarks.throughput import hand_over, overhead, servers, tables
-from benchmarks.throughput.contenders import GO, TASKS, THREADS
+from benchmarks.throughput import hand_over, overhead, page, servers, tables
+from benchmarks.throughput.contenders import BARE_AIO, DEFAULT_POLICY, GO, TASKS, THREADS, WIRE
 from benchmarks.throughput.run import Bench, Plan
 from benchmarks.throughput.turn import Turn, Turns
-from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.client.balancing import BUILT_IN
 
@@ -26,9 +25,9 @@ QUICK = Plan(rounds=1, seconds=0.2, warm_up_seconds=0.05)
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.throughput", description=__doc__)
-    parser.add_argument("--quick", action="store_true", help="one short round: under a minute")
-    parser.add_argument("--rounds", type=int, help="how often each client takes its turns")
-    parser.add_argument("--seconds", type=float, help="length of a turn")
+    parser.add_argument("--quick", action="store_true", help="run one short round (under a minute)")
+    parser.add_argument("--rounds", type=int, help="measurements per client and workload")
+    parser.add_argument("--seconds", type=float, help="duration of each measurement")
     parser.add_argument("--callers", type=int, nargs="+", help="numbers of concurrent callers")
     parser.add_argument("--servers", nargs="+", choices=[servers.ETCD, servers.OURS])
     parser.add_argument("--runtimes", nargs="+", choices=[THREADS.name, TASKS.name])
@@ -36,18 +35,27 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         "--policies",
         nargs="+",
         choices=list(BUILT_IN),
-        default=["round_robin", "health_aware"],
-        help="of our client; the first one is compared with other clients",
+        default=["round_robin", DEFAULT_POLICY],
+        help="balancers to measure; the first one also runs over the grpcio transport",
     )
-    parser.add_argument("--no-peers", action="store_true", help="leave out the other clients")
+    parser.add_argument("--no-peers", action="store_true", help="skip third-party clients")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/throughput.md up to date"
+        "--write-docs",
+        action="store_true",
+        help="update client.md, its chart and server.md in docs/benchmarks",
     )
-    return parser.parse_args(argv)
+    options = parser.parse_args(argv)
+    is_partial = options.no_peers or options.servers or options.runtimes
+    if options.write_docs and (is_partial or DEFAULT_POLICY not in options.policies):
+        parser.error(
+            f"--write-docs requires the {DEFAULT_POLICY} policy and cannot be combined with "
+            "--no-peers, --servers or --runtimes"
+        )
+    return options
 
 
 def plan_of(options: argparse.Namespace) -> Plan:
-    """Return the full or the quick plan, changed by the options."""
+    """Return the full or the quick plan with the options applied."""
     plan = QUICK if options.quick else FULL
     first, *others = options.policies
     runtimes = {
@@ -77,37 +85,40 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = arguments(argv)
     plan = plan_of(options)
     console = report.console()
-    facts = hardware.machine()
-    bench, turns = measure(plan, console)
-    facts["cores busy with other things during a turn"] = disturbance(turns)
+    facts = report.machine_with_etcd()
+    bench, taken = measure(plan, console)
+    turns = Turns(taken)
+    facts["background load in cores"] = background_load(taken)
     facts |= bench.releases.get(GO.name, {})
     picks = overhead.picks_us(plan.rounds)
-    goals = [*tables.goals(Turns(turns), plan), *overhead.picks_goals(picks)]
     sections = [
-        *lay_out(Turns(turns), plan, bench),
+        *lay_out(turns, plan, bench),
         overhead.picks_table(picks),
         hand_over.table(plan.callers, plan.rounds),
-        report.goals_table(goals),
     ]
     report.show(console, sections)
     console.print("; ".join(f"{name}: {value}" for name, value in facts.items()))
     for what, why in bench.left_out.items():
-        console.print(f"left out: {what}: {why}")
-    for turn in turns:
+        console.print(f"skipped: {what}: {why}")
+    for turn in taken:
         if not turn.valid:
-            console.print(
-                f"not counted: {turn.cell}, round {turn.round}: {turn.error or 'no calls'}"
-            )
-    numbers = {
+            reason = turn.error or "no requests completed"
+            console.print(f"discarded: {turn.cell}, round {turn.round}: {reason}")
+    results = {
         "machine": facts,
         "releases": bench.releases,
         "left out": bench.left_out,
-        "goals": [asdict(goal) | {"verdict": goal.verdict} for goal in goals],
-        "turns": [asdict(turn) for turn in turns],
+        "picks_us": picks,
+        "turns": [asdict(turn) for turn in taken],
     }
-    console.print(f"numbers: {report.save_json('throughput', numbers)}")
-    if options.write_docs:
-        console.print(f"page: {pages.write('throughput', pages.section(facts, sections))}")
+    console.print(f"results: {report.save_json('throughput', results)}")
+    if options.write_docs and bench.left_out:
+        console.print("the pages were not updated because a client or server was skipped")
+    elif options.write_docs:
+        client, server = page.client(turns, plan, facts), page.server(turns, plan, facts)
+        console.print(f"chart: {page.draw(pages.PAGES / 'client.svg', turns, plan)}")
+        console.print(f"page: {pages.write_blocks('client', client)}")
+        console.print(f"page: {pages.write_blocks('server', server)}")
     return 1 if bench.left_out else 0
 
 
@@ -115,36 +126,31 @@ def measure(plan: Plan, console: Console) -> tuple[Bench, list[Turn]]:
     """Start all servers and clients, run the turns, and stop everything."""
     bench = Bench()
     with ExitStack() as stack:
-        with console.status("starting servers and clients (the first time, installing them)"):
+        with console.status("starting servers and clients (the first run installs them)"):
             bench.start(plan, stack)
         with Progress(console=console, transient=True) as progress:
-            task = progress.add_task("turns", total=plan.turns)
+            task = progress.add_task("measuring", total=plan.turns)
             turns = list(bench.run(plan, lambda: progress.advance(task)))
     return bench, turns
 
 
-def disturbance(turns: Sequence[Turn]) -> str:
-    """Describe how busy the machine was with other things: the median, and the worst tenth."""
+def background_load(turns: Sequence[Turn]) -> str:
+    """Describe how many cores other processes used during the measurements."""
     busy = sorted(turn.others_cores for turn in turns)
     if not busy:
-        return "nothing measured"
-    return f"{median(busy):.2f} (median), {busy[len(busy) * 9 // 10]:.2f} (1 in 10 was worse)"
+        return "not measured"
+    return f"{median(busy):.2f} (median), {busy[len(busy) * 9 // 10]:.2f} (p90)"
 
 
 def lay_out(turns: Turns, plan: Plan, bench: Bench) -> list[Table]:
-    """Make the tables of the turns."""
+    """Return all client and server tables, for the terminal."""
     clients = [
-        tables.clients_table(turns, server, runtime, plan)
-        for runtime in plan.runtimes
+        table
         for server in plan.servers
         if server in bench.servers
+        for table in tables.client_tables(turns, server, plan)
     ]
-    beside_go = [
-        tables.go_table(turns, server, plan)
-        for server in plan.servers
-        if (server, GO.name) in bench.workers
-    ]
-    return [*clients, *beside_go, tables.servers_table(turns, plan)]
+    return [*clients, *(tables.servers_table(turns, plan, load) for load in (WIRE, BARE_AIO))]
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The clients that are measured, and the process of each."""
+"""The clients under test and their worker processes."""
 
 from __future__ import annotations
 
@@ -15,11 +15,13 @@ from typing import Any
 
 from benchmarks import peers
 from benchmarks.peers import Peer
+from benchmarks.real_etcd import BUILT
 from benchmarks.report import ROOT
 
 WORKER = Path(__file__).with_name("worker.py")
+DEFAULT_POLICY = "health_aware"
 PATIENCE_SECONDS = 30.0
-"""How much longer than its turn a worker may take before it counts as hung."""
+"""Grace period after a measurement before a worker counts as hung."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,26 +29,17 @@ class Contender:
     """A client to measure, or one of the references ``bare`` and ``wire``."""
 
     name: str
-    """Its name in ``worker.py``; for our client with the policy and transport after colons."""
+    """Its name in ``worker.py``; for etcd-pinwheel, ``name:policy:transport``."""
     title: str
     """Its name in tables."""
     peer: Peer | None = None
     """Another project's client, which has its own environment."""
 
     def under(self, policy: str, transport: str = "http2") -> Contender:
-        """Return our client with another policy and transport."""
-        title = f"etcd-pinwheel, {policy}" + (", grpcio" if transport == "grpcio" else "")
+        """Return this etcd-pinwheel client with another policy and transport."""
+        client = self.title.partition(",")[0]
+        title = f"{client}, {policy}" + (", grpcio transport" if transport == "grpcio" else "")
         return Contender(f"{self.name.partition(':')[0]}:{policy}:{transport}", title)
-
-    @property
-    def policy(self) -> str:
-        """That of our client."""
-        return self.name.split(":")[1]
-
-    @property
-    def is_on_grpcio(self) -> bool:
-        """Whether it is our client over grpcio."""
-        return self.name.endswith(":grpcio")
 
     def command(self, target: str) -> list[str]:
         """Return the command that starts it. Raises PeerUnavailable."""
@@ -55,18 +48,23 @@ class Contender:
         if self is GO:
             return [str(peers.go_program(WORKER.with_name("clientv3.go"))), target]
         python = peers.interpreter(self.peer) if self.peer else Path(sys.executable)
-        # -P: else our modules would hide those of the libraries that it imports
+        # Without -P, the modules next to worker.py would shadow the libraries it imports
         name, *how = self.name.split(":")
         return [str(python), "-P", str(WORKER), name, target, *how]
 
 
-BARE = Contender("bare", "bare grpc stub")
-OURS = Contender("pinwheel", "etcd-pinwheel").under("round_robin")
-BARE_AIO = Contender("bare-aio", "bare grpc.aio stub")
-OURS_AIO = Contender("pinwheel-aio", "etcd-pinwheel").under("round_robin")
-WIRE = Contender("wire", "light load")
-GO = Contender("clientv3", "clientv3")
-"""etcd's own client, whose callers are goroutines: both runtimes are compared with it."""
+BARE = Contender("bare", "grpcio stub")
+OURS = Contender("pinwheel", "Client").under("round_robin")
+BARE_AIO = Contender("bare-aio", "grpc.aio stub")
+OURS_AIO = Contender("pinwheel-aio", "AsyncClient").under("round_robin")
+WIRE = Contender("wire", "raw-frame generator")
+GO = Contender("clientv3", f"Go clientv3 {BUILT['3.7']}")
+"""etcd's official client. Its callers are goroutines, so both runtimes are compared with it."""
+
+
+def third_party(name: str, peer: Peer) -> Contender:
+    """Return another project's client, titled with its exact package and version."""
+    return Contender(name, peer.requirements[0], peer)
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,16 +76,16 @@ class Runtime:
     ours: Contender
     others: tuple[Contender, ...]
     variants: tuple[Contender, ...] = ()
-    """Our client with other policies."""
+    """etcd-pinwheel with other policies or transports."""
 
     @property
     def contenders(self) -> tuple[Contender, ...]:
         return (self.floor, self.ours, *self.variants, *self.others)
 
     @property
-    def on_own_transport(self) -> tuple[Contender, ...]:
-        """Our client over its own HTTP/2, with each policy."""
-        return tuple(each for each in (self.ours, *self.variants) if not each.is_on_grpcio)
+    def default(self) -> Contender:
+        """etcd-pinwheel with its default policy and transport."""
+        return self.ours.under(DEFAULT_POLICY)
 
 
 THREADS = Runtime(
@@ -95,7 +93,7 @@ THREADS = Runtime(
     floor=BARE,
     ours=OURS,
     variants=(OURS.under("health_aware"), OURS.under("round_robin", "grpcio")),
-    others=(Contender("python-etcd3", "python-etcd3", peers.PYTHON_ETCD3),),
+    others=(third_party("python-etcd3", peers.PYTHON_ETCD3),),
 )
 TASKS = Runtime(
     "asyncio",
@@ -103,9 +101,9 @@ TASKS = Runtime(
     ours=OURS_AIO,
     variants=(OURS_AIO.under("health_aware"), OURS_AIO.under("round_robin", "grpcio")),
     others=(
-        Contender("aetcd", "aetcd", peers.AETCD),
-        Contender("etcd3aio", "etcd3aio", peers.ETCD3AIO),
-        Contender("etcd-client-py", "etcd-client-py (Rust)", peers.ETCD_CLIENT_PY),
+        third_party("aetcd", peers.AETCD),
+        third_party("etcd3aio", peers.ETCD3AIO),
+        third_party("etcd-client-py", peers.ETCD_CLIENT_PY),
     ),
 )
 

@@ -1,7 +1,7 @@
-"""What it costs to let another thread go on: the least that threads pay beyond tasks for a call.
+"""CPU time of a thread switch: the minimum that threads pay per request on top of asyncio tasks.
 
-Threads stand in a ring, and each does nothing but wake the next one and sleep. A blocking client
-cannot do with less while others call, too: each answer has to wake the thread that waits for it.
+The threads form a ring in which each one wakes the next and sleeps. A blocking client with
+concurrent callers cannot avoid this cost, because every response must wake the waiting thread.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ HAND_OVERS = 6400
 
 
 def hand_over_us(threads: int) -> float:
-    """Return the processor time of one hand-over among so many threads, in microseconds."""
+    """Return the CPU time of one thread switch, in microseconds."""
     locks = [threading.Lock() for _ in range(threads)]
     laps = HAND_OVERS // threads
 
@@ -39,11 +39,10 @@ def hand_over_us(threads: int) -> float:
 
 
 def table(callers: Iterable[int], rounds: int) -> Table:
-    """Measure it for each number of callers: the median of so many rounds."""
+    """Measure each number of callers and tabulate the medians."""
     rows = [
         (f"{threads} threads", f"{median(hand_over_us(threads) for _ in range(rounds)):.1f}")
         for threads in callers
         if threads > 1
     ]
-    title = "What it costs to wake another thread and sleep, in microseconds of CPU time"
-    return Table(title, ("", "a hand-over"), rows)
+    return Table("Thread switch (µs of CPU time)", ("Ring size", "Per switch"), rows)

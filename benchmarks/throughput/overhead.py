@@ -1,8 +1,8 @@
-"""What our client alone adds to a call, over a stub that answers at once.
+"""CPU time that the client's own layers add to a request, measured over an instant stub.
 
-``benchmarks.throughput`` measures whole calls, and with them everything else that the machine does.
-This measures only our own code, on a busy machine too. Run it before and after a change to the path
-of a call: ``python -m benchmarks.throughput.overhead``.
+``benchmarks.throughput`` measures whole requests and is sensitive to other load on the machine.
+This benchmark uses no network and is stable on a busy machine. Run it before and after a change to
+the request path: ``python -m benchmarks.throughput.overhead``.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ from random import Random
 from typing import Any
 
 from benchmarks import report
-from benchmarks.report import Goal
 from benchmarks.throughput.worker import KEYS, VALUE
 from etcd_pinwheel.balancers import Need
 from etcd_pinwheel.benchmarks.reporting.tables import Table
@@ -47,8 +46,7 @@ CALLS = 2_000
 REPEATS = 5
 """The fastest repeat counts, since other programs can only slow it down."""
 ROUNDS = 20
-"""How often to repeat everything, so that each is measured while the machine is idle."""
-PICK_LIMIT_US = 3.0
+"""Enough rounds that each case is measured at least once while the machine is idle."""
 
 HEADER = ResponseHeader(cluster_id=2**63, member_id=2**62, revision=123_456, raft_term=2)
 STORED = KeyValue(key=KEY, value=VALUE, create_revision=7, mod_revision=123_456, version=9)
@@ -63,7 +61,7 @@ class InstantConnection:
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         parse = rpc.reply.FromString
-        reply = REPLIES.get(rpc.path, b"")  # the balancer's probes get an empty answer
+        reply = REPLIES.get(rpc.path, b"")  # balancer probes get an empty response
 
         def call(request: Any, timeout: float | None, metadata: Any) -> Any:
             request.SerializeToString()
@@ -194,8 +192,8 @@ def fastest(rounds: list[list[tuple[str, float, float]]]) -> list[tuple[str, flo
 
 def overhead_table(rows: list[tuple[str, float, float]]) -> Table:
     return Table(
-        "What our client alone adds to a call, in microseconds of CPU time",
-        ("", "messages alone", "with our client", "added"),
+        "Client overhead per request (µs of CPU time)",
+        ("Request", "Serialization only", "With the client", "Overhead"),
         [(name, f"{bare:.1f}", f"{ours:.1f}", f"{ours - bare:.1f}") for name, bare, ours in rows],
     )
 
@@ -222,7 +220,7 @@ def pick_us(policy: str) -> float:
 
 
 def picks_us(rounds: int = ROUNDS) -> dict[str, float]:
-    """Return the cost of a pick with each policy: the least of so many rounds."""
+    """Return the cost of a pick with each policy: the minimum over all rounds."""
     least = dict.fromkeys(BUILT_IN, inf)
     for _ in range(rounds):
         least = {policy: min(before, pick_us(policy)) for policy, before in least.items()}
@@ -231,17 +229,10 @@ def picks_us(rounds: int = ROUNDS) -> dict[str, float]:
 
 def picks_table(picks: Mapping[str, float]) -> Table:
     return Table(
-        "What a pick among three members and its bookkeeping cost, in microseconds of CPU time",
-        ("", "a call"),
+        "Balancer overhead with three endpoints (µs of CPU time)",
+        ("Balancer", "Per request"),
         [(policy, f"{cost:.2f}") for policy, cost in picks.items()],
     )
-
-
-def picks_goals(picks: Mapping[str, float]) -> list[Goal]:
-    return [
-        Goal(f"a pick and its bookkeeping, {policy}, in us", cost, at_most=PICK_LIMIT_US)
-        for policy, cost in picks.items()
-    ]
 
 
 def main() -> None:

@@ -1,7 +1,7 @@
-"""What metrics and traces add to a call: ``python -m benchmarks.throughput.telemetry``.
+"""Measure the CPU time that metrics and tracing add to a request.
 
-Clients in this process take turns at one server, and a ratio compares two turns of the same round.
-``--write-docs`` brings the table on docs/benchmarks/throughput.md up to date.
+One client per setting runs in this process. The clients alternate against one bundled server, and
+each ratio compares two measurements from the same round.
 """
 
 from __future__ import annotations
@@ -9,8 +9,9 @@ from __future__ import annotations
 import argparse
 import asyncio
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack, ExitStack
+from importlib.metadata import version
 from statistics import median
 from typing import Any, Final
 
@@ -29,15 +30,15 @@ from etcd_pinwheel.server_stub.local import LocalMember
 
 ROUNDS: Final = 30
 CALLS: Final = 400
-"""Of one turn."""
+"""Requests per measurement."""
 TOPIC: Final = "telemetry"
 
 Turn = dict[str, float]
-"""The processor time of a call in microseconds, by variant."""
+"""CPU time per request in microseconds, by variant."""
 
 
 class Discarding(SpanExporter):
-    """Takes the spans and drops them: sending them is not the client's cost."""
+    """Exporter that drops spans, because exporting is not part of the client's cost."""
 
     def export(self, spans: Sequence[ReadableSpan]) -> SpanExportResult:
         return SpanExportResult.SUCCESS
@@ -50,13 +51,13 @@ def provider(sampler: Sampler) -> TracerProvider:
 
 
 VARIANTS: Final[Mapping[str, Mapping[str, Any]]] = {
-    "neither": {},
-    "neither, again": {},
-    "metrics": {"metrics": CollectorRegistry()},
-    "traces, no call sampled": {"tracing": provider(ALWAYS_OFF)},
-    "traces, every call sampled": {"tracing": provider(ALWAYS_ON)},
+    "No telemetry": {},
+    "No telemetry (control)": {},
+    "Metrics": {"metrics": CollectorRegistry()},
+    "Tracing, never sampled": {"tracing": provider(ALWAYS_OFF)},
+    "Tracing, always sampled": {"tracing": provider(ALWAYS_ON)},
 }
-"""The settings to compare; the first ones are the reference."""
+"""The settings to compare; the first is the baseline."""
 
 
 def with_threads(endpoint: str, rounds: int, calls: int) -> list[Turn]:
@@ -100,24 +101,19 @@ async def with_asyncio(endpoint: str, rounds: int, calls: int) -> list[Turn]:
 
 
 def table(measured: Mapping[str, Sequence[Turn]]) -> Table:
-    """Lay out the medians of the ratios, one column for each runtime."""
-    reference, *others = VARIANTS
-
-    def row(name: str, show: Callable[[Sequence[Turn]], str]) -> list[str]:
-        return [name, *(show(turns) for turns in measured.values())]
-
-    return Table(
-        "What metrics and traces cost: processor time of a get",
-        ("", *measured),
-        [
-            row(f"{reference}, us", lambda turns: f"{median(t[reference] for t in turns):.0f}"),
-            *(
-                row(name, lambda turns, name=name: f"{ratio(turns, name, reference):.2f}")  # type: ignore[misc]
-                for name in others
-            ),
-        ],
-        "From the second row on: a multiple of the first one.",
+    """Tabulate the median ratios, with one column per client."""
+    baseline, *others = VARIANTS
+    columns = measured.values()
+    rows = [
+        [baseline, *(f"{median(turn[baseline] for turn in turns):.0f} µs" for turns in columns)],
+        *([name, *(f"{ratio(turns, name, baseline):.2f}" for turns in columns)] for name in others),
+    ]
+    rounds = report.counted(min(map(len, columns)), "round")
+    note = (
+        f"Medians of {rounds}. Later rows are multiples of the first. The control row repeats the "
+        "baseline and shows the noise."
     )
+    return Table("CPU time per get", ("Setting", *measured), rows, note)
 
 
 def ratio(turns: Sequence[Turn], name: str, reference: str) -> float:
@@ -126,22 +122,31 @@ def ratio(turns: Sequence[Turn], name: str, reference: str) -> float:
 
 
 def main(argv: Sequence[str] | None = None) -> None:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.throughput.telemetry")
-    parser.add_argument("--rounds", type=int, default=ROUNDS)
-    parser.add_argument("--calls", type=int, default=CALLS, help="of each turn")
-    parser.add_argument("--write-docs", action="store_true")
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.throughput.telemetry", description=__doc__
+    )
+    parser.add_argument("--rounds", type=int, default=ROUNDS, help="measurements per setting")
+    parser.add_argument("--calls", type=int, default=CALLS, help="requests per measurement")
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/benchmarks/client.md"
+    )
     options = parser.parse_args(argv)
-    facts = hardware.machine()
+    facts = hardware.machine() | {
+        "server": "bundled",
+        "opentelemetry-sdk": version("opentelemetry-sdk"),
+    }
     with LocalMember("--unsafe-no-fsync") as member:
         with Client(member.endpoint) as etcd:
             for key in KEYS:
                 etcd.put(key, VALUE)
         how = member.endpoint, options.rounds, options.calls
-        measured = {"threads": with_threads(*how), "asyncio": asyncio.run(with_asyncio(*how))}
+        measured = {"Client": with_threads(*how), "AsyncClient": asyncio.run(with_asyncio(*how))}
     found = table(measured)
-    report.show(report.console(), [found])
+    console = report.console()
+    report.show(console, [found])
+    console.print(f"results: {report.save_json('telemetry', {'machine': facts, **measured})}")
     if options.write_docs:
-        pages.write("throughput", pages.section(facts, [found]), topic=TOPIC)
+        console.print(f"page: {pages.write_blocks('client', pages.blocks(TOPIC, facts, [found]))}")
 
 
 if __name__ == "__main__":

@@ -39,8 +39,8 @@ from etcd_pinwheel.protos.rpcs import (
 
 CONNECTIONS = 4
 """The callers share so many connections, like those of a few client processes."""
-MOST_SENT_BYTES = 48 * 1024
-"""What a connection's callers send at once: less than the window that every server grants."""
+MAX_SENT_BYTES = 48 * 1024
+"""Limit for one burst on a connection, below every server's flow control window."""
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
 END_STREAM, END_HEADERS, ACK = 0x1, 0x4, 0x1
@@ -216,7 +216,7 @@ class Connection:
             elif kind in (PING, SETTINGS) and not flags & ACK:
                 control.append(frame(kind, ACK, 0, data[at + 9 : after] if kind == PING else b""))
             elif kind == RST_STREAM and data[at + 9 : after] == NO_ERROR:
-                pass  # follows the answer if etcd was too busy to see that the request had ended
+                pass  # follows the response if etcd was too busy to see that the request had ended
             elif kind in (RST_STREAM, GOAWAY):
                 raise Unexpected(f"frame of type {kind}: {data[at + 9 : after]!r}")
             at = after
@@ -226,7 +226,7 @@ class Connection:
     def _headers(self, block: bytes, flags: int) -> bool:
         headers = self._trailers.read(block)
         if not flags & END_HEADERS:
-            raise Unexpected("headers that go on in another frame")
+            raise Unexpected("CONTINUATION frames are not supported")
         if not flags & END_STREAM:
             return False
         if headers.get(b"grpc-status") != b"0":
@@ -234,7 +234,7 @@ class Connection:
         return True
 
     def check(self) -> None:
-        """Raise Unexpected if the answers were too short."""
+        """Raise Unexpected if the responses were too short."""
         if self.reply_bytes < self.calls * self._least_reply_bytes:
             raise Unexpected(f"{self.calls} answers in {self.reply_bytes} bytes")
 
@@ -245,9 +245,7 @@ def take_turn(target: str, operation: str, callers: int, seconds: float, token: 
     ``token`` is of the user who calls; none if it is empty.
     """
     tally = Tally()
-    share = max(
-        1, min(callers // CONNECTIONS, MOST_SENT_BYTES // len(requests(operation)[KEYS[0]]))
-    )
+    share = max(1, min(callers // CONNECTIONS, MAX_SENT_BYTES // len(requests(operation)[KEYS[0]])))
     connections: list[Connection] = []
     began, cpu_began = time.perf_counter(), time.process_time()
     try:
@@ -277,7 +275,7 @@ def pump(selector: selectors.BaseSelector, connections: list[Connection], until:
     while any(connection.in_flight for connection in connections):
         ready = selector.select(timeout=5.0)
         if not ready:
-            raise Unexpected("no answer for 5 seconds")
+            raise Unexpected("no response within 5 s")
         stopping = time.perf_counter() >= until
         for key, _events in ready:
             key.data.stopping = stopping

@@ -5,7 +5,7 @@ nor our package. So it imports only the client that it measures. Usage: ``worker
 HOST:PORT``, followed by the policy and the transport for our client.
 
 Both directions have one JSON object per line. A turn is ``{"operation": "put", "callers": 32,
-"seconds": 0.5}`` and the answer has the fields of :class:`Tally`. The worker's first line has the
+"seconds": 0.5}`` and the reply has the fields of :class:`Tally`. The worker's first line has the
 releases that are measured. It ends with stdin.
 """
 
@@ -225,7 +225,7 @@ async def etcd3aio(target: str) -> AsyncIterator[Operations]:
 
 @asynccontextmanager
 async def etcd_client_py(target: str) -> AsyncIterator[Operations]:
-    """Its calls take no deadline of their own; the client has one for all."""
+    """This client has no per-request deadline, only a client-wide timeout."""
     from etcd_client import Client, ConnectOptions  # type: ignore[import-not-found]
 
     options = ConnectOptions().with_timeout(DEADLINE_SECONDS)

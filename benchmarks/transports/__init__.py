@@ -1,1 +1,1 @@
-"""What the client's own transport changes beside grpcio: start, memory, writes that may be lost."""
+"""The built-in HTTP/2 transport versus grpcio: startup, memory and unknown write outcomes."""

@@ -1,8 +1,8 @@
-"""The client's own transport beside grpcio: start, memory, and writes with an unknown outcome.
+"""Compare the built-in HTTP/2 transport with grpcio: startup, memory, unknown write outcomes.
 
-python -m benchmarks.transports [--runs 5] [--repeats 3] [--write-docs]
+    python -m benchmarks.transports [--runs 5] [--repeats 3] [--write-docs]
 
-What a call costs over either is a part of ``benchmarks.throughput``.
+``benchmarks.throughput`` measures the CPU time per request of both transports.
 """
 
 from __future__ import annotations
@@ -12,34 +12,34 @@ import argparse
 from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
 from benchmarks.transports import processes, writes
-from etcd_pinwheel.benchmarks.reporting import hardware
 
 
 def main() -> None:
     """Measure, print the tables, write the JSON and, if asked, the page."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--runs", type=int, default=5, help="new processes for each client")
-    parser.add_argument("--repeats", type=int, default=3, help="of each fault")
-    parser.add_argument("--write-docs", action="store_true", help="bring its page up to date")
+    parser.add_argument("--runs", type=int, default=5, help="new processes per client")
+    parser.add_argument("--repeats", type=int, default=3, help="runs per fault; 0 skips the faults")
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/benchmarks/client.md"
+    )
     options = parser.parse_args()
-    facts = hardware.machine()
+    if options.write_docs and not options.repeats:
+        parser.error("--write-docs requires --repeats of at least 1")
+    facts = report.machine_with_etcd()
     console = report.console()
     measured = processes.measure(etcd_binary(), options.runs)
-    sections = processes.tables(measured)
-    numbers = {"machine": facts, **measured}
+    sections = [processes.table(measured)]
+    results: dict[str, object] = {"machine": facts, **measured}
     if options.repeats:
-        results = writes.measure(options.repeats, console.print)
-        sections.append(writes.table(results, options.repeats))
-        numbers["unknown outcomes"] = {
-            f"{fault.name}: {client.name}": writes.counts(results, fault, client)
-            for fault in writes.FAULTS
-            for client in writes.clients()
-        }
-    sections.append(report.goals_table(processes.goals(measured)))
+        runs = writes.measure(options.repeats, console.print)
+        unknown, violations = writes.unknown_outcomes(runs), writes.violations(runs)
+        sections.append(writes.table(unknown, violations, options.repeats))
+        results |= {"unknown outcomes": unknown, "violations": violations}
     report.show(console, sections)
-    console.print(f"numbers: {report.save_json('transports', numbers)}")
+    console.print(f"results: {report.save_json('transports', results)}")
     if options.write_docs:
-        console.print(f"page: {pages.write('transports', pages.section(facts, sections))}")
+        texts = pages.blocks("transports", facts, sections)
+        console.print(f"page: {pages.write_blocks('client', texts)}")
 
 
 if __name__ == "__main__":

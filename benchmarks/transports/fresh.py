@@ -1,4 +1,4 @@
-"""What a client does and needs in a new interpreter, measured from inside.
+"""Measure a client's startup time and memory from inside a new interpreter.
 
 It runs as a script by its path, because another client's environment has neither this repository
 nor our package. Usage: ``fresh.py WHAT TRANSPORT ENDPOINT...``; prints one JSON object.
@@ -12,11 +12,11 @@ from typing import Any
 
 WATCHES = 10_000
 AT_ONCE = 500
-"""How many of the watches are opened together."""
+"""Number of watches opened concurrently."""
 
 
 def first_get(transport: Any, endpoints: list[str]) -> dict[str, float]:
-    """Import the client and read a key; return how long that took, and its processor time."""
+    """Import the client and read a key; return the elapsed time and the CPU time."""
     began, cpu = time.perf_counter(), time.process_time()
     if transport == "python-etcd3":
         import etcd3  # type: ignore[import-not-found]
@@ -44,7 +44,7 @@ def connections(transport: Any, endpoints: list[str]) -> dict[str, float]:
 
 
 def watches(transport: Any, endpoints: list[str]) -> dict[str, float]:
-    """Watch many keys, each by a watch of its own; return the memory and the time they took."""
+    """Open one watch per key; return the added memory and the CPU time."""
     import asyncio
 
     from etcd_pinwheel import AsyncClient

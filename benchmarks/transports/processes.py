@@ -1,4 +1,4 @@
-"""Clients in new processes: how fast the first call is, and what connections and watches hold."""
+"""Time to the first request and memory use of clients in new processes."""
 
 from __future__ import annotations
 
@@ -12,14 +12,12 @@ from statistics import median
 from typing import Final
 
 from benchmarks import peers, report
-from benchmarks.report import Goal
+from benchmarks.transports.fresh import WATCHES
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalCluster
 
 HTTP2, GRPCIO = "http2", "grpcio"
 PEER: Final = peers.PYTHON_ETCD3
-SHARE_LIMIT: Final = 0.5
-"""Most time until the first get, as a share of python-etcd3's."""
 SCRIPT: Final = Path(__file__).with_name("fresh.py")
 PATIENCE_SECONDS: Final = 120.0
 MEASURES: Final = {
@@ -33,7 +31,7 @@ Measured = Mapping[str, Mapping[str, Sequence[Mapping[str, float]]]]
 
 
 def run_fresh(what: str, client: str, endpoints: Sequence[str], compiled: str) -> dict[str, float]:
-    """Measure one client in a new interpreter, with all modules compiled, as pip installs them."""
+    """Measure one client in a new interpreter, with cached bytecode, as after pip install."""
     python = str(peers.interpreter(PEER)) if client == PEER.name else sys.executable
     done = subprocess.run(
         [python, str(SCRIPT), what, client, *endpoints],
@@ -48,7 +46,7 @@ def run_fresh(what: str, client: str, endpoints: Sequence[str], compiled: str) -
 
 
 def measure(binary: Path, runs: int) -> Measured:
-    """Let the clients take turns on a cluster of three; the first turn compiles the modules."""
+    """Alternate the clients on a three-member cluster; the first run only caches bytecode."""
     measured: dict[str, dict[str, list[dict[str, float]]]] = {
         what: {client: [] for client in clients} for what, clients in MEASURES.items()
     }
@@ -66,42 +64,26 @@ def measure(binary: Path, runs: int) -> Measured:
     return measured
 
 
-def of(measured: Measured, what: str, client: str, name: str) -> float:
-    return median(run[name] for run in measured[what][client])
+def table(measured: Measured) -> Table:
+    """Tabulate the medians, with one column per client."""
+    clients = MEASURES["first_get"]
 
-
-def tables(measured: Measured) -> list[Table]:
-    """Lay the medians out."""
-    first = [
-        (
-            client,
-            f"{1e3 * of(measured, 'first_get', client, 'seconds'):.0f} ms",
-            f"{1e3 * of(measured, 'first_get', client, 'cpu'):.0f} ms",
+    def row(label: str, what: str, name: str, scale: float = 1.0) -> list[str]:
+        values = (
+            scale * median(run[name] for run in measured[what][client])
+            if client in measured[what]
+            else None
+            for client in clients
         )
-        for client in measured["first_get"]
-    ]
-    memory = [
-        (
-            client,
-            f"{of(measured, 'connections', client, 'mb'):.0f} MB",
-            f"{of(measured, 'watches', client, 'mb'):.0f} MB",
-            f"{of(measured, 'watches', client, 'cpu'):.1f} s",
-        )
-        for client in measured["connections"]
-    ]
-    return [
-        Table("Import and first get", ("a new process", "time", "CPU"), first),
-        Table(
-            "Memory",
-            ("client", "three connections", "added by 10,000 watches", "CPU to open them"),
-            memory,
-            "Resident memory: of the whole process with three connections, and what the watches "
-            "add to a process.",
-        ),
-    ]
+        return [label, *(report.number(value, ",.0f") for value in values)]
 
-
-def goals(measured: Measured) -> list[Goal]:
-    ours, theirs = (of(measured, "first_get", each, "seconds") for each in (HTTP2, PEER.name))
-    text = f"import and first get, {HTTP2} : {PEER.name}"
-    return [Goal(text, ours / theirs, at_most=SHARE_LIMIT)]
+    rows = [
+        row("Import and first get (ms)", "first_get", "seconds", 1e3),
+        row("Import and first get, CPU time (ms)", "first_get", "cpu", 1e3),
+        row("Process RSS with three connections (MB)", "connections", "mb"),
+        row(f"RSS added by {WATCHES:,} watches (MB)", "watches", "mb"),
+        row(f"CPU time to open {WATCHES:,} watches (ms)", "watches", "cpu", 1e3),
+    ]
+    header = ("Measurement", f"{HTTP2} (default)", GRPCIO, PEER.requirements[0])
+    runs = report.counted(len(measured["first_get"][HTTP2]), "run")
+    return Table("Startup time and memory", header, rows, f"Medians of {runs}.")

@@ -1,61 +1,62 @@
-"""Puts whose outcome a client does not know, over both transports side by side, for each fault."""
+"""Puts with an unknown outcome under each fault, over both transports."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
 import etcd_pinwheel
-from benchmarks.failover import faults, settings
-from benchmarks.failover.faults import Fault
-from benchmarks.failover.figures import audit
-from benchmarks.failover.measures import sums_of
-from benchmarks.failover.run import Results, contenders_of, run_fault
-from benchmarks.failover.settings import Setting
+from benchmarks.report import counted
 from benchmarks.transports.processes import GRPCIO, HTTP2
 from etcd_pinwheel import ConnectionLost, OutcomeUnknown
+from etcd_pinwheel.benchmarks.failover import faults
+from etcd_pinwheel.benchmarks.failover.audit import audit_writes
+from etcd_pinwheel.benchmarks.failover.clients import HEALTH_AWARE, ROUND_ROBIN, ClientSpec
+from etcd_pinwheel.benchmarks.failover.faults import Fault
+from etcd_pinwheel.benchmarks.failover.results import Results
+from etcd_pinwheel.benchmarks.failover.run import run_fault
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 FAULTS: Final = (
-    faults.KILL_FOLLOWER,
-    faults.KILL_LEADER,
-    faults.RESTART,
-    faults.HANG,
-    faults.BLACK_HOLE,
-    faults.PARTITION,
-    faults.ROLLING_RESTART,
+    ("Follower killed", faults.KILL_FOLLOWER),
+    ("Leader killed", faults.KILL_LEADER),
+    ("Follower killed and restarted immediately", faults.RESTART),
+    ("Follower frozen (SIGSTOP)", faults.HANG),
+    ("Follower partitioned from clients", faults.BLACK_HOLE),
+    ("Follower partitioned from peers", faults.PARTITION),
+    ("Rolling restart", faults.ROLLING_RESTART),
 )
-POLICIES: Final = (settings.HEALTH_AWARE, settings.ROUND_ROBIN)
+EVERY_MS: Final = 10.0
+POLICIES: Final = (HEALTH_AWARE, ROUND_ROBIN)
 
 
-def over(setting: Setting, transport: str) -> Setting:
-    """Return the setting over a transport."""
-    extra = (*setting.extra, ("transport", f'"{transport}"'))
-    return replace(setting, name=f"{setting.name}, {transport}", extra=extra)
+def over(client: ClientSpec, transport: str) -> ClientSpec:
+    """Return the client with another transport."""
+    settings = {**client.settings, "transport": transport}
+    return replace(client, name=f"{client.name}, {transport}", settings=settings)
 
 
-def clients() -> list[Setting]:
-    return [over(setting, transport) for setting in POLICIES for transport in (HTTP2, GRPCIO)]
+def clients() -> list[ClientSpec]:
+    return [over(client, transport) for client in POLICIES for transport in (HTTP2, GRPCIO)]
 
 
 def measure(repeats: int, progress: Callable[[str], object]) -> Results:
-    """Run all faults so often, all clients under the same load."""
+    """Run each fault ``repeats`` times, with the same load on all clients."""
     results = Results()
     for repeat in range(repeats):
-        for fault in FAULTS:
-            progress(f"{fault.title} ({repeat + 1} of {repeats})")
-            who = contenders_of(clients())
-            results.add(run_fault(fault, who, binary=None, repeat=repeat))
+        for label, fault in FAULTS:
+            progress(f"{label} ({repeat + 1} of {repeats})")
+            results.add(run_fault(fault, clients(), binary=None, repeat=repeat, every_ms=EVERY_MS))
     return results
 
 
-def counts(results: Results, fault: Fault, client: Setting) -> dict[str, int]:
+def counts(results: Results, fault: Fault, client: ClientSpec) -> dict[str, int]:
     """Count the puts with an unknown outcome in all runs, by error type."""
     found: Counter[str] = Counter()
     for outcome in results.of(fault.name, client.name):
-        found.update(sums_of(outcome, "put").errors)
+        found.update(call.error for call in outcome.calls("put") if call.error)
     return {name: count for name, count in found.items() if is_unknown(name)}
 
 
@@ -63,25 +64,37 @@ def is_unknown(error: str) -> bool:
     return issubclass(getattr(etcd_pinwheel, error), OutcomeUnknown)
 
 
-def cell(results: Results, fault: Fault, client: Setting) -> str:
-    """Return how many broke off with their connection, and how many others there were."""
-    if not results.of(fault.name, client.name):
-        return "-"
-    found = counts(results, fault, client)
-    broken = found.pop(ConnectionLost.__name__, 0)
-    return f"{broken} + {sum(found.values())}"
+def unknown_outcomes(results: Results) -> dict[str, dict[str, int]]:
+    """Return the counts for every fault and client that ran."""
+    return {
+        f"{fault.name}: {client.name}": counts(results, fault, client)
+        for _, fault in FAULTS
+        for client in clients()
+        if results.of(fault.name, client.name)
+    }
 
 
-def table(results: Results, repeats: int) -> Table:
-    """Lay the counts out."""
-    who = clients()
-    rows = [(fault.title, *(cell(results, fault, each) for each in who)) for fault in FAULTS]
-    audits = [audit(outcome.recording) for outcome in results.outcomes]
-    wrong = sum(each.lost + each.twice for each in audits)
+def violations(results: Results) -> int:
+    """Count the acknowledged puts that were lost and the puts that were applied twice."""
+    audits = (audit_writes(outcome.recording) for outcome in results.outcomes)
+    return sum(each.lost + each.twice for each in audits)
+
+
+def table(unknown: Mapping[str, Mapping[str, int]], violated: int, repeats: int) -> Table:
+    """Tabulate the result of ``unknown_outcomes``."""
+
+    def cell(fault: Fault, client: ClientSpec) -> str:
+        found = unknown.get(f"{fault.name}: {client.name}")
+        if found is None:
+            return "-"
+        lost = found.get(ConnectionLost.__name__, 0)
+        return f"{lost} / {sum(found.values()) - lost}"
+
     return Table(
-        "Puts with an unknown outcome: the connection broke + no answer in time",
-        ("fault", *(each.name for each in who)),
-        rows,
-        f"The sum of {repeats} runs, with a put and a get every 10 ms a client, on our server. "
-        f"Acknowledged puts that were lost, and puts that were applied twice: {wrong}.",
+        "Puts with an unknown outcome (connection lost / timed out)",
+        ("Fault", *(client.name for client in clients())),
+        [(label, *(cell(fault, client) for client in clients())) for label, fault in FAULTS],
+        f"Totals of {counted(repeats, 'run')} on the bundled server, not medians. Each client "
+        f"sends a put and a get every {EVERY_MS:g} ms. Puts that were acknowledged but lost, or "
+        f"applied twice: {violated}.",
     )

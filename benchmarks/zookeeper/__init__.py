@@ -1,1 +1,1 @@
-"""etcd with this client beside ZooKeeper with kazoo. Begin with ``__main__.py``."""
+"""etcd with this client versus ZooKeeper with kazoo."""

@@ -1,7 +1,6 @@
-"""etcd with this client beside ZooKeeper with kazoo, in turns on one machine.
+"""Compare etcd and this client with ZooKeeper and kazoo, on one machine.
 
-``python -m benchmarks.zookeeper [--rounds 3] [--write-docs]`` takes five minutes. It needs
-ZooKeeper, as Debian's package ``zookeeper`` has it, and kazoo.
+Takes about five minutes. Requires kazoo and Debian's ``zookeeper`` package.
 """
 
 from __future__ import annotations
@@ -10,13 +9,13 @@ import argparse
 import logging
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
+from importlib.metadata import version
 
 from benchmarks import pages, report
 from benchmarks.zookeeper import coordination, outages
-from benchmarks.zookeeper.servers import JAR, Servers, bundled, etcd, zookeeper
+from benchmarks.zookeeper.servers import JAR, Servers, bundled, etcd, zookeeper, zookeeper_version
 from benchmarks.zookeeper.systems import System, with_etcd, with_zookeeper
-from etcd_pinwheel.benchmarks.reporting import hardware
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,26 +28,29 @@ class Kind:
 
 KINDS: Mapping[str, Kind] = {
     "etcd": Kind(etcd, with_etcd),
-    "bundled server": Kind(bundled, with_etcd),
+    "Bundled server": Kind(bundled, with_etcd),
     "ZooKeeper": Kind(zookeeper, with_zookeeper),
 }
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.zookeeper", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3, help="with one server of each kind")
-    parser.add_argument("--faults", type=int, default=2, help="of each kind, on three servers")
+    parser.add_argument("--rounds", type=int, default=3, help="rounds of the single-server tests")
+    parser.add_argument("--faults", type=int, default=2, help="runs per leader fault; 0 skips them")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/benchmarks/zookeeper.md up to date"
+        "--write-docs", action="store_true", help="update docs/operations/zookeeper.md"
     )
     options = parser.parse_args(argv)
     if options.write_docs and not options.faults:
-        parser.error("the page has both tables: --write-docs needs --faults")
+        parser.error("--write-docs requires --faults of at least 1")
     if not JAR.exists():
-        raise SystemExit("ZooKeeper is needed: apt-get install zookeeper")
-    logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it tells of every lost connection
+        raise SystemExit("ZooKeeper is not installed; run: apt-get install zookeeper")
+    logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it logs every lost connection
     console = report.console()
-    facts = hardware.machine()
+    facts = report.machine_with_etcd() | {
+        "ZooKeeper": zookeeper_version(),
+        "kazoo": version("kazoo"),
+    }
     measured: dict[str, list[dict[str, float]]] = {name: [] for name in KINDS}
     for _ in range(options.rounds):
         for name, kind in KINDS.items():
@@ -63,8 +65,15 @@ def main(argv: Sequence[str] | None = None) -> int:
             failed[name] = outages.measure(servers, system, options.faults)
     sections = [coordination.table(measured), outages.table(failed)]
     report.show(console, sections[1:])
+    failover = {
+        name: {fault: [asdict(outage) for outage in runs] for fault, runs in faults.items()}
+        for name, faults in failed.items()
+    }
+    results = {"machine": facts, "coordination": measured, "failover": failover}
+    console.print(f"results: {report.save_json('zookeeper', results)}")
     if options.write_docs:
-        console.print(f"page: {pages.write('zookeeper', pages.section(facts, sections))}")
+        texts = pages.blocks("zookeeper", facts, sections)
+        console.print(f"page: {pages.write_blocks('../operations/zookeeper', texts)}")
     return 0
 
 

@@ -1,4 +1,4 @@
-"""Reads, writes, locks, watches and queues, one server of each kind."""
+"""Reads, writes, locks, watches and queues on a single server."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Final
 
+from benchmarks.report import counted
 from benchmarks.zookeeper.systems import System
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
@@ -23,7 +24,7 @@ CHANGES: Final = 10
 
 
 def measure(system: System) -> dict[str, float]:
-    """Return each figure in milliseconds; the server is warm when they are taken."""
+    """Warm the server up and return the time per operation in milliseconds."""
 
     def write() -> None:
         system.put("value")
@@ -34,23 +35,23 @@ def measure(system: System) -> dict[str, float]:
 
     together(write, CALLERS, WARM_UP_SECONDS)
     calls: dict[str, Callable[[], object]] = {
-        "a write": write,
-        "a read of the latest value": system.get_latest,
-        "a read that may be old": system.get_local,
+        "Write": write,
+        "Linearizable read": system.get_latest,
+        "Serializable read": system.get_local,
     }
     found = {}
     for name, call in calls.items():
         found[name] = together(call, 1)
         found[f"{name}, {CALLERS} threads"] = together(call, CALLERS)
-    found["a lock, taken and released"] = together(take, 1)
-    found[f"the same, {CONTENDERS} threads for one lock"] = together(take, CONTENDERS)
-    found[f"a change reaches {WATCHERS} watchers"] = _notified(system) * 1000
-    found["a job, put and done by one of 4 workers"] = _jobs(system) * 1000
+    found["Lock and unlock"] = together(take, 1)
+    found[f"Lock and unlock, {CONTENDERS} contending threads"] = together(take, CONTENDERS)
+    found[f"Notify {WATCHERS} watchers"] = _notified(system) * 1000
+    found["Enqueue and process a job, 4 workers"] = _jobs(system) * 1000
     return found
 
 
 def together(call: Callable[[], object], threads: int, seconds: float = TURN_SECONDS) -> float:
-    """Let threads call for so long; return that time by the number of calls, in milliseconds."""
+    """Run ``call`` in several threads; return the elapsed milliseconds per completed call."""
     since = time.perf_counter()
 
     def call_often() -> int:
@@ -84,7 +85,7 @@ def _notified(system: System) -> float:
             since = time.perf_counter()
             system.put(f"value {number}")
             if not all_told.wait(30):
-                raise SystemExit("a watcher was not told")
+                raise SystemExit("a watcher was not notified within 30 s")
             times.append(time.perf_counter() - since)
     return statistics.median(times)
 
@@ -108,7 +109,7 @@ def _jobs(system: System) -> float:
 
 
 def table(measured: Mapping[str, Sequence[Mapping[str, float]]]) -> Table:
-    """Lay out the medians; the last column compares the last system with the first."""
+    """Tabulate the medians; the last column compares the last system with the first."""
     first, *_, last = measured
     rows = []
     for name in measured[first][0]:
@@ -117,9 +118,9 @@ def table(measured: Mapping[str, Sequence[Mapping[str, float]]]) -> Table:
         }
         cells = (f"{each:.2f} ms" if each < 1 else f"{each:.1f} ms" for each in times.values())
         rows.append((name, *cells, f"{times[last] / times[first]:.2f}"))
-    rounds = len(measured[first])
     note = (
-        f"Rounds: {rounds}, of which the median. With several threads: the time by the number of "
-        f"all calls. Ratio: {last} to {first}."
+        f"Medians of {counted(len(measured[first]), 'round')}. With several threads, the value is "
+        "the elapsed time divided by the number of operations, not the latency."
     )
-    return Table("Coordination", ("one server", *measured, "ratio"), rows, note)
+    header = ("Operation", *measured, f"{last} / {first}")
+    return Table("Time per operation, single server", header, rows, note)

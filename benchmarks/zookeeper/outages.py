@@ -1,4 +1,4 @@
-"""Three servers whose leader is killed or hangs: how long no write works, how many calls fail."""
+"""Write outage and failed writes when the leader of three servers is killed or frozen."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from statistics import median
 from typing import Final
 
+from benchmarks.report import counted
 from benchmarks.steady import SteadyCalls
 from benchmarks.zookeeper.coordination import CALLERS, WARM_UP_SECONDS, together
 from benchmarks.zookeeper.servers import Servers
@@ -21,12 +22,12 @@ SETTLE_SECONDS: Final = 2.0
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """What callers saw of one fault."""
+    """The effect of one fault on the callers."""
 
     seconds: float
-    """Until a write worked that had begun after it."""
+    """Time until the first success of a write that started after the fault."""
     failed: int
-    """Writes that the client did not repeat."""
+    """Failed writes without retries."""
     failed_repeated: int
 
 
@@ -35,11 +36,11 @@ Outages = Mapping[str, Sequence[Outage]]
 
 
 def measure(servers: Servers, system: System, rounds: int) -> Outages:
-    """Let the leader fail so often in each way, under a write every 20 ms."""
+    """Inject each leader fault ``rounds`` times while writing every 20 ms."""
     together(lambda: system.put("value"), CALLERS, WARM_UP_SECONDS)
     faults: dict[str, Callable[[], None]] = {
-        "the leader is killed": servers.kill_leader,
-        "the leader hangs": servers.pause_leader,
+        "Leader killed": servers.kill_leader,
+        "Leader frozen": servers.pause_leader,
     }
     return {
         name: [_outage(servers, system, fault) for _ in range(rounds)]
@@ -61,21 +62,24 @@ def _outage(servers: Servers, system: System, fault: Callable[[], None]) -> Outa
 
 
 def table(measured: Mapping[str, Outages]) -> Table:
-    """Lay out the outages of each system."""
+    """Tabulate the outages of each system."""
     first = next(iter(measured.values()))
     rows = []
     for fault in first:
-        for name, of in FIGURES.items():
+        for name, of in METRICS.items():
             values = [[of(each) for each in outages[fault]] for outages in measured.values()]
             cells = (f"{median(each):.3g} ({max(each):.3g})" for each in values)
             rows.append((f"{fault}: {name}", *cells))
     rounds = len(next(iter(first.values())))
-    note = f"The median of {rounds} times, and the worst. Two writes are begun every 20 ms."
-    return Table("Failover", ("three servers", *measured), rows, note)
+    note = (
+        f"Medians of {counted(rounds, 'run')}, with the worst run in parentheses. Two writes start "
+        "every 20 ms, one with retries and one without."
+    )
+    return Table("Leader failover, three servers", ("Measurement", *measured), rows, note)
 
 
-FIGURES: Final[Mapping[str, Callable[[Outage], float]]] = {
-    "seconds until a write works": lambda outage: outage.seconds,
+METRICS: Final[Mapping[str, Callable[[Outage], float]]] = {
+    "write outage (s)": lambda outage: outage.seconds,
     "failed writes": lambda outage: outage.failed,
-    "failed writes that the client may repeat": lambda outage: outage.failed_repeated,
+    "failed writes with retries": lambda outage: outage.failed_repeated,
 }

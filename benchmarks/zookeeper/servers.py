@@ -7,6 +7,7 @@ import socket
 import subprocess
 import tempfile
 import time
+import zipfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -22,6 +23,13 @@ MAIN: Final = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 DEFAULTS: Final = {"tickTime": 2000, "initLimit": 10, "syncLimit": 5}
 """Those of the configuration that comes with ZooKeeper."""
 START_SECONDS: Final = 60.0
+
+
+def zookeeper_version() -> str:
+    """Return the version that ZooKeeper's JAR declares."""
+    with zipfile.ZipFile(JAR) as jar:
+        properties = jar.read("META-INF/maven/org.apache.zookeeper/zookeeper/pom.properties")
+    return properties.decode().partition("version=")[2].split()[0]
 
 
 class Servers(Protocol):

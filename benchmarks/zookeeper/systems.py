@@ -1,4 +1,4 @@
-"""What programs do with both: with etcd through this client, with ZooKeeper through kazoo."""
+"""The benchmarked operations, for etcd with this client and for ZooKeeper with kazoo."""
 
 from __future__ import annotations
 

@@ -7,12 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import report
+from benchmarks import pages, report
 from benchmarks.cluster import __main__ as cluster
+from benchmarks.cluster import page
 from benchmarks.cluster.run import GROWTH, GROWTH_WATCHERS, Plan, fanout_row, growth_row
 from benchmarks.cluster.samples import Sample, Samples
 from benchmarks.cluster.sides import ETCD, OURS
-from benchmarks.cluster.tables import CROWD_PUTS, goals, tables
+from benchmarks.cluster.tables import CROWD_PUTS, tables, throughput_ratio
 
 PLAN = Plan(rounds=1, seconds=0.1, fanout_puts=1, sizes=(1_000,))
 
@@ -38,11 +39,13 @@ def test_tables_with_more_keys_show_speed_cost_memory_and_fan_out() -> None:
             PLAN,
         )
     }
-    speed = made["Calls with more keys"].rows[0]
-    assert list(speed) == [put, "1,000", "2.00", "9.0", "500", "2.00", "9.0", "0.50"]
-    assert list(made["Processor time of a call with more keys"].rows[0])[3:] == ["50", "20"]
-    assert list(made["Memory"].rows[0]) == ["1,000 keys", "70", "60", "70", "60"]
-    assert list(made["Watch fan-out"].rows[-1]) == [watched, "-", "8.00", "-"]
+    speed = made["Throughput and latency by store size"].rows[0]
+    label = "1,000 keys: put, 128 callers, leader"
+    assert list(speed) == [label, "1,000", "500", "50%", "2.00 / 9.0", "2.00 / 9.0"]
+    assert list(made["CPU time per request by store size (µs)"].rows[0])[3:] == ["50", "20"]
+    by_size = made["Throughput by store size, 128 callers"].rows[0]
+    assert list(by_size) == ["1,000", "50%", "-", "-", "9 / 9", "70 / 70"]
+    assert list(made["Watch fan-out latency"].rows[-1]) == [watched, "-", "8.00", "-"]
     for table in made.values():
         assert {len(row) for row in table.rows} == {len(table.header)}
 
@@ -53,10 +56,28 @@ def test_a_ratio_is_taken_within_a_round() -> None:
     samples = Samples(
         sample(side, CROWD_PUTS.row, number, rate=rate, **costs) for side, number, rate in rates
     )
-    puts, gets, follower = goals(samples)
-    assert (puts.measured, puts.verdict) == (0.5, "met")
-    assert gets.verdict == "not measured"
-    assert (follower.measured, follower.verdict) == (0.6, "missed")
+    assert throughput_ratio(samples, CROWD_PUTS.row) == 0.5
+    assert throughput_ratio(samples, "not measured") is None
+
+
+def test_the_summary_covers_every_workload_and_store_size(tmp_path: Path) -> None:
+    rates = {load.row: 80 for load in PLAN.loads}
+    rates[growth_row(1_000, CROWD_PUTS.row)] = 55
+    rates["serializable get, 1 caller, a follower"] = 101
+    samples = Samples(
+        sample(side, row, rate=rate if side == OURS else 100)
+        for row, rate in rates.items()
+        for side in (ETCD, OURS)
+    )
+    facts = {"etcd": "3.7.4"}
+    texts = page.blocks(samples, PLAN, facts)
+    summary = texts["server-summary"]
+    assert "55\N{EN DASH}80% of the write throughput of etcd 3.7.4" in summary
+    assert "80\N{EN DASH}101% of its read throughput" in summary
+    assert len(summary.split()) <= 45
+    for topic, text in texts.items():
+        assert text in pages.replace_measured((pages.PAGES / "server.md").read_text(), text, topic)
+    assert ">101% of etcd<" in page.draw(tmp_path / "chart.svg", samples, PLAN, facts).read_text()
 
 
 @pytest.mark.process

@@ -26,8 +26,8 @@ def outcome(policy: str, fault: object) -> Outcome:
     return _simulated[key]
 
 
-def struck_picks(found: Outcome) -> list[int]:
-    """Picks of the struck member, by second, from well after the fault until it is undone."""
+def faulted_picks(found: Outcome) -> list[int]:
+    """Picks of the faulted member, by second, from well after the fault until it is undone."""
     return found.picks[0][int(found.struck_at) + 10 : int(found.undone_at)]
 
 
@@ -106,7 +106,7 @@ def test_the_load_is_even_again_after_a_restart(policy: str) -> None:
 def test_round_robin_goes_on_calling_a_member_without_a_quorum() -> None:
     """The known weakness: these calls cannot be served."""
     found = outcome("round_robin", FROM_PEERS)
-    assert min(struck_picks(found)) > 0.5 * SMALL.even_picks
+    assert min(faulted_picks(found)) > 0.5 * SMALL.even_picks
     assert found.failed > 0.03 * found.calls
 
 
@@ -117,7 +117,7 @@ def test_each_health_aware_client_learns_of_a_fault_by_one_or_two_calls(fault: o
     found = outcome("health_aware", fault)
     lost = sum(found.picks[0][int(found.struck_at) + 1 : int(found.undone_at)])
     assert lost < 1.5 * SMALL.clients
-    assert struck_picks(found)[-1] < 0.25 * SMALL.even_picks
+    assert faulted_picks(found)[-1] < 0.25 * SMALL.even_picks
     assert found.failed < 0.4 * outcome("round_robin", fault).failed
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.registry.__main__ import SERVICES, Outcome, Samples, draw, measure, tables
+from benchmarks.registry.__main__ import SERVICES, Outcome, Samples, draw, measure, summary, table
 
 OUTCOME = Outcome([(-3.0, 40), (-2.9, 0), (0.0, 0), (1.5, 40)], 0, 1.5, 1234)
 MEASURED = {
@@ -28,11 +28,12 @@ def test_samples_of_all_processes_are_added() -> None:
 
 
 def test_the_tables_and_the_picture(tmp_path: Path) -> None:
-    first, second = tables(MEASURED)
-    assert first.rows[0] == ("ours", "1.5 s", "0", "1,234")
-    assert second.rows[0][1] == "over 90 s"
+    rows = table(MEASURED).rows
+    assert rows[0] == ("Restart with its data", "ours", "1.5 s", "0", "1,234")
+    assert rows[2][2] == "over 90 s"
+    assert "over 90 s with `ours` and 1.5 s with `by hand`" in summary(MEASURED, "3.7.4")
     drawn = draw(tmp_path / "drawn.svg", MEASURED).read_text()
-    assert ">restarted with an empty store<" in drawn
+    assert ">Restart with an empty store<" in drawn
     assert all(f">{kind}<" in drawn for kind in MEASURED)
 
 

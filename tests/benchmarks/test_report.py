@@ -1,4 +1,4 @@
-"""Tables and goals of the benchmarks, their pages, and the index of the pages."""
+"""Tables and number formats of the benchmarks, their pages, and the index of the pages."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from benchmarks.headlines import HEADLINES, Cell, figure, headlines
 from benchmarks.pages import BEGIN, END, PAGES, replace_measured, section
-from benchmarks.report import ROOT, Goal, goals_table
+from benchmarks.report import ROOT, span
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 
@@ -26,35 +26,10 @@ def test_a_table_is_markdown_with_numbers_to_the_right() -> None:
     ]
 
 
-@pytest.mark.parametrize(
-    ("goal", "verdict"),
-    [
-        (Goal("cost", 1.15, at_most=1.15), "met"),
-        (Goal("cost", 1.16, at_most=1.15), "missed"),
-        (Goal("speed", 0.35, at_least=0.35), "met"),
-        (Goal("speed", 0.34, at_least=0.35), "missed"),
-        (Goal("speed", None, at_least=0.35), "not measured"),
-        (Goal("like theirs", 1.0, at_least=0.9, at_most=1.1), "met"),
-        (Goal("like theirs", 0.89, at_least=0.9, at_most=1.1), "missed"),
-        (Goal("like theirs", 1.11, at_least=0.9, at_most=1.1), "missed"),
-    ],
-)
-def test_a_goal_is_met_up_to_its_limit_and_never_unmeasured(goal: Goal, verdict: str) -> None:
-    assert goal.verdict == verdict
-    assert goal.met is (verdict == "met")
-
-
-def test_goals_show_limit_and_verdict() -> None:
-    goals = [
-        Goal("cost", 1.2, at_most=1.15),
-        Goal("speed", None, at_least=0.35),
-        Goal("like theirs", 1.0, at_least=0.9, at_most=1.1),
-    ]
-    assert list(goals_table(goals).rows) == [
-        ("cost", "1.20", "<= 1.15", "missed"),
-        ("speed", "-", ">= 0.35", "not measured"),
-        ("like theirs", "1.00", "0.9 to 1.1", "met"),
-    ]
+def test_a_span_is_the_range_of_the_measured_values() -> None:
+    assert span([0.81, None, 0.55], ".0%") == "55\N{EN DASH}81%"
+    assert span([1.01, 1.04], ".1f") == "1.0"
+    assert span([None], ".1f") == "-"
 
 
 def test_a_page_keeps_everything_but_the_numbers() -> None:
@@ -107,6 +82,7 @@ def test_every_page_is_in_the_index() -> None:
 
 def test_pages_are_short_and_pictures_small() -> None:
     for page in PAGES.glob("*.md"):
-        assert len(page.read_text().splitlines()) <= 250, page.name
+        lines = filter(None, page.read_text().splitlines())
+        assert sum(not line.startswith("<!--") for line in lines) <= 180, page.name
     for picture in PAGES.glob("*.svg"):
         assert picture.stat().st_size < 80_000, picture.name

@@ -7,16 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import report
+from benchmarks import pages, report
 from benchmarks.throughput import __main__ as throughput
-from benchmarks.throughput import hand_over, overhead, tables, telemetry
-from benchmarks.throughput.contenders import GO, TASKS, THREADS, WIRE
+from benchmarks.throughput import hand_over, overhead, page, tables, telemetry
+from benchmarks.throughput.contenders import DEFAULT_POLICY, GO, TASKS, THREADS, WIRE
 from benchmarks.throughput.run import CLIENTS, SERVERS, Plan
 from benchmarks.throughput.servers import ECHO, ETCD, OURS
 from benchmarks.throughput.turn import Cell, Turn, Turns
 from benchmarks.throughput.wire import Trailers, frame
 from benchmarks.throughput.worker import KEYS, VALUE, keys_from
 from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.server_stub.local import LocalMember
 
 PLAN = Plan(rounds=2, seconds=0.1, warm_up_seconds=0.0, callers=(1, 128))
@@ -68,67 +69,65 @@ def test_every_round_has_the_same_turns_and_another_order() -> None:
     assert second[0].contender == THREADS.ours.name
 
 
-def test_clients_are_judged_by_the_mean_of_their_rows() -> None:
-    floor, ours, on_grpcio = THREADS.floor.name, THREADS.ours.name, THREADS.variants[-1].name
+def test_the_summary_has_the_full_range_of_the_default_policy(tmp_path: Path) -> None:
+    assert Config().balancer == DEFAULT_POLICY
     turns = []
     for operation, callers in PLAN.rows:
-        costs = {floor: 100, ours: 40 if operation == "put" else 90, on_grpcio: 110}
-        turns += [
-            turn(Cell(CLIENTS, ETCD, name, operation, callers), 0, cpu_us=cost)
-            for name, cost in costs.items()
-        ]
-    found = {goal.text: goal for goal in tables.client_goals(Turns(turns), THREADS, PLAN)}
-    assert {text: goal.verdict for text, goal in found.items()} == {
-        "CPU a call, etcd-pinwheel, round_robin : bare grpc stub, callers: 1": "missed",
-        "CPU a call, etcd-pinwheel, round_robin : bare grpc stub, callers: 128": "missed",
-        "calls a second, etcd-pinwheel, round_robin : bare grpc stub": "missed",
-        "CPU a call, etcd-pinwheel, health_aware : bare grpc stub, callers: 1": "not measured",
-        "CPU a call, etcd-pinwheel, health_aware : bare grpc stub, callers: 128": "not measured",
-        "calls a second, etcd-pinwheel, health_aware : bare grpc stub": "not measured",
-        "CPU a call, etcd-pinwheel, round_robin, grpcio : bare grpc stub": "met",
-        "CPU a call, etcd-pinwheel, round_robin : python-etcd3": "not measured",
-    }
-    one_caller = found["CPU a call, etcd-pinwheel, round_robin : bare grpc stub, callers: 1"]
-    assert one_caller.measured == pytest.approx((0.4 * 0.9) ** 0.5)
-
-
-def test_beside_go_the_worst_row_counts() -> None:
-    turns = []
-    for operation, callers in PLAN.rows:
-        costs = {each.name: 40 for each in THREADS.on_own_transport} | {GO.name: 50}
+        costs = {each.name: 200 for each in PLAN.contenders}
+        costs |= {THREADS.default.name: 40, TASKS.default.name: 30, GO.name: 50}
         if (operation, callers) == ("get", 128):
-            costs[THREADS.ours.name] = 60
+            costs[THREADS.default.name] = 90
         turns += [
             turn(Cell(CLIENTS, ETCD, name, operation, callers), 0, cpu_us=cost)
             for name, cost in costs.items()
         ]
-    goals = [goal.measured for goal in tables.go_goals(Turns(turns), PLAN)]
-    assert goals == [pytest.approx(0.8), pytest.approx(1.2), None, None]
-    table = tables.go_table(Turns(turns), ETCD, PLAN)
-    assert table.rows[-1][:6] == ["get, 128 callers", "50", "1,000", "1.20", "1.00", "0.80"]
-    assert all(len(row) == len(table.header) for row in table.rows)
+    summary = page.summary(Turns(turns), PLAN).replace("\N{EN DASH}", "-")
+    assert "15-45% of the CPU time of `etcd3==0.12.0`, " in summary
+    assert "0.60-0.80 times as much with asyncio or one thread" in summary
+    assert "0.80-1.80 times as much with 128 threads" in summary
+    assert len(summary.split()) <= 45
+    chart = page.draw(tmp_path / "chart.svg", Turns(turns), PLAN).read_text()
+    assert "etcd3==0.12.0" in chart.replace("\N{WORD JOINER}", "")
 
 
-def test_servers_are_compared_under_the_light_load() -> None:
+def test_the_pages_have_markers_for_all_generated_text() -> None:
+    for name, blocks in (("client", page.client), ("server", page.server)):
+        before = (pages.PAGES / f"{name}.md").read_text()
+        for topic, text in blocks(Turns([]), PLAN, {}).items():
+            assert text in pages.replace_measured(before, text, topic)
+
+
+@pytest.mark.parametrize("flags", ["--no-peers", "--servers etcd", "--policies round_robin"])
+def test_a_partial_run_cannot_write_the_pages(
+    flags: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit):
+        throughput.arguments(["--write-docs", *flags.split()])
+    assert "--write-docs requires" in capsys.readouterr().err
+
+
+def test_the_bundled_server_is_compared_with_etcd() -> None:
     rates = {(ETCD, "put"): 1000, (OURS, "put"): 400, (ECHO, "echo"): 300}
     turns = [
         turn(Cell(SERVERS, server, WIRE.name, operation, 128), 0, cpu_us=5, calls=rate)
         for (server, operation), rate in rates.items()
     ]
-    by_text = {goal.text: goal for goal in tables.server_goals(Turns(turns), PLAN)}
-    puts, gets, echo = by_text.values()
-    assert (puts.measured, puts.met) == (0.4, True)
-    assert gets.verdict == "not measured"
-    assert echo.measured == pytest.approx(400 / 300)
+    assert [row[:4] for row in tables.servers_table(Turns(turns), PLAN, WIRE).rows] == [
+        ["etcd", "put", "1,000", ""],
+        ["Bundled", "put", "400", "40%"],
+        ["etcd", "get", "-", ""],
+        ["Bundled", "get", "-", "-"],
+        ["grpc.aio server", "empty RPC", "300", ""],
+    ]
 
 
 def test_tables_show_a_dash_for_what_was_not_measured() -> None:
     floor = Cell(CLIENTS, ETCD, TASKS.floor.name, "put", 1)
-    table = tables.clients_table(Turns([turn(floor, 0, cpu_us=54)]), ETCD, TASKS, PLAN)
-    assert table.rows[0][:5] == ["put, 1 caller", "54", "1,000", "-", "-"]
-    assert all(len(row) == len(table.header) for row in table.rows)
-    servers = tables.servers_table(Turns([]), PLAN)
-    assert all(len(row) == len(servers.header) for row in servers.rows)
+    ratios, cpu, rates = tables.client_tables(Turns([turn(floor, 0, cpu_us=54)]), ETCD, PLAN)
+    assert ["asyncio: grpc.aio stub", "54", "-", "-", "-"] in cpu.rows
+    assert {cell for row in ratios.rows for cell in row[1:]} == {"-"}
+    for table in (ratios, cpu, rates, tables.servers_table(Turns([]), PLAN, WIRE)):
+        assert all(len(row) == len(table.header) for row in table.rows)
 
 
 def test_hand_overs_are_measured_where_there_are_several_threads() -> None:
@@ -169,7 +168,7 @@ def test_a_tiny_run_measures_every_cell(tmp_path: Path, monkeypatch: pytest.Monk
     (written,) = tmp_path.glob("throughput-*.json")
     numbers = json.loads(written.read_text())
     assert numbers["left out"] == {}
-    assert sum("a pick" in goal["text"] for goal in numbers["goals"]) == len(BUILT_IN)
+    assert set(numbers["picks_us"]) == set(BUILT_IN)
     assert code == 0
     assert all(turn["calls"] > 0 and not turn["failed"] for turn in numbers["turns"])
 
@@ -186,8 +185,6 @@ async def test_our_overhead_is_measured_on_calls_that_work() -> None:
     picks = overhead.picks_us(rounds=1)
     assert set(picks) == set(BUILT_IN)
     assert min(picks.values()) > 0
-    (goal, *_) = overhead.picks_goals({"round_robin": 3.5})
-    assert goal.verdict == "missed"
     table = overhead.overhead_table([("put", 1.0, 5.25)])
     assert table.rows == [("put", "1.0", "5.2", "4.2")]
 
@@ -198,5 +195,5 @@ async def test_clients_with_metrics_and_traces_take_turns() -> None:
         turns = await telemetry.with_asyncio(member.endpoint, rounds=2, calls=3)
     assert [turn.keys() for turn in turns] == [telemetry.VARIANTS.keys()] * 2
     found = telemetry.table({"asyncio": [dict.fromkeys(telemetry.VARIANTS, 20.0)]})
-    assert found.rows[0] == ["neither, us", "20"]
+    assert found.rows[0] == ["No telemetry", "20 µs"]
     assert {row[1] for row in found.rows[1:]} == {"1.00"}

@@ -1,4 +1,4 @@
-"""The benchmark beside ZooKeeper: its tables, and an ensemble that loses its leader."""
+"""The ZooKeeper benchmark: its tables, and an ensemble that loses its leader."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from benchmarks.zookeeper.outages import Outage
 from benchmarks.zookeeper.systems import with_zookeeper
 
 
-def test_the_tables_beside_zookeeper() -> None:
+def test_the_tables_compare_etcd_with_zookeeper() -> None:
     found = coordination.table({"etcd": [{"a write": 0.5}], "ZooKeeper": [{"a write": 2.0}]})
     assert found.rows == [("a write", "0.50 ms", "2.0 ms", "4.00")]
     failed = outages.table({"etcd": {"the leader hangs": [Outage(1.0, 50, 0), Outage(2.0, 60, 0)]}})
