@@ -115,19 +115,19 @@ class Config:
             object.__setattr__(self, name, _seconds(name, getattr(self, name)))
         _check_policy(self.balancer)
         if not isinstance(self.exactly_once_prefix, str) or not self.exactly_once_prefix:
-            raise ConfigError("exactly_once_prefix", "a string of at least one character is needed")
+            raise ConfigError("exactly_once_prefix", "must be a non-empty string")
         check_retry_setting(self.retry)
         _check_credentials(self.username, self.password, self.token)
         for name in ("discovery_srv", "discovery_srv_name"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
-                raise ConfigError(name, "a string that is not empty is needed")
+                raise ConfigError(name, "must be a non-empty string")
         if self.srv_resolver is not None and not callable(self.srv_resolver):
-            raise ConfigError("srv_resolver", "a callable is needed")
+            raise ConfigError("srv_resolver", "must be callable")
         for name in ("balancer_options", "grpc_options"):
             check_table(name, getattr(self, name))
         _check_channel_arguments(self.grpc_options)
         if self.transport not in TRANSPORTS:
-            raise ConfigError("transport", f"one of {', '.join(TRANSPORTS)} is needed")
+            raise ConfigError("transport", f"must be one of {', '.join(TRANSPORTS)}")
         if self.transport == "http2" and self.grpc_options:
             raise ConfigError("grpc_options", "only the transport 'grpcio' has them")
         if self.proxy is not None:
@@ -135,14 +135,16 @@ class Config:
         for name, method in _SWITCHES.items():
             value = getattr(self, name)
             if not isinstance(value, bool) and not hasattr(value, method):
-                problem = f"True, False, or an object with the method {method} is needed"
+                problem = f"must be True, False, or an object with a {method} method"
                 raise ConfigError(name, problem)
         if type(self.max_receive_bytes) is not int or not 0 < self.max_receive_bytes < 2**31:
-            raise ConfigError("max_receive_bytes", "a number of bytes below 2**31 is needed")
+            raise ConfigError("max_receive_bytes", "must be a positive integer below 2**31")
         if type(self.max_concurrent_retries) is not int or self.max_concurrent_retries < 1:
-            raise ConfigError("max_concurrent_retries", "a number from 1 on is needed")
+            raise ConfigError("max_concurrent_retries", "must be a positive integer")
         if self.keepalive_time is not None and self.keepalive_time < 5:
-            raise ConfigError("keepalive_time", "etcd disconnects who pings more often than 5 s")
+            raise ConfigError(
+                "keepalive_time", "must be at least 5 s, or etcd closes the connection"
+            )
 
     def _own_endpoints(self) -> tuple[Endpoint, ...]:
         """Return the endpoints given; none, if they have to be discovered."""
@@ -150,7 +152,7 @@ class Config:
         if self.discovery_srv is None:
             return parse_endpoints(self.endpoints, has_tls=has_tls)
         if self.endpoints not in ((), Config.endpoints):
-            raise ConfigError("discovery_srv", "endpoints are given, too; one of the two is needed")
+            raise ConfigError("discovery_srv", "cannot be combined with endpoints")
         return ()
 
     @classmethod
@@ -251,7 +253,7 @@ def _seconds(name: str, value: Any) -> float | None:
     if value is None and name in OPTIONAL_DURATIONS:
         return None
     if isinstance(value, bool) or not isinstance(value, int | float) or not value > 0:
-        raise ConfigError(name, f"a positive number of seconds is needed, not {value!r}")
+        raise ConfigError(name, f"must be a positive number of seconds; got {value!r}")
     return float(value)
 
 
@@ -261,7 +263,7 @@ def _check_policy(value: Any) -> None:
     from .balancing import BalancingPolicy  # here, because a policy's name does not need it
 
     if not isinstance(value, BalancingPolicy):
-        problem = f"the name of a policy or a BalancingPolicy is needed, not {value!r}"
+        problem = f"must be a policy's name or a BalancingPolicy; got {value!r}"
         raise ConfigError("balancer", problem)
 
 
@@ -270,15 +272,15 @@ def _check_credentials(username: Any, password: Any, token: Any) -> None:
     if token is not None:
         if username is not None or password is not None:
             there = "password" if username is None else "username"
-            raise ConfigError("token", f"a {there} is given, too; one of the two is needed")
+            raise ConfigError("token", f"cannot be combined with a {there}")
         if not callable(token) and not is_token(token):
             raise ConfigError("token", f"{TOKEN_NEEDED}, or a function that returns one")
     if (username is None) != (password is None):
         missing, there = ("password", "username") if password is None else ("username", "password")
-        raise ConfigError(missing, f"is needed, for there is a {there}")
+        raise ConfigError(missing, f"is required when {there} is set")
     for name, value in (("username", username), ("password", password)):
         if value is not None and not _is_text(value):
-            raise ConfigError(name, "a string that is not empty is needed")
+            raise ConfigError(name, "must be a non-empty string")
 
 
 def _is_text(value: Any) -> bool:

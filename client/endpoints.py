@@ -237,8 +237,8 @@ def _host_and_port(url: str, text: str) -> str:
     try:
         parts = urlsplit(text)
         host, port = parts.hostname, parts.port
-    except ValueError as error:
-        raise ConfigError("url", f"{url!r}: {error}") from error
+    except ValueError:  # not echoed: in a mistyped user:password@host, the port is the password
+        raise ConfigError("url", "must be host:port, with a port up to 65535") from None
     if not host or any(char.isspace() for char in host):
         raise ConfigError("url", f"{url!r}: no host; an endpoint is like 10.0.0.1:2379")
     if parts.path.strip("/") or parts.fragment:

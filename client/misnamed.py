@@ -58,6 +58,8 @@ def what_is_meant(name: str, given: Mapping[str, Any], known: Sequence[str]) -> 
     if name in ("host", "port", "protocol"):
         scheme = f"{given['protocol']}://" if "protocol" in given else ""
         address = f"{scheme}{given.get('host', '127.0.0.1')}:{given.get('port', 2379)}"
+        if "@" in address:  # not echoed: it may have a password
+            return "did you mean endpoints?"
         return f"an address is one string, endpoints={address!r}"
     from difflib import get_close_matches
 

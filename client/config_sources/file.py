@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import codecs
 import os
+import re
 import tomllib
 from collections.abc import Mapping
+from contextlib import suppress
+from difflib import get_close_matches
 from io import StringIO
 from pathlib import Path
 from typing import Any, Final
 
 from ..balancing import BUILT_IN
-from ..endpoints import PathLike
+from ..endpoints import PathLike, parse_endpoints
 from ..errors import ConfigError
 from .schema import NAMES, OPTIONAL_DURATIONS, POLICY_TABLES, check_names, check_table, is_off
 from .source import Source
@@ -19,7 +22,8 @@ from .source import Source
 _TABLE: Final = "etcd_pinwheel"
 _TOOL_TABLES: Final = (_TABLE, "etcd-pinwheel")
 _KEYS: Final = (*NAMES, POLICY_TABLES)
-_ADDRESSES: Final = ("endpoints", "discovery_srv")
+_URL: Final = re.compile(r"\w\w:/")  # Path turns "://" into ":/", and "C:/" is a drive
+_IMPORT_PATH: Final = re.compile(r"[\w.]+:[^\W\d][\w.]*")
 
 
 def read_file(path: PathLike) -> Source:
@@ -29,30 +33,23 @@ def read_file(path: PathLike) -> Source:
         ConfigError: The file cannot be read, is not TOML, or has an unknown setting.
     """
     name = os.fspath(path)
-    if "://" in name:  # not echoed: it may have a password
+    if _URL.search(name):  # not echoed: it may have a password
         raise ConfigError("config", "must be the path of a TOML file; pass a URL as endpoints")
     document = _load(name)
-    table = _client_table(name, document)
-    settings = document if table is None else table
-    ambiguous = {}
-    if table is not None and _TABLE in document:
-        top_level = {key: value for key, value in document.items() if key != _TABLE}
-        misplaced = _misplaced(top_level, table)
-        has_only_subtables = bool(table) and all(isinstance(each, dict) for each in table.values())
-        if top_level.keys() <= set(_KEYS) and (misplaced or has_only_subtables):
-            settings = top_level | table
-        else:
-            problem = (
-                f"is at the top level of {name}, next to the application's keys; move it into "
-                f"[{_TABLE}], or set it there too if the top-level one is the application's"
-            )
-            ambiguous = {key: ConfigError(key, problem) for key in misplaced}
+    title, settings = _client_table(name, document)
     check_names(name, settings, allowed=_KEYS, hint=_TABLE)
     disabled = {key: None for key in OPTIONAL_DURATIONS if is_off(settings.get(key))}
+    problem = (
+        f"is at the top level of {name}, but the client's settings are in [{title}]; move it "
+        "there, or set it there too if the top-level one is your application's"
+    )
+    misplaced = _misplaced(document, settings) if title else []
+    ambiguous = {key: ConfigError(key, problem) for key in misplaced}
     return Source({**settings, **disabled}, ambiguous=ambiguous)
 
 
-def _client_table(name: str, document: Mapping[str, Any]) -> dict[str, Any] | None:
+def _client_table(name: str, document: Mapping[str, Any]) -> tuple[str, Mapping[str, Any]]:
+    """Return the title and contents of the client's table, or no title and the whole file."""
     tool = document.get("tool")
     tables = {_TABLE: document[_TABLE]} if _TABLE in document else {}
     if isinstance(tool, dict):
@@ -61,23 +58,42 @@ def _client_table(name: str, document: Mapping[str, Any]) -> dict[str, Any] | No
         raise ConfigError(name, f"has settings in [{'] and ['.join(tables)}]; keep only one table")
     for title, table in tables.items():
         check_table(title, table)
-        return dict(table)
+        return title, table
     if Path(name).name == "pyproject.toml" and not document.keys() <= set(_KEYS):
         raise ConfigError(name, f"has no [tool.{_TABLE}] table")
-    return None
+    return "", document
 
 
-def _misplaced(top_level: Mapping[str, Any], table: Mapping[str, Any]) -> list[str]:
-    """Return the top-level keys that the table lacks and that look like the client's.
+def _misplaced(document: Mapping[str, Any], table: Mapping[str, Any]) -> list[str]:
+    """Return the top-level keys that were probably meant for the client's table.
 
-    Names such as ``timeout`` and ``password`` prove nothing, because applications use them too.
+    They are never used, because a wrong guess would send the application's password to etcd.
     """
-    misplaced = []
-    if table.keys().isdisjoint(_ADDRESSES):
-        misplaced += [key for key in _ADDRESSES if key in top_level]
-    if "balancer" not in table and str(top_level.get("balancer")) in BUILT_IN:
-        misplaced.append("balancer")
-    return misplaced
+    stray = [key for key in document if key in _KEYS and key not in table]
+    scalars = [key for key, value in document.items() if not isinstance(value, dict)]
+    has_only_subtables = bool(table) and all(isinstance(each, dict) for each in table.values())
+    if has_only_subtables and all(get_close_matches(key, _KEYS, 1, 0.8) for key in scalars):
+        return [key for key in stray if key in scalars or _is_distinctive(key, document[key])]
+    return [key for key in stray if _is_distinctive(key, document[key])]
+
+
+def _is_distinctive(key: str, value: Any) -> bool:
+    """Return whether only this client would have this setting, unlike ``timeout``, for example."""
+    if key == "endpoints":
+        with suppress(ConfigError):
+            return (
+                "etcd://" in str(value) or "etcds://" in str(value) or bool(parse_endpoints(value))
+            )
+        return False
+    if key == "balancer":
+        return _is_policy(value)
+    if key == POLICY_TABLES:
+        return isinstance(value, dict) and any(map(_is_policy, value))
+    return key in ("discovery_srv", "balancer_options")
+
+
+def _is_policy(name: Any) -> bool:
+    return isinstance(name, str) and (name in BUILT_IN or _IMPORT_PATH.fullmatch(name) is not None)
 
 
 def _load(name: str) -> dict[str, Any]:

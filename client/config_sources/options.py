@@ -8,7 +8,7 @@ from typing import Any
 
 from ..balancing import BUILT_IN, BalancingPolicy, policy_of
 from ..errors import ConfigError
-from .schema import DEFAULT_POLICY, POLICY_TABLES, check_table
+from .schema import POLICY_TABLES, check_table
 from .source import Source
 
 
@@ -20,7 +20,8 @@ def options_for(policy: str | BalancingPolicy, sources: Sequence[Source]) -> dic
     them still gets them, such as a custom one that wraps ``health_aware``.
     """
     options: dict[str, Any] = {}
-    written_for = None
+    is_selected = any("balancer" in source.settings for source in sources)
+    written_for = None if is_selected else policy
     for source in sources:
         written_for = source.settings.get("balancer", written_for)
         table = _policy_table(policy, source.settings.get(POLICY_TABLES, {}))
@@ -48,10 +49,13 @@ def _is_for_another_policy(
     written_for: str | BalancingPolicy | None,
     policy: str | BalancingPolicy,
 ) -> bool:
-    if written_for is not None:
-        return written_for != policy
-    # Options that the default policy rejects too are a mistake, which the client will report.
-    return policy != DEFAULT_POLICY and _accepts(DEFAULT_POLICY, options)
+    """Return whether the options are valid for an overridden policy, and so not a typo."""
+    if written_for is None:
+        return any(_accepts(other, options) for other in BUILT_IN)
+    # A custom policy may not be installed here, so it cannot be asked.
+    return written_for != policy and (
+        str(written_for) not in BUILT_IN or _accepts(written_for, options)
+    )
 
 
 def _accepts(policy: str | BalancingPolicy, options: Mapping[str, Any]) -> bool:
@@ -75,7 +79,7 @@ def _check_spelling(name: str) -> None:
     """Reject a misspelled built-in policy. Any other name may be a policy installed elsewhere."""
     from difflib import get_close_matches
 
-    if ":" not in name and (meant := get_close_matches(name, BUILT_IN, 1, 0.85)):
+    if ":" not in name and (meant := get_close_matches(name.lower(), BUILT_IN, 1, 0.85)):
         try:
             policy_of(name)
         except ConfigError:

@@ -40,6 +40,8 @@ def parse_url(url: str) -> Source:
         example = "etcd://a:2379,b:2379?timeout=3"
         raise ConfigError("endpoints", f"a connection URL has one scheme and no path: {example}")
     credentials, _, hosts = authority.rpartition("@")
+    if "password=" in f"{hosts}?{query}".lower():  # anywhere, in case a separator is mistyped
+        raise ConfigError("password", "is not a URL parameter; write etcd://user:password@host")
     settings = _parameters(query)
     is_secure = scheme.lower() == "etcds"
     for name in _TLS_SETTINGS:

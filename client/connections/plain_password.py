@@ -19,6 +19,6 @@ class InsecurePasswordWarning(UserWarning):
 
 def warn_of_password(urls: Sequence[str], secret: str = "password") -> None:
     """Warn about these endpoints; the warning shows the line that called the client."""
-    text = f"the {secret} travels unencrypted to {', '.join(urls)}: use https://"
+    text = f"the {secret} travels unencrypted to {', '.join(urls)}: use https:// or etcds://"
     events.password_in_the_open(urls)
     warnings.warn(text, InsecurePasswordWarning, stacklevel=level_of_caller())

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..endpoints import split_endpoints
+from ..endpoints import is_connection_url
 from ..errors import ConfigError
 
 
@@ -18,7 +18,9 @@ def endpoints_of(hosts: str | None, protocol: str | None) -> dict[str, Any]:
         raise ConfigError("protocol", f"http or https is needed, not {protocol!r}")
     if not hosts and not protocol:
         return {}
-    found = split_endpoints(hosts or "localhost")
+    if hosts and is_connection_url(hosts):
+        return {"endpoints": hosts}
+    found = [host.strip() for host in (hosts or "localhost").split(",")]
     urls = [f"{protocol}://{host}" if protocol and "://" not in host else host for host in found]
     return {"endpoints": urls}
 

@@ -72,7 +72,7 @@ def test_what_may_be_off_is_off_in_a_file(tmp_path: Path, name: str) -> None:
     assert getattr(Config.from_toml(path), name) is None
     for wrong in (f"{name} = ''", "keepalive_timeout = 'none'"):
         path.write_text(wrong)
-        with pytest.raises(ConfigError, match="a positive number of seconds is needed"):
+        with pytest.raises(ConfigError, match="must be a positive number of seconds"):
             Config.from_toml(path)
 
 

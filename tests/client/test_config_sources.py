@@ -3,6 +3,7 @@
 import sys
 import traceback
 from dataclasses import fields
+from pathlib import Path
 from urllib.parse import quote
 
 import pytest
@@ -149,6 +150,10 @@ def test_a_wrong_url_is_explained(url, message):
         "etcd://root:SECRET?SECRET@a",
         "etcd://root:SECRET#SECRET@a",
         "etcd://root@a?password=SECRET&SECRET",
+        "etcd://root@a?timeout=3;password=SECRET",
+        "etcd://root@a&password=SECRET",
+        "etcd://root:SECRET%40a:1",
+        "etcd://root:SECRET",
     ],
 )
 @pytest.mark.parametrize(
@@ -167,6 +172,15 @@ def test_no_error_repeats_a_password(url, use):
     with pytest.raises(ConfigError) as caught:
         use(url)
     assert "SECRET" not in "".join(traceback.format_exception(caught.value)).upper()
+
+
+@pytest.mark.parametrize(
+    "settings", [{"host": "http://root:SECRET@a"}, {"config": Path("etcd://root:SECRET@a")}]
+)
+def test_a_url_in_the_wrong_argument_is_not_repeated(settings):
+    with pytest.raises(ConfigError) as caught:
+        Client(**settings)
+    assert "SECRET" not in str(caught.value)
 
 
 def test_a_unix_socket_may_have_an_at_sign():
@@ -212,48 +226,40 @@ def test_the_working_directory_is_never_searched(toml, tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("text", "settings"),
+    ("text", "key"),
     [
-        (
-            'endpoints = "a"\ntimeout = 30\n[etcd_pinwheel.grpc_options]\nx = 1',
-            {"endpoints": "a", "timeout": 30, "grpc_options": {"x": 1}},
-        ),
-        (
-            "timeout = 30\n[etcd_pinwheel.balancers.health_aware]\nsilence = 1",
-            {"timeout": 30, "balancer_options": {"silence": 1}},
-        ),
-        (
-            'endpoints = "a"\ntimeout = 30\n[etcd_pinwheel]\ntimeout = 3',
-            {"endpoints": "a", "timeout": 3},
-        ),
-        (
-            'balancer = "round_robin"\n[etcd_pinwheel]\nendpoints = "a"',
-            {"endpoints": "a", "balancer": "round_robin"},
-        ),
+        ('endpoints = "a"\ntimeout = 30\n[etcd_pinwheel.grpc_options]\nx = 1', "endpoints"),
+        ('name = "shop"\nendpoints = ["a:1"]\n[etcd_pinwheel]\ntimeout = 3', "endpoints"),
+        ('endpoints = "etcd://a"\n[tool.etcd_pinwheel]\ntimeout = 3', "endpoints"),
+        ('ca = "ca.pem"\n[etcd_pinwheel.balancer_options]\n[logging]', "ca"),
+        ('endpoint = "a"\ntimeout = 30\n[etcd_pinwheel.balancer_options]', "timeout"),
+        ('balancer = "round_robin"\n[etcd_pinwheel]\nendpoints = "a"', "balancer"),
+        ('balancer = "mine:policy"\n[etcd_pinwheel]\nendpoints = "a"', "balancer"),
+        ('[etcd_pinwheel]\nendpoints = "a"\n[balancers.health_aware]\nsilence = 1', "balancers"),
     ],
 )
-def test_top_level_settings_are_used_next_to_a_table(toml, text, settings):
-    assert Config.from_toml(toml(text)) == Config(**settings)
+def test_a_misplaced_setting_is_an_error_not_dropped(toml, text, key):
+    with pytest.raises(ConfigError, match=rf"^{key}: is at the top level .*etcd_pinwheel\]; move"):
+        Config.from_toml(toml(text))
 
 
 @pytest.mark.parametrize(
-    "application",
+    "text",
     [
-        'name = "shop"\ndebug = true',
-        'timeout = 30\nusername = "shop"\npassword = "of the database"',
-        'endpoints = ["/api"]\nbalancer = "nginx"\n[server]\nport = 80',
+        'timeout = 30\nusername = "shop"\npassword = "of the database"\n[etcd_pinwheel]',
+        'name = "shop"\ntimeout = 30\n[etcd_pinwheel.balancer_options]',
+        'endpoints = ["/api"]\nbalancer = "lb:80"\n[server]\nport = 80\n[etcd_pinwheel]',
+        '[endpoints]\nhealth = "/h"\n[metrics]\nport = 1\n[etcd_pinwheel.balancer_options]',
+        'endpoints = ["https://api"]\n[etcd_pinwheel]\nendpoints = "127.0.0.1"',
     ],
 )
-def test_the_applications_keys_in_a_shared_file_are_ignored(toml, application):
-    path = toml(f'{application}\n[etcd_pinwheel]\nendpoints = "a"')
-    assert Config.from_toml(path) == Config(endpoints="a")
+def test_the_applications_keys_in_a_shared_file_are_ignored(toml, text):
+    assert Config.from_toml(toml(text)) == Config()
 
 
-def test_endpoints_among_the_applications_keys_are_an_error_not_localhost(toml):
-    path = toml('name = "shop"\nendpoints = "a"\n[etcd_pinwheel]\ntimeout = 3')
-    with pytest.raises(ConfigError, match=r"endpoints: is at the top level .* \[etcd_pinwheel\]"):
-        Config.from_toml(path)
-    assert urls(Config.from_toml(path, endpoints="b")) == ["http://b:2379"]
+def test_another_source_settles_whose_endpoints_they_are(toml):
+    path = toml('endpoints = "https://api"\npassword = "x"\n[etcd_pinwheel]\ntimeout = 3')
+    assert Config.from_toml(path, endpoints="b") == Config(endpoints="b", timeout=3)
 
 
 def test_two_client_tables_are_an_error(toml):
@@ -306,6 +312,8 @@ FLAT = "[balancer_options]\neject_after = 3"
             {"on_error": "switch"},
         ),
         (FLAT, {"balancer": "own_policies:plain"}, {}),
+        ("[balancer_options]\ndial_timeout_seconds = 5", {"balancer": "health_aware"}, {}),
+        (f'balancer = "not_installed"\n{FLAT}', {"balancer": "round_robin"}, {}),
         (FLAT, {"balancer": "own_policies:wrapper"}, {"eject_after": 3}),
         (
             "[balancer_options]\ndial_timeout_seconds = 5",
@@ -334,6 +342,13 @@ def test_an_argument_replaces_the_options_and_may_switch_the_policy(toml):
     ("text", "environ", "message"),
     [
         ("[balancers.health_awre]", {}, "did you mean health_aware?"),
+        ("[balancers.HealthAware]", {}, "did you mean health_aware?"),
+        ("[balancer_options]\ndial_timeout_seconds = 5", {}, "health_aware has no option"),
+        (
+            'balancer = "round_robin"\n[balancer_options]\nsilense = 1',
+            {"balancer": "health_aware"},
+            "no option 'silense'",
+        ),
         ("[balancers]\nhealth_aware = 1", {}, "balancers.health_aware: must be a table"),
         ("[balancers.health_aware]\nsilense = 1", {}, "no option 'silense'"),
         ("[balancer_options.health_aware]", {}, "write [balancers.health_aware]"),

@@ -111,8 +111,10 @@ def test_times_default_to_the_timeout_and_arguments_come_first() -> None:
         ("a?protocol=ftp", "protocol: http or https"),
         ("a?protocol=http&ca_cert=/ca.pem", "speaks no TLS"),
         ("a?cert_cert=/cert.pem", "key: needed"),
-        ("me@a", "password: is needed"),
+        ("me@a", "password: is required"),
         ("me:secret@a,,b", "no host"),
+        ("me:secret?secret@a", "percent-encode"),
+        ("me:secret/secret@a", "percent-encode"),
         ("me:secret@a:port", r"endpoints\[0\]"),
     ],
 )

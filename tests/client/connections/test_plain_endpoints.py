@@ -128,7 +128,7 @@ def test_a_password_in_the_open_is_warned_of_once(face: Any, logged: list[dict[s
     (warning,) = warned(use)
     assert warning.category is InsecurePasswordWarning
     assert warning.filename == __file__
-    assert str(warning.message).endswith("unencrypted to http://10.0.0.1:2379: use https://")
+    assert str(warning.message).endswith("to http://10.0.0.1:2379: use https:// or etcds://")
     (told,) = (line for line in logged if line["event"] == "password_in_the_open")
     assert told["endpoints"] == ["http://10.0.0.1:2379"]
 

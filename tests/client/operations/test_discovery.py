@@ -123,7 +123,7 @@ def test_an_address_on_both_lists_uses_tls_and_invalid_ones_are_left_out() -> No
 
 def test_dns_or_a_list_but_not_both(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert Config(discovery_srv="example.com").endpoints == ()
-    with pytest.raises(ConfigError, match="discovery_srv: endpoints are given, too"):
+    with pytest.raises(ConfigError, match="discovery_srv: cannot be combined with endpoints"):
         Config(discovery_srv="example.com", endpoints=("a:1",))  # type: ignore[arg-type]
     monkeypatch.setenv("ETCD_PINWHEEL_DISCOVERY_SRV", "example.com")
     monkeypatch.setenv("ETCD_PINWHEEL_SYNC_INTERVAL", "30")

@@ -96,14 +96,14 @@ def test_options_are_checked_by_the_policy(
 @FACES
 @pytest.mark.parametrize("balancer", [Rotation, Rotation(Random(0), {}), 5, None, ["round_robin"]])
 def test_what_is_neither_a_name_nor_a_generation(face: Any, balancer: Any) -> None:
-    with pytest.raises(ConfigError, match="the name of a policy or a BalancingPolicy is needed"):
+    with pytest.raises(ConfigError, match="must be a policy's name or a BalancingPolicy"):
         face("127.0.0.1:1", balancer=balancer)
 
 
 def test_in_a_file_it_is_a_name(tmp_path: Path) -> None:
     path = tmp_path / "etcd.toml"
     path.write_text("balancer = 5\n")
-    with pytest.raises(ConfigError, match="the name of a policy") as caught:
+    with pytest.raises(ConfigError, match="must be a policy's name") as caught:
         Config.from_toml(path)
     assert caught.value.field == "balancer"
     path.write_text('balancer = "health_aware"\n')

@@ -137,7 +137,7 @@ def test_the_collector_that_programs_have_copied_fits_beside_it(
 @pytest.mark.parametrize("setting", ["metrics", "tracing"])
 @pytest.mark.parametrize("value", ["yes", 1, None])
 def test_a_wrong_value_is_refused(setting: str, value: Any) -> None:
-    with pytest.raises(ConfigError, match=f"{setting}: True, False, or an object with the method"):
+    with pytest.raises(ConfigError, match=f"{setting}: must be True, False, or an object with a"):
         Config(**{setting: value})
 
 
