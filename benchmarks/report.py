@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -49,11 +48,6 @@ def span(values: Iterable[float | None], form: str) -> str:
 def counted(count: int, noun: str) -> str:
     """Return a count with its noun, such as "1 round" or "5 rounds"."""
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
-
-
-def chart_label(text: str) -> str:
-    """Protect a version number from ``plots.save``, which would shorten 0.12.0 to 0.1.0."""
-    return re.sub(r"\.(?=\d\d)", ".\N{WORD JOINER}", text)
 
 
 def console(width: int = 140) -> Console:

@@ -13,7 +13,7 @@ from benchmarks.cluster import tables
 from benchmarks.cluster.run import GROWTH, Load, Plan, growth_row
 from benchmarks.cluster.samples import Samples
 from benchmarks.cluster.sides import ETCD, OURS
-from benchmarks.report import chart_label, counted, number, span
+from benchmarks.report import counted, number, span
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, INK, PALE
 
@@ -58,7 +58,7 @@ def draw(path: Path, samples: Samples, plan: Plan, facts: Mapping[str, str]) -> 
     for (title, loads), (plot,) in zip(groups.items(), rows, strict=True):
         plot.set_title(title)
         _draw_bars(plot, samples, loads)
-    legend = {chart_label(f"etcd {facts['etcd']}"): PALE, "bundled server": BLUE}
+    legend = {f"etcd {facts['etcd']}": PALE, "bundled server": BLUE}
     plots.head(figure, "Throughput of a three-member cluster", legend)
     return plots.save(figure, path)
 

@@ -258,8 +258,7 @@ def draw(path: Path, measured: Mapping[str, Mapping[str, Outcome]]) -> Path:
         plot.xaxis.set_major_formatter("{x:g} s")
     figure.supxlabel("Time since the first member restarted", size=10)
     figure.supylabel("Up-to-date watchers", size=10)
-    labels = {report.chart_label(client): color for client, color in legend.items()}
-    plots.head(figure, "Service discovery", {**labels, "cluster down": FAULT})
+    plots.head(figure, "Service discovery", {**legend, "cluster down": FAULT})
     return plots.save(figure, path)
 
 

@@ -27,7 +27,7 @@ def machine() -> dict[str, str]:
 
 
 def processor() -> str:
-    """Return the processor's name, or its architecture if the kernel does not give one."""
+    """Return the CPU model, or the architecture if the kernel does not report a model."""
     try:
         named = re.search(r"model name\s*:\s*(.+)", Path("/proc/cpuinfo").read_text())
     except OSError:

@@ -1,6 +1,6 @@
-"""The look of all pictures, drawn with matplotlib: small SVG files that change only with figures.
+"""The shared chart style. Charts are small SVG files that change only when their data does.
 
-They have a ground of their own, for pages with a dark one.
+They have their own background, so they stay readable on a dark page.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from ...loadgen.stats import SLOW_SECONDS, Call
 INK, PALE, LINE, GROUND = "#0f172a", "#64748b", "#e2e8f0", "#f8fafc"
 BLUE, RED, ORANGE, TEAL, VIOLET = "#2563eb", "#dc2626", "#f59e0b", "#0d9488", "#7c3aed"
 FAULT: Final = "#dbe2ea"
-"""The ground behind the time in which a fault lasts."""
+"""The background of the period during which a fault is active."""
 WIDTH: Final = 750.0
-"""That of a page's text."""
+"""The width of a page's text column."""
 STEP_SECONDS: Final = 0.5
 SHORTER: Final = {
-    r"(\d\.\d)\d+": r"\1",  # a tenth of a pixel is enough
+    r"(\d\.\d)\d+(?=[^<>]*>)": r"\1",  # coordinates, but not numbers in text, to 0.1 pixels
     r'<g id="[^"]*"': "<g",
-    r"<g>\s*<g/>\s*</g>": "",  # marks of no size
+    r"<g>\s*<g/>\s*</g>": "",  # empty tick marks
     r"\s*\n\s*": " ",
 }
 
@@ -75,15 +75,15 @@ matplotlib.rcParams.update(
 def grid(
     rows: int, columns: int, height: float, *, width: float = WIDTH, **options: Any
 ) -> tuple[Figure, list[list[Axes]]]:
-    """Return a picture, whose size is in pixels, and its plots by row."""
+    """Return a figure of this size in pixels, and its axes by row."""
     figure = Figure(figsize=(width / 72, height / 72))
     return figure, figure.subplots(rows, columns, squeeze=False, **options).tolist()
 
 
 def head(figure: Figure, title: str, legend: Mapping[str, str]) -> None:
-    """Write a title, and on its right what the colours mean."""
+    """Add a title, and a legend to its right."""
     figure.suptitle(title, x=0.01, ha="left")
-    patches = [Patch(color=colour, label=words) for words, colour in legend.items()]
+    patches = [Patch(color=color, label=words) for words, color in legend.items()]
     figure.legend(handles=patches, loc="outside upper right", ncols=len(patches))
 
 
@@ -94,14 +94,14 @@ def name_rows(plots: Sequence[Sequence[Axes]], names: Sequence[str]) -> None:
 
 
 def show_seconds(plot: Axes, seconds: float) -> None:
-    """Let the time go from 0 to so many seconds."""
+    """Make the x-axis a time axis from 0 to ``seconds``."""
     plot.set_xlim(0, seconds)
     plot.xaxis.set_major_locator(MaxNLocator(4, integer=True, prune="lower"))
     plot.xaxis.set_major_formatter("{x:g} s")
 
 
 def show_bad_calls(plot: Axes, calls: Sequence[Call], seconds: float) -> None:
-    """Draw which share of the calls failed, and was slow, in each half second."""
+    """Draw the share of failed and slow requests in each half second."""
     steps = range(int(seconds / STEP_SECONDS) + 1)
     due = [[call for call in calls if int(call.due / STEP_SECONDS) == step] for step in steps]
     failed = [_share(sum(bool(call.error) for call in each), each) for each in due]
@@ -109,10 +109,10 @@ def show_bad_calls(plot: Axes, calls: Sequence[Call], seconds: float) -> None:
         _share(sum(bool(call.error) or call.seconds > SLOW_SECONDS for call in each), each)
         for each in due
     ]
-    for shares, colour in ((bad, ORANGE), (failed, RED)):
+    for shares, color in ((bad, ORANGE), (failed, RED)):
         changes = [0, *(at for at, (a, b) in enumerate(pairwise(shares), 1) if a != b), len(shares)]
         edges = [STEP_SECONDS * at for at in changes]
-        plot.stairs([shares[at] for at in changes[:-1]], edges, fill=True, color=colour)
+        plot.stairs([shares[at] for at in changes[:-1]], edges, fill=True, color=color)
     plot.set_ylim(0, 100)
     plot.set_yticks([0, 50, 100], ["0 %", "50 %", "100 %"])
 
@@ -122,7 +122,7 @@ def _share(count: int, calls: Sequence[Call]) -> float:
 
 
 def save(figure: Figure, path: Path) -> Path:
-    """Write a picture as SVG, without what nobody sees; return its path."""
+    """Write a figure as minified SVG, and return its path."""
     drawn = StringIO()
     nothing = dict.fromkeys(("Creator", "Date", "Format", "Type"))
     figure.savefig(drawn, format="svg", metadata=nothing)
@@ -130,5 +130,5 @@ def save(figure: Figure, path: Path) -> Path:
     for seen, kept in SHORTER.items():
         text = re.sub(seen, kept, text)
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text.replace('pt"', '"', 2).strip() + "\n")
+    path.write_text(text.replace('pt"', '"', 2).strip() + "\n", "utf-8")
     return path

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks import pages
-from benchmarks.report import chart_label, counted, span
+from benchmarks.report import counted, span
 from benchmarks.throughput import tables
 from benchmarks.throughput.contenders import GO, THREADS, WIRE, Contender
 from benchmarks.throughput.run import CLIENTS, Plan
@@ -61,8 +61,7 @@ def draw(path: Path, turns: Turns, plan: Plan) -> Path:
     for runtime in plan.runtimes:
         bars.append((f"etcd-pinwheel ({runtime.name})", runtime.default, BLUE))
         bars += [(f"{other.title} ({runtime.name})", other, PALE) for other in runtime.others]
-    titles, clients, colors = zip(*bars, (GO.title, GO, TEAL), strict=True)
-    labels = list(map(chart_label, titles))
+    labels, clients, colors = zip(*bars, (GO.title, GO, TEAL), strict=True)
     figure, rows = plots.grid(
         len(plan.operations), len(plan.callers), 400, sharex=True, sharey=True
     )

@@ -40,3 +40,11 @@ def test_a_picture_is_the_same_each_time(tmp_path: Path) -> None:
     assert "added, started</text>" in once
     picture = ElementTree.fromstring(once)
     assert float(picture.attrib["width"]) == pytest.approx(plots.WIDTH, abs=20)
+
+
+def test_numbers_in_text_are_not_shortened(tmp_path: Path) -> None:
+    figure, _ = plots.grid(1, 1, 100)
+    plots.head(figure, "etcd 3.6.17 took 0.25 s", {"etcd3==0.12.0": plots.BLUE})
+    drawn = plots.save(figure, tmp_path / "chart.svg").read_text()
+    assert ">etcd 3.6.17 took 0.25 s<" in drawn
+    assert ">etcd3==0.12.0<" in drawn
