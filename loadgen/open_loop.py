@@ -1,7 +1,6 @@
-"""An open loop: calls that begin at a steady pace, whether or not earlier ones were answered.
+"""An open-loop load: requests start at a fixed rate, without waiting for earlier responses.
 
-So an outage costs as many calls as it would cost a service whose requests keep coming. Needs only
-the standard library: the benchmarks call through other projects' clients, too.
+An outage therefore costs as many requests as it would cost a service whose traffic keeps coming.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ class OpenLoop:
         kind: str = "",
         failures: type[Exception] = Exception,
     ) -> None:
-        """``call`` gets the number of the call, and returns who answered it, or nothing.
+        """``call`` gets the number of the call, and returns the member that responded, or "".
 
         The first call is due after ``first_seconds``. Errors that are ``failures`` are counted;
         any other ends the loop.
@@ -34,7 +33,7 @@ class OpenLoop:
         self.calls: list[Call] = []
         """Those that have ended."""
         self.late_seconds = 0.0
-        """How late a call began, at most: then this machine was too busy."""
+        """The longest delay in starting a request. It is high if the process was short of CPU."""
         self._call = call
         self._every_seconds = every_seconds
         self._first_seconds = first_seconds
@@ -43,7 +42,7 @@ class OpenLoop:
         self._began = 0.0
 
     async def run(self, began: float, seconds: float, stopped: asyncio.Event) -> None:
-        """Call for so long, or until ``stopped`` is set, and wait for the last answers.
+        """Send requests for ``seconds`` or until ``stopped`` is set, and wait for the responses.
 
         ``began`` is the time, on the monotonic clock, that those of the calls count from. If the
         loop is cancelled, calls that have waited for long count as unanswered.

@@ -1,4 +1,4 @@
-"""What came of many calls: failures, gaps and latencies. No I/O."""
+"""Statistics over recorded requests: failures, gaps and latencies."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from typing import Final
 from ..lazy_dataclasses import dataclass
 
 SLOW_SECONDS: Final = 0.25
-"""A call that took longer was slow, even if it succeeded."""
+"""A successful request that takes longer counts as slow."""
 UNANSWERED: Final = "Unanswered"
-"""The error of a call that had no answer when Ctrl-C ended the run."""
+"""The error of a request that was still in flight when Ctrl-C ended the run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +29,7 @@ class Call:
     number: int = 0
     """Counts the calls of its kind."""
     member: str = ""
-    """Who answered, or else where it failed; empty: not known."""
+    """The member that responded or on which it failed, or empty if unknown."""
 
     @property
     def seconds(self) -> float:
@@ -37,10 +37,7 @@ class Call:
 
 
 def cut_short(due: float, now: float) -> Call | None:
-    """Return what counts of a call that the end of the run has cancelled.
-
-    None: nothing, for it may just have begun.
-    """
+    """Record a cancelled request as unanswered, or return None if it had only just begun."""
     return Call(due, now, UNANSWERED) if now - due > SLOW_SECONDS else None
 
 
@@ -62,7 +59,7 @@ class Figures:
 
 
 def figures(calls: Sequence[Call], seconds: float) -> Figures:
-    """Sum up the calls of so many seconds."""
+    """Summarize the requests of a load that lasted ``seconds``."""
     done = [call for call in calls if not call.error]
     took = [call.seconds for call in done]
     return Figures(
@@ -77,12 +74,12 @@ def figures(calls: Sequence[Call], seconds: float) -> Figures:
 
 
 def longest_gap(moments: Iterable[float]) -> float:
-    """Return the longest time between two neighbours; 0 when there are fewer than two."""
+    """Return the longest time between consecutive moments, or 0 if there are fewer than two."""
     return max((later - earlier for earlier, later in pairwise(sorted(moments))), default=0.0)
 
 
 def percentile_ms(seconds: Sequence[float], percent: float) -> float | None:
-    """Return the smallest value that so many percent do not exceed (nearest rank)."""
+    """Return a nearest-rank percentile in milliseconds, or None if there are no values."""
     if not seconds:
         return None
     rank = math.ceil(percent / 100 * len(seconds))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import tempfile
 import time
-from contextlib import suppress
 from datetime import datetime
 from math import inf
 from pathlib import Path
@@ -45,6 +44,7 @@ class Benchmark:
     def __init__(self, plan: Plan, output: Path | None = None) -> None:
         self.plan = plan
         self.output = output or Path("results", f"failover-{datetime.now():%Y%m%d-%H%M%S}")
+        self._is_new_directory = not self.output.exists()
         self.results = Results()
         self.machine = {**hardware.machine(), "etcd-pinwheel": __version__}
         # Policy names and error messages are not rich markup.
@@ -158,7 +158,7 @@ class Benchmark:
     def _save(self, found: list[Finding]) -> None:
         plan, results = self.plan, self.results
         if not results.outcomes and not results.missing:
-            with suppress(OSError):  # it stays if it has files from an earlier run
+            if self._is_new_directory:
                 self.output.rmdir()
             return
         paths = {"Raw results": self.output / RESULTS_FILE}

@@ -98,6 +98,7 @@ def from_file(path: PathLike, names: Sequence[str]) -> list[ClientSpec]:
         ConfigError: The file, a policy or its options are invalid.
     """
     selected = selected_policy(path)
+    policy_of(selected)  # a name that only the benchmark knows would fail in the application
     clients = []
     for name in names or dict.fromkeys([*(policy.name for policy in POLICIES), selected]):
         overrides = {"balancer": name}

@@ -9,7 +9,7 @@ from typing import Final
 from .testbed import FOLLOWER, LEADER, LEARNER, Testbed
 
 SUSTAINED_SECONDS: Final = 6.0
-"""How long the load continues after a sustained fault is injected."""
+"""The duration of the load after a sustained fault is injected."""
 
 Action = Callable[[Testbed], object]
 

@@ -1,4 +1,4 @@
-"""What a worker process is asked to do, and the protocol that it speaks with its parent.
+"""A worker's job, and the protocol between the worker and its parent.
 
 The protocol is one line per message on the worker's stdin and stdout:
 

@@ -14,7 +14,7 @@ from .recording import GET, PUT
 from .results import BEFORE, DURING, Outcome
 
 DETECTION_SECONDS: Final = 2.0
-"""How long a health-checking policy may take to detect a fault."""
+"""The time that a health-checking policy is allowed for detecting a fault."""
 SWITCH_SECONDS: Final = 1.0
 """Connections made this soon after the pinned one was lost are part of the switch."""
 

@@ -1,4 +1,4 @@
-"""What a worker observes in its own process: sockets, endpoint states and log events."""
+"""Samplers for a worker's sockets, endpoint states and log events."""
 
 from __future__ import annotations
 

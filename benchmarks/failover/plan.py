@@ -1,9 +1,8 @@
-"""What a benchmark will run, and how long that will take."""
+"""The benchmark's plan: faults, clients, repeats and the estimated duration."""
 
 from __future__ import annotations
 
 import shutil
-import signal
 import subprocess
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -74,8 +73,6 @@ def make_plan(
     Raises:
         ConfigError: An option, the configuration file or a policy is invalid.
     """
-    if not hasattr(signal, "SIGSTOP"):
-        raise ConfigError("platform", "the benchmark needs POSIX signals; on Windows, use WSL")
     if not 1 <= repeats <= MAX_REPEATS:
         raise ConfigError("--repeats", f"must be between 1 and {MAX_REPEATS}; got {repeats}")
     if not every_ms >= 1:
@@ -83,6 +80,8 @@ def make_plan(
     if claims and config is not None:
         problem = "cannot be combined with --claims, whose expectations assume fixed settings"
         raise ConfigError("--config", problem)
+    if claims and (custom := [name for name in balancers if name not in presets.BY_NAME]):
+        raise ConfigError("--claims", f"there are no claims about {custom[0]!r}; remove --claims")
     binary = None if etcd is None else _find_binary(etcd)
     return Plan(
         faults=_faults(faults, claims=claims),

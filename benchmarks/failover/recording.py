@@ -1,4 +1,4 @@
-"""What a worker recorded, in the form that it hands to its parent.
+"""A worker's recording, in the form that it hands to its parent.
 
 Times are in seconds since the load began. Other clients' environments import this module, so it
 needs only the standard library.

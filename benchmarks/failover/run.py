@@ -30,7 +30,7 @@ LEASE_TTL_SECONDS: Final = 5
 START_DELAY_SECONDS: Final = 0.3
 """From BEGIN to the first request, so that all workers start together."""
 AFTER_ROLLING_SECONDS: Final = 1.5
-"""How long the load continues after a rolling fault."""
+"""The duration of the load after a rolling fault has ended."""
 ELECTION_SECONDS: Final = 4.0
 
 

@@ -36,7 +36,7 @@ OPEN_SECONDS: Final = 10.0
 SAMPLE_SECONDS: Final = 0.1
 AUDIT_SECONDS: Final = 20.0
 CATCH_UP_SECONDS: Final = 15.0
-"""How long the watch may take to deliver its backlog once the cluster is healthy again."""
+"""The time limit for the watch to deliver its backlog once the cluster is healthy again."""
 
 
 class Load:

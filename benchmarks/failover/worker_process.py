@@ -16,7 +16,7 @@ from .recording import Recording
 
 START_SECONDS: Final = 60.0
 GRACE_SECONDS: Final = 25.0
-"""How long a worker may overrun its load and the last request's timeout before it is killed."""
+"""A worker that overruns its load and the last request's timeout by this much is killed."""
 AUDIT_SECONDS: Final = 60.0
 # -P keeps the working directory off sys.path, where a file could shadow a library.
 _COMMAND: Final = (sys.executable, "-P", "-m", f"{__package__}.worker")

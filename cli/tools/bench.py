@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from typing import Final
 
@@ -64,17 +65,19 @@ def failover(
     """Compare the balancing policies while a member of a local cluster fails.
 
     Prints failed requests, p99 latency and the longest outage for each policy and fault, and writes
-    a chart and the raw results. The default run takes about a minute. It never connects to your
+    a chart and the raw results. The default run takes under a minute. It never connects to your
     cluster; 'pinwheel failover' does that.
 
     The exit code is 1 if a run could not be measured, or if the audit found a lost or duplicated
     write.
     """
     context = click.get_current_context()
-    global_flags = context.ensure_object(dict)
-    if ignored := sorted(typed_connection_flags(context) - {"config"}):
+    typed = typed_connection_flags(context)
+    if ignored := sorted(typed - {"config"}):
         flag = f"--{ignored[0].replace('_', '-')}"
         raise BadArguments(f"{flag} does not apply: the benchmark starts its own clusters")
+    if os.name != "posix":
+        raise Failure("the benchmark pauses processes with SIGSTOP; on Windows, run it in WSL")
     try:
         from ...benchmarks.failover.benchmark import Benchmark
         from ...benchmarks.failover.clients import selected_policy
@@ -83,7 +86,8 @@ def failover(
     except ModuleNotFoundError as missing:
         package = (missing.name or "").partition(".")[0]
         raise Failure(f"the benchmark needs {package}: {install('bench')}") from missing
-    config = config or global_flags.get("config")
+    if config is None and "config" in typed:  # before the command, as in other commands
+        config = context.ensure_object(dict)["config"]
     for name in (*balancers, config and selected_policy(config)):
         allow_local_import(name)
     plan = make_plan(

@@ -38,7 +38,7 @@ def main() -> None:
         seen.append(growth.walk(cluster, traffic))
         seen.append(traffic.audit())
     screen.summary(seen)
-    screen.title("Next: measure all four policies under three faults (about a minute)")
+    screen.title("Next: measure all four policies under three faults (under a minute)")
     print("  make bench-failover")
 
 

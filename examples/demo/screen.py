@@ -1,4 +1,4 @@
-"""What the demo prints: at most 80 columns, in color only on a terminal."""
+"""The demo's output: at most 80 columns, in color only on a terminal."""
 
 from __future__ import annotations
 

@@ -135,6 +135,7 @@ def test_every_policy_gets_the_users_settings_but_not_their_cluster(tmp_path, mo
         (["--config=absent.toml"], "absent.toml: cannot be read"),
         (["--config=slow.toml"], "timeout: must be at most 300 s"),
         (["--config=slow.toml", "--claims"], "cannot be combined with --claims"),
+        (["--balancer=mine:policy", "--claims"], "no claims about 'mine:policy'"),
         (["--endpoints=a:1"], "--endpoints does not apply"),
     ],
 )
