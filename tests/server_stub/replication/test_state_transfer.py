@@ -162,13 +162,15 @@ class Sent:
         self._peers = trio[leader].member.peers
         self._kept = kept
         self.message: Message | None = None
+        self.is_acknowledged = False
         self._send = self._peers.send_snapshot
         self._peers.send_snapshot = self._sending  # type: ignore[method-assign]
 
     async def _sending(self, message: Message, database: Path) -> bool:
         shutil.copy(database, self._kept)
         self.message = message
-        return await self._send(message, database)
+        self.is_acknowledged = await self._send(message, database)
+        return self.is_acknowledged
 
     async def again(self, *, is_cut_short: bool) -> bool:
         assert self.message is not None
@@ -202,10 +204,13 @@ async def test_a_state_that_comes_again_while_it_is_installed(
     leader, away = await left_behind(trio)
     sent, slow = Sent(trio, leader, tmp_path / "sent"), Slow(monkeypatch)
     starting = asyncio.create_task(trio.start(away))
-    await until(slow.is_reading.is_set)
-    assert await sent.again(is_cut_short=is_cut_short), "it is not needed, so not looked at"
-    slow.go_on()
-    await starting
+    try:
+        # Until it has responded to the first transfer, the member rejects a second one.
+        await until(lambda: slow.is_reading.is_set() and sent.is_acknowledged)
+        assert await sent.again(is_cut_short=is_cut_short), "it is not needed, so not looked at"
+    finally:
+        slow.go_on()
+        await starting
     await trio.alike()
     await trio[away].restart()
     await trio.alike()
