@@ -16,7 +16,7 @@ PYTEST = $(BIN)/python -m pytest --numprocesses 6 --dist worksteal
 CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	{ echo "etcd-pinwheel needs Python 3.11 or newer: make PYTHON=python3.11 ..."; exit 1; }
 
-.PHONY: help demo docs test etcds releases prove combinations check fast soak lint mypy types format versions clean \
+.PHONY: help demo docs docs-check test etcds releases prove combinations check fast soak lint mypy types format versions clean \
 	bench-throughput bench-failover bench-cluster bench-membership bench-startup bench-memory bench-fleet \
 	bench-registry
 
@@ -52,6 +52,9 @@ fast: $(STAMP)
 
 docs: $(DOCS)/.installed  ## build the guide and the API reference in build/site
 	NO_MKDOCS_2_WARNING=1 $(DOCS)/bin/mkdocs build --quiet --strict
+
+docs-check: docs $(STAMP)  ## check that the site's tables fit the page
+	$(BIN)/python tests/docs/site_tables.py build/site
 
 SEEDS ?= 2000
 FIRST ?= 0
