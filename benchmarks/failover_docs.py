@@ -24,7 +24,7 @@ MODELS: Final = {
     "pinned_multi": "clientv3-grpc1.0 (etcd 3.1): pinned, a connection to every member",
     "pinned_single": "clientv3-grpc1.7 (etcd 3.2–3.3): pinned, one connection with pings",
     "round_robin": "clientv3-grpc1.23 (etcd 3.4+): round robin with retries",
-    "health_aware": "The default. New: avoids unhealthy members",
+    "health_aware": "None; the default: avoids unhealthy members",
 }
 
 
@@ -67,7 +67,10 @@ def _summary(plan: Plan, results: Results) -> str:
         for client in plan.clients
     ]
     table = _markdown(("Policy", "Models", *(fault.title for fault in plan.faults)), rows)
-    caption = f"Failed requests during each fault, over {plan.repeats} runs on {plan.server}."
+    caption = (
+        f"Failed requests during each fault, as the range of {plan.repeats} runs on {plan.server}. "
+        "The first three policies use the keepalive settings of the clients that they model."
+    )
     return f"{table}\n\n{caption}"
 
 

@@ -71,7 +71,10 @@ def write_blocks(name: str, texts: Mapping[str, str], folder: Path = PAGES) -> P
 def write_headlines(folder: Path = PAGES) -> Path:
     """Bring the README above a folder of pages up to date; return its path."""
     readme = folder.parents[1] / "README.md"
-    readme.write_text(replace_measured(readme.read_text(), headlines(folder)))
+    text = readme.read_text()
+    for topic, headline in headlines(folder).items():
+        text = replace_measured(text, headline, topic)
+    readme.write_text(text)
     return readme
 
 

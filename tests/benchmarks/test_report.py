@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from benchmarks.headlines import HEADLINES, Cell, figure, headlines
+from benchmarks.headlines import headlines
 from benchmarks.pages import BEGIN, END, PAGES, replace_measured, section
 from benchmarks.report import ROOT, span
 from etcd_pinwheel.benchmarks.reporting.tables import Table
@@ -50,28 +50,18 @@ def test_a_page_without_a_place_for_numbers_is_an_error() -> None:
 
 def test_the_readme_has_the_headline_figures_of_the_pages() -> None:
     """After a change by hand: ``python -m benchmarks.pages``."""
-    written = f"{BEGIN}\n\n{headlines(PAGES)}\n\n{END}"
-    assert written in (ROOT / "README.md").read_text()
-    for each in HEADLINES:
-        page = (PAGES / f"{each.page}.md").read_text()
-        assert "-" not in [figure(page, cell) for cell in each.cells.values()]
+    readme = (ROOT / "README.md").read_text()
+    for topic, headline in headlines(PAGES).items():
+        assert re.search(r"\d%", headline), f"{topic} has not been measured"
+        assert replace_measured(readme, headline, topic) == readme
 
 
 @pytest.mark.parametrize("page", ["README.md", "docs/index.md", "docs/benchmarks/index.md"])
 def test_figures_stand_only_where_benchmarks_write_them(page: str) -> None:
-    """A copy would stay as it is when they measure again."""
+    """A copy would go stale at the next measurement."""
     text = (ROOT / page).read_text()
-    by_hand = re.sub(f"{BEGIN}.*{END}", "", text, flags=re.DOTALL)
-    assert re.findall(r"\d[\d.,]* (?:%|ms|MB|times|seconds|minutes)", by_hand) == []
-
-
-def test_a_headline_figure_has_neither_spread_nor_verdict() -> None:
-    table = Table("Calls, all", ("", "a", "b"), [("put", "1", "34 % (33 % - 34 %) \u2713")])
-    page = f"# Speed\n\n{table.markdown()}\n\nMeasured today.\n"
-    assert figure(page, Cell("Calls", "put", "b")) == "34 %"
-    assert figure(page, Cell("Calls", "put", 1)) == "1"
-    for missing in (Cell("Calls", "get", 1), Cell("Costs", "put", 1)):
-        assert figure(page, missing) == "-"
+    by_hand = re.sub(r"<!-- (\S+) begin -->.*?<!-- \1 end -->", "", text, flags=re.DOTALL)
+    assert re.findall(r"\d[\d.,]* ?(?:%|ms|MB|times|seconds|minutes)", by_hand) == []
 
 
 def test_every_page_is_in_the_index() -> None:

@@ -1,4 +1,4 @@
-"""Takes the picture of the console that the README shows, from ``pinwheel console --demo``."""
+"""Takes the picture of the console that the manual shows, from ``pinwheel console --demo``."""
 
 from __future__ import annotations
 

@@ -23,4 +23,4 @@ def test_links_and_pictures_lead_to_the_repository() -> None:
 def test_without_a_repository_no_link_is_dead() -> None:
     page = index_page(README, None)
     assert not re.search(r"\]\((?!https:)", page)
-    assert "| Start |" in page
+    assert "| Client |" in page

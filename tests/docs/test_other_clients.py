@@ -1,4 +1,4 @@
-"""What the README says about other projects' clients is true of their released packages."""
+"""The comparison with other clients in docs/index.md is true of their released packages."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from benchmarks.peers import AETCD, ETCD3AIO, PYTHON_ETCD3, Peer, interpreter
 from etcd_pinwheel import Client, WaitTimedOut
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
-README = Path(__file__).parents[2] / "README.md"
+PAGE = Path(__file__).parents[2] / "docs" / "index.md"
 PROGRAM = Path(__file__).with_name("other_client.py")
 CLIENTS = {"python-etcd3": PYTHON_ETCD3, "aetcd": AETCD, "etcd3aio": ETCD3AIO}
 
@@ -125,7 +125,7 @@ PROPERTIES: dict[str, Callable[[Peer], bool]] = {
 @pytest.mark.parametrize("name", CLIENTS)
 def test_the_comparison_in_the_readme(name: str) -> None:
     rows = [
-        re.split(r" *\| *", line)[1:-1] for line in README.read_text().splitlines() if "|" in line
+        re.split(r" *\| *", line)[1:-1] for line in PAGE.read_text().splitlines() if "|" in line
     ]
     (heads,) = (row for row in rows if "python-etcd3" in row)
     told = {row[0]: row[heads.index(name)] for row in rows if row[0] in PROPERTIES}
