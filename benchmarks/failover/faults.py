@@ -6,10 +6,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final
 
+from .results import MIN_WINDOW_SECONDS
 from .testbed import FOLLOWER, LEADER, LEARNER, Testbed
-
-SUSTAINED_SECONDS: Final = 6.0
-"""The duration of the load after a sustained fault is injected."""
 
 Action = Callable[[Testbed], object]
 
@@ -50,7 +48,7 @@ class Fault:
         """
         if self.recover is None:
             return self
-        return replace(self, recover_at=None, seconds=self.inject_at + SUSTAINED_SECONDS)
+        return replace(self, recover_at=None, seconds=self.inject_at + MIN_WINDOW_SECONDS)
 
 
 KILL_FOLLOWER: Final = Fault(

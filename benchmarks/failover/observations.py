@@ -42,7 +42,7 @@ def requests(outcomes: Sequence[Outcome]) -> str:
             where = " on the faulted member" if there else " on other members"
         last = max(call.due - run.injected_at for call, run in failed)
         when = f"in the first {max(last, 0.1):.1f} s"
-        if any(call.due > run.recovered_at - END_SECONDS for call, run in failed):
+        if any(call.due > run.window_end - END_SECONDS for call, run in failed):
             when = "until the end"
         counts = ", ".join(f"{count} {error}" for error, count in errors)
         parts = [f"{counts}{where} {when}"]

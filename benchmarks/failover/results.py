@@ -11,6 +11,8 @@ from .recording import Recording
 
 BEFORE, DURING, AFTER = "before", "during", "after"
 PHASES: Final = (BEFORE, DURING, AFTER)
+MIN_WINDOW_SECONDS: Final = 6.0
+"""Without a minimum, one failed request in a brief restart would be a high failure rate."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,13 +45,15 @@ class Outcome:
         return DURING if call.due < self.recovered_at else AFTER
 
     @property
+    def window_end(self) -> float:
+        """The end of the measurement window, which is the end of the fault unless that is brief."""
+        return min(max(self.recovered_at, self.injected_at + MIN_WINDOW_SECONDS), self.seconds)
+
+    @property
     def exposed(self) -> list[Call]:
-        """The requests that were in flight when the fault began, or due while it lasted."""
-        return [
-            call
-            for call in self.recording.calls
-            if call.ended > self.injected_at and call.due < self.recovered_at
-        ]
+        """The requests that were in flight when the fault began, or due within the window."""
+        end = self.window_end
+        return [call for call in self.calls() if call.ended > self.injected_at and call.due < end]
 
 
 @dataclass(frozen=True, slots=True)

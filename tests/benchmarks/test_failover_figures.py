@@ -28,6 +28,10 @@ def test_the_comparison_counts_requests_in_flight_when_the_fault_begins() -> Non
     assert measures.FAILURE_RATE.of(outcome(calls)) == 50
 
 
+def test_one_failure_in_a_brief_fault_is_not_a_high_rate() -> None:
+    assert measures.FAILURE_RATE.of(outcome(steady(100, 1), recovered_at=2.1)) == 1
+
+
 def test_a_policy_does_not_look_faster_by_failing() -> None:
     assert measures.P99.of(outcome(steady(300, 100))) == pytest.approx(3000)
     assert measures.P99.of(outcome(steady(300, 1))) == pytest.approx(2)
