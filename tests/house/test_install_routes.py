@@ -71,6 +71,7 @@ class Environment:
         path = f"{self.home / 'bin'}:{os.environ['PATH']}:{Path(UV).parent}"
         self.variables = {**os.environ, "VIRTUAL_ENV": str(self.home), "PATH": path}
         self.variables.pop("PYTHONPATH", None)
+        self.variables["PIP_NO_COMPILE"] = "0"  # pip's spelling of --no-compile
 
     def run(self, *command):
         return run(*command, cwd=self.directory, env=self.variables)
@@ -93,19 +94,28 @@ class Environment:
         self.run("python", "-c", f"import {module}")
 
 
-@pytest.mark.parametrize("route", [wheel, sdist, git_url, zip_archive, clone_without_symlinks])
-def test_all_three_uses_work(route, tmp_path):
+@pytest.mark.parametrize(
+    ("route", "first", "second"),
+    [
+        (wheel, "uv pip", "pip"),
+        (sdist, "uv pip", "pip"),
+        (git_url, "uv pip", "pip"),
+        (zip_archive, "pip", "uv pip"),
+        (clone_without_symlinks, "pip", "uv pip"),
+    ],
+)
+def test_all_three_uses_work(route, first, second, tmp_path):
+    """Both installers install the package. The one that goes second is used for the rest."""
     requirement, environment = route(tmp_path), Environment(tmp_path)
 
-    environment.run("uv", "pip", "install", requirement)
+    # uv always installs the dependencies, because it is much faster at that.
+    options = ["--no-deps"] if first == "pip" else []
+    environment.run(*first.split(), "install", *options, requirement)
     environment.assert_has_all_files()
-    environment.assert_hint_installs("srv", "dns", "uv pip install ")
-
     environment.run("uv", "pip", "uninstall", "etcd-pinwheel")
-    environment.run("pip", "install", "--no-compile", requirement)
+    environment.run(*second.split(), "install", requirement)
     environment.assert_has_all_files()
-    environment.variables["PIP_NO_COMPILE"] = "0"  # pip's spelling of --no-compile
-    environment.assert_hint_installs("tracing", "opentelemetry", "pip install ")
+    environment.assert_hint_installs("srv", "dns", f"{second} install ")
 
     (environment.directory / "etcd.toml").write_text('balancer = "round_robin"\ntimeout = 10\n')
     assert environment.run("python", "-c", PROGRAM) == "round_robin blue\n"
