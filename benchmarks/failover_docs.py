@@ -24,7 +24,7 @@ MODELS: Final = {
     "pinned_multi": "clientv3-grpc1.0 (etcd 3.1): pinned, a connection to every member",
     "pinned_single": "clientv3-grpc1.7 (etcd 3.2–3.3): pinned, one connection with pings",
     "round_robin": "clientv3-grpc1.23 (etcd 3.4+): round robin with retries",
-    "health_aware": "None; the default: avoids unhealthy members",
+    "health_aware": "No etcd client. The default; avoids unhealthy members",
 }
 
 

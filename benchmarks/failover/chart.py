@@ -44,7 +44,7 @@ def draw_chart(plan: Plan, results: Results, path: Path) -> Path | None:
             _draw_panel(row[column], outcomes)
     plots.name_rows(rows, [fill(label(client), 16) for client in plan.clients])
     runs = 1 + max(outcome.repeat for outcome in results.outcomes)
-    source = plan.server + (f", {runs} runs" if runs > 1 else "")
+    source = plan.server + (f", {runs} runs; labels are medians" if runs > 1 else "")
     figure.suptitle(f"Share of requests by outcome ({source})", x=0.01, ha="left")
     legend = [
         Patch(color=SUCCEEDED, label="Succeeded"),

@@ -22,13 +22,8 @@ from etcd_pinwheel.benchmarks.failover.clients import (
 from etcd_pinwheel.benchmarks.failover.plan import Plan
 
 PEERS: Final = (peers.ETCD3AIO, peers.ETCD_CLIENT_PY, peers.PYTHON_ETCD3_MASTER, peers.AETCD)
-GO_CLIENT: Final = f"go.etcd.io/etcd/client/v3 {BUILT['3.7']}"
+GO_CLIENT: Final = f"go.etcd.io/etcd/client/v3@v{BUILT['3.7']}"
 OWN: Final = (HEALTH_AWARE, EXACTLY_ONCE, ROUND_ROBIN)
-
-
-def package_of(peer: Peer) -> str:
-    """Return the exact package and version, as in ``aetcd 1.0.0``."""
-    return peer.requirements[0].replace("==", " ")
 
 
 def comparison_plan(plan: Plan, *, with_peers: bool) -> Plan:
@@ -37,7 +32,7 @@ def comparison_plan(plan: Plan, *, with_peers: bool) -> Plan:
     clients = [replace(client, reads=False) for client in own]
     if with_peers:
         clients.append(_client(GO_CLIENT, _go_command))
-        clients += [_client(package_of(peer), partial(_python_command, peer)) for peer in PEERS]
+        clients += [_client(peer.requirements[0], partial(_python_command, peer)) for peer in PEERS]
     return replace(plan, clients=clients, every_ms=plan.every_ms / 2)
 
 

@@ -373,7 +373,7 @@ def test_a_client_that_cannot_be_installed_fails_with_the_reason(monkeypatch, tm
     monkeypatch.setattr("benchmarks.peers.interpreter", unavailable)
     monkeypatch.setattr("benchmarks.peers.go_program", unavailable)
     client = comparison_plan(make_plan(), with_peers=True).clients[-1]
-    assert client.name == "aetcd 1.0.0"
+    assert client.name == "aetcd==1.0.0"
     with closing(WorkerProcess(client, Job([], "", 0.0, 0.0), tmp_path)) as process:
         process.wait_until_ready()
         with pytest.raises(WorkerFailed, match="no such release"):
