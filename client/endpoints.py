@@ -188,7 +188,8 @@ def _from_mapping(given: Mapping[str, Any]) -> Endpoint:
 def normalise(url: str) -> str:
     """Return an endpoint's normal form, e.g. ``http://10.0.0.1:2379``."""
     if not is_text(url):
-        raise ConfigError("url", f"must be text like 10.0.0.1:2379; got {type(url).__name__}")
+        _reject_credentials("url", repr(url))
+        raise ConfigError("url", f"an endpoint is text, e.g. https://10.0.0.1:2379, not {url!r}")
     text = url.strip()
     if text.startswith(_UNIX):
         return _normalise_unix(text)

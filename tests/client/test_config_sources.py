@@ -175,7 +175,12 @@ def test_no_error_repeats_a_password(url, use):
 
 
 @pytest.mark.parametrize(
-    "settings", [{"host": "http://root:SECRET@a"}, {"config": Path("etcd://root:SECRET@a")}]
+    "settings",
+    [
+        {"host": "http://root:SECRET@a"},
+        {"config": Path("etcd://root:SECRET@a")},
+        {"endpoints": ["http://root:SECRET\udcff@a"]},
+    ],
 )
 def test_a_url_in_the_wrong_argument_is_not_repeated(settings):
     with pytest.raises(ConfigError) as caught:
