@@ -1,5 +1,6 @@
 """Choosing a balancer and other settings by URL, file and environment variable."""
 
+import os
 import sys
 import traceback
 from dataclasses import fields
@@ -23,6 +24,13 @@ plain = replace(BUILT_IN["round_robin"], name="plain")
 wrapper = replace(BUILT_IN["health_aware"], name="wrapper")
 number = 7
 """
+
+
+@pytest.fixture(autouse=True)
+def no_variables(monkeypatch):
+    """Some runs of the suite choose the transport through the environment."""
+    for variable in [name for name in os.environ if name.startswith("ETCD_PINWHEEL_")]:
+        monkeypatch.delenv(variable)
 
 
 @pytest.fixture
