@@ -62,13 +62,6 @@ def show(console: Console, tables: Sequence[Table]) -> None:
         console.print()
 
 
-def new_folder(name: str) -> Path:
-    """Make a folder in results/ for a run, and return its path."""
-    path = RESULTS / f"{name}-{datetime.now(UTC):%Y%m%d-%H%M%S}"
-    path.mkdir(parents=True)
-    return path
-
-
 def save_json(name: str, content: object) -> Path:
     """Write the raw results of a run to a new file in results/ and return its path."""
     RESULTS.mkdir(exist_ok=True)
