@@ -6,9 +6,13 @@ import asyncio
 import atexit
 import math
 import selectors
+import sys
 from collections.abc import Coroutine
 from functools import cache
+from random import Random
 from typing import Any, TypeVar
+
+import pytest
 
 T = TypeVar("T")
 
@@ -18,6 +22,8 @@ class VirtualLoop(asyncio.SelectorEventLoop):
 
     def __init__(self) -> None:
         self.now = 0.0
+        self.random = Random(0)
+        """The source of the client's jitter, after ``seed_jitter``."""
         self._until = 0.0
         self._errors: list[BaseException] = []
         self._unfinished: set[asyncio.Task[Any]] = set()
@@ -71,6 +77,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
                 task.cancel()
             self.settle()
         self.now = 0.0
+        self.random.seed(0)
 
     def has_nothing_to_do(self, seconds: float | None) -> None:
         """Go on to the next timer, or stop; ``seconds``: how far it is, None: there is none."""
@@ -99,6 +106,17 @@ def _loop_of_this_process() -> VirtualLoop:
     loop = VirtualLoop()
     atexit.register(loop.close)
     return loop
+
+
+def seed_jitter(patch: pytest.MonkeyPatch) -> None:
+    """Seed the client's backoff jitter from the loop. Otherwise no two runs of a seed are alike."""
+
+    def seeded(seed: float | None = None) -> Random:
+        return Random(_loop_of_this_process().random.random() if seed is None else seed)
+
+    for name, module in list(sys.modules.items()):
+        if name.startswith("etcd_pinwheel.client.") and vars(module).get("Random") is Random:
+            patch.setattr(module, "Random", seeded)
 
 
 def fresh_loop() -> VirtualLoop:

@@ -9,6 +9,8 @@ import pytest
 
 from etcd_pinwheel.client.aio import claim, claim_key, election, lock, watch
 
+from ..virtual_loop import seed_jitter
+
 
 @pytest.fixture(scope="module")
 def virtual_time() -> Iterator[None]:
@@ -16,4 +18,5 @@ def virtual_time() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         for module in (claim, claim_key, election, lock, watch):
             patch.setattr(module, "monotonic", lambda: asyncio.get_running_loop().time())
+        seed_jitter(patch)
         yield

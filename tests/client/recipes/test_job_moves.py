@@ -37,7 +37,7 @@ from etcd_pinwheel.server_stub.apply.ranges import read_range
 
 from ..calls.unreliable_store import MAX_TXN_OPS, UnreliableStore
 from ..coordination.store_streams import TTL, Request, StoreStreams
-from ..virtual_loop import fresh_loop
+from ..virtual_loop import fresh_loop, seed_jitter
 
 START = 2_000_000_000.0
 HOUR = 3600.0
@@ -79,7 +79,10 @@ class RealStore(UnreliableStore):
         except Refused as refused:
             raise LeaseNotFound(refused.refusal.text, code=Code.NOT_FOUND) from None
         before, self.keys = self.keys, {kv.key: kv for kv in self.store.range(b"q", b"r").kvs}
-        gone = [KeyValue(key=key, mod_revision=self.revision) for key in before - self.keys.keys()]
+        gone = [
+            KeyValue(key=key, mod_revision=self.revision)
+            for key in sorted(before - self.keys.keys())
+        ]
         events = [Event(type=Event.DELETE, kv=kv) for kv in gone]
         events += [Event(kv=kv) for key, kv in self.keys.items() if before.get(key) != kv]
         self.history += [(self.revision, event) for event in events]
@@ -167,6 +170,7 @@ class Scene:
 
 @pytest.fixture
 def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
+    seed_jitter(monkeypatch)
     made = Scene()
     for module in (job_claim, job_queue):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: START + made.loop.now))
@@ -455,4 +459,5 @@ def test_no_job_is_lost_or_doubled_by_lost_and_late_requests(scene: Scene, seed:
     assert sorted(done + failed) == ids
     assert all(seen == [1, 2, 3][: len(seen)] for seen in attempts.values())
     assert all(len(attempts[job_id]) == 3 for job_id in failed)
-    assert set(scene.folders) == {"failed.queue/jobs", "failed.queue/notes"}
+    dead_letters = ["failed.queue/jobs", "failed.queue/notes"] * len(failed)  # there may be none
+    assert sorted(scene.folders) == sorted(dead_letters)
