@@ -11,7 +11,7 @@ from typing import Final
 from ...loadgen.stats import SLOW_SECONDS, Call, figures, longest_gap, percentile_ms
 from .audit import audit_events, audit_writes
 from .recording import GET, PUT
-from .results import BEFORE, DURING, Outcome
+from .results import BEFORE, Outcome
 
 DETECTION_SECONDS: Final = 2.0
 """The time that a health-checking policy is allowed for detecting a fault."""
@@ -187,6 +187,13 @@ def retries_by_member(outcome: Outcome) -> Counter[str]:
     return Counter(event.endpoint for event in events if event.name == "call_retried")
 
 
+def _served_by_faulted(outcome: Outcome) -> float:
+    """Count only requests issued during the fault. Earlier ones may have been served before it."""
+    start, end = outcome.injected_at, outcome.recovered_at
+    issued = (call for call in outcome.calls() if start <= call.due < end)
+    return sum(call.member == outcome.faulted and not call.error for call in issued)
+
+
 def _sent_to_faulted(outcome: Outcome) -> float:
     ended_there = sum(call.member == outcome.faulted for call in outcome.calls())
     return ended_there + retries_by_member(outcome)[outcome.faulted]
@@ -254,11 +261,7 @@ CONNECTIONS_BEFORE: Final = Measure(
 CONNECTIONS_AFTER: Final = Measure("connections 2 s into the fault", "", _connections_after)
 DIALED: Final = Measure("members dialed during the switch", "", _dialed)
 IMBALANCE: Final = Measure("load of the busiest member relative to the idlest", "", _imbalance)
-SERVED_BY_FAULTED: Final = Measure(
-    "requests served by the faulted member",
-    "",
-    lambda run: responses_by_member(run, DURING)[run.faulted],
-)
+SERVED_BY_FAULTED: Final = Measure("requests served by the faulted member", "", _served_by_faulted)
 SENT_TO_FAULTED: Final = Measure("requests sent to the learner", "", _sent_to_faulted)
 RETRIES: Final = Measure("retries", "", lambda run: retries_by_member(run).total())
 AVOIDED: Final = Measure("time avoided after recovery", "s", _avoided_seconds)

@@ -39,8 +39,8 @@ class Outcome:
         return [call for call in self.recording.calls if not kind or call.kind == kind]
 
     def phase(self, call: Call) -> str:
-        """Return the phase in which a request was due."""
-        if call.due < self.injected_at:
+        """Return a request's phase. A request in flight when the fault began is ``DURING``."""
+        if call.ended <= self.injected_at:
             return BEFORE
         return DURING if call.due < self.recovered_at else AFTER
 

@@ -19,7 +19,7 @@ from ...server_stub.local import FaultProxy, LocalCluster
 from .clients import ROUND_ROBIN, ClientSpec
 from .faults import Fault
 from .job import Job
-from .results import BEFORE, Missing, Outcome, Results
+from .results import Missing, Outcome, Results
 from .testbed import LEADER, LEARNER, Testbed
 from .worker_process import WorkerFailed, WorkerProcess
 
@@ -185,7 +185,7 @@ class _Run:
             recording=recording.renamed(lambda alias: self._names.get(alias, alias)),
             election_seconds=timeline.election_seconds,
         )
-        baseline = [call for call in recording.calls if outcome.phase(call) == BEFORE]
+        baseline = [call for call in recording.calls if call.due < timeline.injected_at]
         if self._fault.inject is not None and baseline and all(call.error for call in baseline):
             raise WorkerFailed(f"every request failed even before the fault ({baseline[0].error})")
         return outcome

@@ -93,6 +93,14 @@ def test_members_are_counted_by_the_calls_they_answered() -> None:
     assert [responses_by_member(run, phase) for phase in PHASES] == [{"a": 1}, {"b": 1}, {}]
 
 
+def test_a_request_in_flight_at_the_fault_is_not_part_of_the_baseline() -> None:
+    retried, served = put(1, 1.999, seconds=0.5, member="m3"), put(2, 1.999, member="m1")
+    run = outcome([put(0, 1.0, member="m1"), retried, served, put(3, 3.0, member="m1")])
+    expected = [{"m1": 1}, {"m1": 2, "m3": 1}, {}]
+    assert [responses_by_member(run, phase) for phase in PHASES] == expected
+    assert measures.SERVED_BY_FAULTED.of(run) == 1
+
+
 def test_a_recording_survives_its_file(tmp_path: Path) -> None:
     recording = Recording(
         [put(0, 0.0), put(1, 0.1, error="TimedOut")],
