@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import socket
-import threading
 from contextlib import suppress
 from typing import Self
 
+from tests.tcp_server import TcpServer
 
-class Forwarder:
+
+class Forwarder(TcpServer):
     """Forwards connections to ``target``, a host:port; a context manager.
 
     ``listener``: where they come from, instead of a host and port.
@@ -23,27 +24,21 @@ class Forwarder:
         listener: socket.socket | None = None,
     ) -> None:
         self._target = target
-        self._listener = listener or socket.create_server((host, port))
-        self._pairs: list[tuple[socket.socket, socket.socket]] = []
+        self._connections: list[socket.socket] = []
         self._forgotten: set[socket.socket] = set()
-        self.endpoint = f"{host}:{self._listener.getsockname()[1]}" if listener is None else ""
         self.accepted = 0
-        threading.Thread(target=self._accept, daemon=True).start()
+        super().__init__(self._serve, listener or socket.create_server((host, port)))
+        self.endpoint = f"{host}:{self.port}" if listener is None else ""
 
     def forget(self) -> None:
-        """Drop what comes on the connections that there are, without a word."""
-        self._forgotten.update(each for pair in self._pairs for each in pair)
+        """Silently drop all further data on the existing connections."""
+        self._forgotten.update(self._connections)
 
-    def _accept(self) -> None:
-        host, _, port = self._target.rpartition(":")
-        with suppress(OSError):  # closed
-            while True:
-                client, _ = self._listener.accept()
-                self.accepted += 1
-                server = socket.create_connection((host, int(port)))
-                self._pairs.append((client, server))
-                for ends in ((client, server), (server, client)):
-                    threading.Thread(target=self._forward, args=ends, daemon=True).start()
+    def _serve(self, client: socket.socket) -> None:
+        self.accepted += 1
+        server = self.connect(self._target)
+        self._connections += client, server
+        self.relay(client, server, self._forward)
 
     def _forward(self, source: socket.socket, target: socket.socket) -> None:
         with suppress(OSError):
@@ -51,17 +46,10 @@ class Forwarder:
                 if source not in self._forgotten:
                     target.sendall(data)
         if source not in self._forgotten:
-            with suppress(OSError):
-                target.shutdown(socket.SHUT_RDWR)
+            target.shutdown(socket.SHUT_RDWR)
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        with suppress(OSError):
-            self._listener.shutdown(socket.SHUT_RDWR)
-        self._listener.close()
-        for each in [each for pair in self._pairs for each in pair]:
-            with suppress(OSError):
-                each.shutdown(socket.SHUT_RDWR)
-            each.close()
+        self.close()

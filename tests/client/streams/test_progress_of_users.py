@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import socket
-import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, suppress
 from typing import Any
 
 import pytest
@@ -15,6 +13,7 @@ from secured.newer_status import guarded_status
 
 from etcd_pinwheel import PermissionDenied
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.tcp_server import TcpServer
 
 pytestmark = [pytest.mark.process, since("3.6")]  # older ones do not answer in order
 
@@ -22,37 +21,19 @@ Connect = Callable[..., Any]
 SOON = 20.0
 
 
-class Port:
+class Port(TcpServer):
     """One port for two servers, as etcd's: ``pages`` serves HTTP/1, ``calls`` HTTP/2."""
 
     def __init__(self, pages: str, calls: str) -> None:
         self._targets = {b"G": pages, b"P": calls}
-        self._open = ExitStack()
-        self._listener = self._open.enter_context(socket.create_server(("127.0.0.1", 0)))
-        self.endpoint = f"127.0.0.1:{self._listener.getsockname()[1]}"
         self.pages_read = 0
-        threading.Thread(target=self._accept, daemon=True).start()
+        super().__init__(self._route)
+        self.endpoint = f"127.0.0.1:{self.port}"
 
-    def _accept(self) -> None:
-        with suppress(OSError):  # closed
-            while True:
-                client = self._open.enter_context(self._listener.accept()[0])
-                first = client.recv(1, socket.MSG_PEEK)
-                self.pages_read += first == b"G"
-                host, _, port = self._targets[first].rpartition(":")
-                server = self._open.enter_context(socket.create_connection((host, int(port))))
-                for ends in ((client, server), (server, client)):
-                    threading.Thread(target=self._copy, args=ends, daemon=True).start()
-
-    def _copy(self, source: socket.socket, target: socket.socket) -> None:
-        with suppress(OSError):
-            while received := source.recv(65_536):
-                target.sendall(received)
-            target.shutdown(socket.SHUT_WR)
-
-    def close(self) -> None:
-        self._listener.shutdown(socket.SHUT_RDWR)
-        self._open.close()
+    def _route(self, client: socket.socket) -> None:
+        if first := client.recv(1, socket.MSG_PEEK):
+            self.pages_read += first == b"G"
+            self.relay(client, self.connect(self._targets[first]))
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,7 @@ import threading
 from base64 import b64decode
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +18,7 @@ import pytest
 from etcd_pinwheel import NotSent
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
+from tests.tcp_server import TcpServer
 
 from ..waiting import wait_until
 
@@ -129,48 +130,26 @@ def test_a_watch_survives_a_proxy_that_cuts_silent_streams(between: str, connect
             assert watch.next_event(timeout=SOON).value == f"{number}".encode()
 
 
-class Tunnel:
+class Tunnel(TcpServer):
     """An HTTP proxy that connects to where it is asked to, and records that."""
 
     def __init__(self, answer: bytes = b"HTTP/1.1 200 OK\r\n\r\n") -> None:
         self.asked: list[bytes] = []
         self._answer = answer
-        self._listener = socket.create_server(("127.0.0.1", 0))
-        self._open = ExitStack()
-        self.port = self._listener.getsockname()[1]
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def _accept(self) -> None:
-        with suppress(OSError):
-            while True:
-                client, _ = self._listener.accept()
-                self._open.enter_context(client)
-                threading.Thread(target=self._serve, args=(client,), daemon=True).start()
+        super().__init__(self._serve)
 
     def _serve(self, client: socket.socket) -> None:
-        with suppress(OSError):
-            request = b""
-            while b"\r\n\r\n" not in request:
-                request += client.recv(1)
-            self.asked.append(request)
-            client.sendall(self._answer)
-            if b" 200 " not in self._answer:
-                client.shutdown(socket.SHUT_RDWR)
+        request = b""
+        while b"\r\n\r\n" not in request:
+            if not (byte := client.recv(1)):
                 return
-            host, _, port = request.split()[1].decode().rpartition(":")
-            server = self._open.enter_context(socket.create_connection((host, int(port))))
-            threading.Thread(target=self._copy, args=(server, client), daemon=True).start()
-            self._copy(client, server)
-
-    def _copy(self, source: socket.socket, target: socket.socket) -> None:
-        with suppress(OSError):
-            while received := source.recv(65_536):
-                target.sendall(received)
-            target.shutdown(socket.SHUT_WR)
-
-    def close(self) -> None:
-        self._listener.close()
-        self._open.close()
+            request += byte
+        self.asked.append(request)
+        client.sendall(self._answer)
+        if b" 200 " in self._answer:
+            self.relay(client, self.connect(request.split()[1].decode()))
+        else:
+            client.shutdown(socket.SHUT_RDWR)
 
 
 def test_an_http_proxy_is_used_only_if_asked_for(

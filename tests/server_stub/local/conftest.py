@@ -6,7 +6,6 @@ import socket
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +18,7 @@ sys.path.insert(0, str(Path(__file__).parents[1]))  # for `local.driving`, which
 from local.driving import Start, assert_nothing_is_left
 
 from etcd_pinwheel.server_stub.local import LocalCluster
+from tests.tcp_server import TcpServer
 
 
 @pytest.fixture(scope="session")
@@ -27,45 +27,25 @@ def etcd_binary() -> Path:
     return ETCD
 
 
-class Echo:
+class Echo(TcpServer):
     """A threaded server that sends back what it receives; ``received`` has all of it."""
 
     def __init__(self) -> None:
-        self._listener = socket.create_server(("127.0.0.1", 0))
-        self.port: int = self._listener.getsockname()[1]
         self.received = b""
         self._connections: list[socket.socket] = []
-        self._threads = [threading.Thread(target=self._accept)]
-        self._threads[0].start()
+        super().__init__(self._echo)
 
     def say(self, data: bytes) -> None:
         """Send this over all connections."""
         for each in self._connections:
             each.sendall(data)
 
-    def close(self) -> None:
-        for each in (self._listener, *self._connections):
-            with suppress(OSError):
-                each.shutdown(socket.SHUT_RDWR)
-            each.close()
-        for thread in self._threads:
-            thread.join()
-
-    def _accept(self) -> None:
-        with suppress(OSError):
-            while True:
-                connection, _ = self._listener.accept()
-                self._connections.append(connection)
-                thread = threading.Thread(target=self._echo, args=(connection,))
-                self._threads.append(thread)
-                thread.start()
-
     def _echo(self, connection: socket.socket) -> None:
-        with suppress(OSError):
-            while data := connection.recv(1 << 16):
-                self.received += data
-                connection.sendall(data)
-            connection.shutdown(socket.SHUT_WR)
+        self._connections.append(connection)
+        while data := connection.recv(1 << 16):
+            self.received += data
+            connection.sendall(data)
+        connection.shutdown(socket.SHUT_WR)
 
 
 @pytest.fixture
