@@ -184,8 +184,8 @@ def test_a_worker_that_cannot_reach_etcd_says_so(
     own_server: LocalMember, connect: Callable[..., Any]
 ) -> None:
     """Each time; not that its lease should have been opened first."""
-    jobs = connect([own_server.endpoint], timeout=0.5).queue("jobs")
     own_server.kill()
+    jobs = connect([own_server.endpoint], timeout=0.5).queue("jobs")
     for _ in range(2):
         with pytest.raises(NotSent, match="no endpoint could be reached"):
             jobs.take(ttl=5).open()
