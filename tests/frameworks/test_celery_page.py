@@ -33,8 +33,9 @@ def write_export(customer):
 @pytest.fixture
 def export(shell: Shell) -> Iterator[Callable[[str], object]]:
     """Set the broker from outside; return what sends the page's task."""
-    queue = shell.folder / "queue"
+    queue, outbox = shell.folder / "queue", shell.folder / "outbox"
     queue.mkdir()
+    outbox.mkdir()
     options = {
         **dict.fromkeys(("data_folder_in", "data_folder_out"), str(queue)),
         "control_folder": str(shell.folder / "control"),
@@ -43,8 +44,15 @@ def export(shell: Shell) -> Iterator[Callable[[str], object]]:
     (shell.folder / "outside.py").write_text(f"broker_transport_options = {options!r}\n")
     shell.environ |= {"CELERY_BROKER_URL": "filesystem://", "CELERY_CONFIG_MODULE": "outside"}
     with Celery(broker="filesystem://", set_as_current=False, fixups=[]) as sender:
-        sender.conf.broker_transport_options = options
-        yield lambda customer: sender.send_task("tasks.export", [customer])
+        sender.conf.broker_transport_options = options | {"data_folder_out": str(outbox)}
+
+        def send(customer: str) -> None:
+            # kombu creates a message file before it writes it, and an empty one crashes the worker
+            sender.send_task("tasks.export", [customer])
+            (message,) = outbox.iterdir()
+            message.rename(queue / message.name)
+
+        yield send
 
 
 @pytest.fixture
