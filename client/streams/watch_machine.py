@@ -66,6 +66,11 @@ CREATE_PATIENCE_SECONDS: Final = 5.0
 """A member that does not answer a creation for so long hangs: the stream moves to another."""
 FATAL: Final = (NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
 """Errors of a stream that every further stream would end with too."""
+MAX_OVERSIZED_RETRIES: Final = 3
+"""etcd does not fragment events that are ready before it has confirmed the watch's creation. That
+happens only while its stream is busy, so a new stream is likely to get them in fragments."""
+OVERSIZED_RESET_SECONDS: Final = 10.0
+"""A stream that served all of its watches for this long is past the oversized response."""
 _NEVER: Final = float("inf")
 
 
@@ -92,6 +97,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """The number of the latest stream."""
         self._refusals = Refusals()
         """Of whole streams, for their token."""
+        self._oversized = 0
+        """The number of consecutive streams that ended with an oversized response."""
+        self._resumed_at = _NEVER
+        """When the current stream first had no watch left to create."""
         self._queue: deque[Watcher] = deque()
         self._creating: Watcher | None = None
         """The watch whose creation is not answered yet; its user may have ended it meanwhile."""
@@ -215,11 +224,18 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             if watcher.state is not WatcherState.ENDED:
                 watcher.state = WatcherState.QUEUED
                 self._queue.append(watcher)
+        if now - self._resumed_at >= OVERSIZED_RESET_SECONDS:
+            self._oversized = 0
+        self._resumed_at = _NEVER
         if self._has_password and is_about_token(error):
             is_final = not self._refusals.add(now)
+        elif isinstance(error, ReplyTooLarge) and any(w.request.fragment for w in self._queue):
+            self._oversized += 1
+            is_final = self._oversized > MAX_OVERSIZED_RETRIES
         else:
             is_final = isinstance(error, FATAL)
         if is_final:
+            self._oversized = 0
             for watcher in [each for each in self._queue if not self._outlasts(each, error)]:
                 self._end(watcher, error)
 
@@ -347,6 +363,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._creating is not None:
             return
         if not self._queue:
+            self._resumed_at = min(self._resumed_at, now)
             self._request_progress(now)
             return
         self._creating = watcher = self._queue.popleft()

@@ -126,7 +126,7 @@ def test_large_answers_come_whole(server: LocalMember, connect: Connect, limit_b
 
 
 def test_a_response_that_is_too_large_raises(server: LocalMember, connect: Connect) -> None:
-    """Every further stream would end the same way, so there is no retry."""
+    """A single event cannot be fragmented, so every retry ends the same way."""
     etcd = connect([server.endpoint], max_receive_bytes=500_000)
     revision = etcd.put("w", b"x" * 1_000_000).revision
     with etcd.watch("w", start_revision=revision) as watch, pytest.raises(ReplyTooLarge):

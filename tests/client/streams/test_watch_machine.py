@@ -14,6 +14,7 @@ from etcd_pinwheel.client.errors import (
     HistoryLost,
     NotEtcd,
     PermissionDenied,
+    ReplyTooLarge,
     Unauthenticated,
     WatchCanceled,
     WatchInterrupted,
@@ -28,12 +29,19 @@ from etcd_pinwheel.client.streams.stream import (
     SendMessage,
     SetTimer,
 )
-from etcd_pinwheel.client.streams.watch_machine import CREATE_PATIENCE_SECONDS, WatchMachine
+from etcd_pinwheel.client.streams.watch_machine import (
+    CREATE_PATIENCE_SECONDS,
+    MAX_OVERSIZED_RETRIES,
+    OVERSIZED_RESET_SECONDS,
+    WatchMachine,
+)
 from etcd_pinwheel.client.streams.watcher import RawBatch, Watcher, WatcherState
+from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
 CLUSTER = 7
+OVERSIZED = ReplyTooLarge("Received message larger than max", code=Code.RESOURCE_EXHAUSTED)
 
 
 def event(revision: int, key: bytes = b"k") -> Event:
@@ -77,7 +85,7 @@ class Script:
     def watch(self, *, open_now: bool = True, **options: Any) -> Watcher:
         limits = {"buffer_events": 1000, "max_outage_seconds": None}
         limits = {name: options.pop(name, usual) for name, usual in limits.items()}
-        watcher = Watcher(WatchCreateRequest(key=b"k", fragment=True, **options), **limits)
+        watcher = Watcher(WatchCreateRequest(key=b"k", **{"fragment": True, **options}), **limits)
         actions = self.do(self.machine.add(watcher, self.now))
         if open_now and OpenStream() in actions:
             self.do(self.machine.opened(self.now))
@@ -385,6 +393,44 @@ def test_a_server_that_is_not_etcd_ends_the_watches(script: Script) -> None:
     assert script.machine.phase is Phase.IDLE
     script.now += 10
     assert OpenStream() not in script.do(script.machine.woken(script.now))
+
+
+def test_a_response_that_etcd_failed_to_fragment_is_requested_again(script: Script) -> None:
+    watcher = script.watch(start_revision=5)
+    script.created()
+    for revision in range(5, 7 + MAX_OVERSIZED_RETRIES):  # separate incidents do not add up
+        script.sent.clear()
+        script.lose(OVERSIZED)
+        script.reopen()
+        assert script.creations() == [revision]
+        script.created()
+        script.hear(response(0, 10, revision))
+        assert script.taken(watcher) == [revision]
+        script.now += OVERSIZED_RESET_SECONDS + 1
+
+
+@pytest.mark.parametrize("seconds_per_creation", [0, OVERSIZED_RESET_SECONDS])
+def test_a_response_that_stays_too_large_ends_the_watches(script, seconds_per_creation):
+    for _ in range(2):  # later watches get their own retries
+        watchers, streams = [script.watch(), script.watch()], 0
+        while watchers[0].error is None:
+            if streams:
+                script.reopen()
+            streams += 1
+            assert streams <= MAX_OVERSIZED_RETRIES + 1
+            for watch_id in range(2):
+                script.now += seconds_per_creation
+                script.created(watch_id)
+            script.lose(OVERSIZED)
+        assert streams == MAX_OVERSIZED_RETRIES + 1
+        assert [watcher.error for watcher in watchers] == [OVERSIZED, OVERSIZED]
+
+
+def test_an_oversized_response_is_final_without_fragments(script: Script) -> None:
+    watcher = script.watch(fragment=False)
+    script.created()
+    script.lose(OVERSIZED)
+    assert watcher.error is OVERSIZED
 
 
 def test_an_outage_can_be_limited(script: Script) -> None:
