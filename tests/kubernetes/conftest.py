@@ -1,4 +1,4 @@
-"""Kubernetes' tests begin first: the rest of the long proofs then ends about when they do."""
+"""Start the Kubernetes tests first, so that their long Go build overlaps with the other tests."""
 
 from __future__ import annotations
 

@@ -1,81 +1,97 @@
-"""Kubernetes' own tests of its storage, with our server as the etcd that they start.
+"""Run Kubernetes' exported storage tests against the bundled server.
 
-They come from the Go module proxy, and start an etcd within their process. ``process.go.txt`` makes
-that a process.
+The Go module in this directory is the harness. ``storage_test.go`` says what it runs.
 """
 
 from __future__ import annotations
 
-import json
 import os
 import re
 import shutil
 import subprocess
 import sys
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from benchmarks.real_etcd import ETCDS
+pytestmark = [
+    pytest.mark.exhaustive,
+    pytest.mark.process,
+    pytest.mark.timeout(1500),
+    pytest.mark.skipif(shutil.which("go") is None, reason="needs Go"),
+    pytest.mark.skipif(sys.platform != "linux", reason="the harness needs Linux"),
+]
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.process, pytest.mark.timeout(1500)]
-
-VERSION = "0.37.4"
-SOURCES = ETCDS / f"kubernetes-{VERSION}"
+HERE = Path(__file__).parent
 SERVER = Path(sys.executable).with_name("etcd-pinwheel-server")
-SUITES = {"etcd3": 500, "cacher": 500, "storagebackend/factory": 10}
-"""Each package under pkg/storage, and how many tests it has at least."""
+EXPECTED = {"TestStore": {"PASS": 378}, "TestCacher": {"PASS": 352, "SKIP": 4}}
+"""Test cases by result. ``RunTestList`` skips the cases that do not apply to the cacher."""
+MAX_REPORT_LINES = 200
 
 
-@pytest.fixture(scope="module")
-def sources() -> Path:
-    """Kubernetes' API server, with a process in place of the embedded etcd."""
-    if shutil.which("go") is None:
-        pytest.skip("needs Go")
-    if SOURCES.exists():
-        return SOURCES
-    ETCDS.mkdir(exist_ok=True)
-    module = f"k8s.io/apiserver@v{VERSION}"
-    found = subprocess.run(
-        ["go", "mod", "download", "-json", module], cwd=ETCDS, check=True, capture_output=True
+def build(directory: Path) -> Path:
+    """Build the test binary. Unoptimized code without debug information compiles faster."""
+    binary = directory / "storage.test"
+    flags = ["-mod=readonly", "-vet=off", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"]
+    built = subprocess.run(
+        ["go", "test", "-c", *flags, "-o", binary], cwd=HERE, capture_output=True, text=True
     )
-    copy = SOURCES.with_suffix(".copy")
-    shutil.rmtree(copy, ignore_errors=True)
-    shutil.copytree(json.loads(found.stdout)["Dir"], copy, copy_function=shutil.copyfile)
-    for folder in (copy, *copy.rglob("*/")):
-        folder.chmod(0o755)  # the module cache has none that can be written to
-    servers = copy / "pkg" / "storage" / "etcd3" / "testserver"
-    shutil.copyfile(Path(__file__).with_name("process.go.txt"), servers / "process.go")
-    embedded = servers / "test_server.go"
-    code, count = re.subn(
-        r"\te, err := embed\.StartEtcd\(cfg\)\n.*?(?=\ttlsConfig, err :=)",
-        "\tendpoints := startProcess(t, cfg)\n\n",
-        embedded.read_text(),
-        flags=re.DOTALL,
+    if built.returncode:
+        pytest.fail(f"the Go build failed:\n{built.stderr[-5000:]}", pytrace=False)
+    return binary
+
+
+def run(binary: Path, test: str) -> subprocess.CompletedProcess[str]:
+    """Run one top-level Go test. Its parallel subtests mostly wait, so they all run at once."""
+    return subprocess.run(
+        [binary, f"-test.run=^{test}$", "-test.v", "-test.parallel=64", "-test.timeout=8m"],
+        env={**os.environ, "STORAGE_TEST_SERVER": str(SERVER), "TMPDIR": str(binary.parent)},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
     )
-    assert count == 1, "the tests start their etcd in another way"
-    embedded.write_text(code.replace("e.Server.Cluster().ClientURLs()", "endpoints"))
-    copy.rename(SOURCES)
-    return SOURCES
 
 
-@pytest.mark.parametrize("suite", SUITES)
-def test_kubernetes_finds_an_etcd(sources: Path, tmp_path: Path, suite: str) -> None:
-    folder = sources / "pkg" / "storage" / suite
-    program = sources / f"{folder.name}.test"
-    if not program.exists():
-        subprocess.run(["go", "test", "-vet=off", "-c", "-o", program, "."], cwd=folder, check=True)
-    log = tmp_path / "log"
-    with log.open("wb") as file:
-        subprocess.run(
-            [program, "-test.v", "-test.timeout=20m"],
-            cwd=folder,
-            env={**os.environ, "ETCD": str(SERVER), "TMPDIR": str(tmp_path)},
-            stdout=file,
-            stderr=subprocess.STDOUT,
-        )
-    text = log.read_text(errors="replace")
-    results = re.findall(r"^ *--- (PASS|FAIL|SKIP): (\S+)", text, re.M)
-    assert [name for result, name in results if result == "FAIL"] == []
-    assert "\npanic: " not in text
-    assert sum(result == "PASS" for result, _ in results) >= SUITES[suite]
+def count_cases(output: str) -> Counter[str]:
+    """Count the results of the Go tests that have no subtests."""
+    results = re.findall(r"^ *--- (PASS|FAIL|SKIP): (\S+)", output, re.M)
+    return Counter(
+        result
+        for result, name in results
+        if not any(other.startswith(f"{name}/") for _, other in results)
+    )
+
+
+def failure_report(output: str) -> str:
+    """Return the failed tests' logs and any panic, or else the end of the output."""
+    output, marker, panic = output.partition("\npanic: ")
+    failed = re.findall(r"^ *--- FAIL: (\S+)", output, re.M)
+    lines = [f"FAIL {name}" for name in failed]
+    current = None
+    for line in output.splitlines():
+        if header := re.match(r"=== \w+ +(\S+)| *--- \w+: ", line):
+            current = header[1]
+        elif current in failed:
+            lines.append(f"{current}: {line.strip()}")
+    lines = (marker + panic).splitlines()[: MAX_REPORT_LINES // 2] + lines
+    return "\n".join(lines[:MAX_REPORT_LINES] or output.splitlines()[-MAX_REPORT_LINES:])
+
+
+def test_kubernetes_storage_tests_pass(tmp_path: Path) -> None:
+    # A single pytest test, because each xdist worker would build the binary again.
+    binary = build(tmp_path)
+    with ThreadPoolExecutor(len(EXPECTED)) as pool:
+        runs = {test: pool.submit(run, binary, test) for test in EXPECTED}
+    results = {test: future.result() for test, future in runs.items()}
+    binary.unlink()  # 55 MB, and pytest keeps recent temporary directories
+
+    if reports := [
+        f"{test} exited with status {result.returncode}:\n{failure_report(result.stdout)}"
+        for test, result in results.items()
+        if result.returncode
+    ]:
+        pytest.fail("\n\n".join(reports), pytrace=False)
+    assert {test: count_cases(result.stdout) for test, result in results.items()} == EXPECTED
