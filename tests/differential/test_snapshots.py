@@ -25,6 +25,8 @@ from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.local import LocalMember
 
 ROOT = "root:secret"
+LOAD_SECONDS = 300
+"""Indexing a million keys takes longer than the default 30 s on a busy machine."""
 PEER_URL = "http://127.0.0.1:2380"
 COMMAND_SECONDS = 300.0
 OLDER_ETCD = shutil.which("etcd", path=os.defpath)
@@ -117,7 +119,9 @@ def start(tmp_path: Path) -> Iterator[Start]:
             )
             started.callback(member.close)
             (tmp_path / name).mkdir(exist_ok=True)
-            server = Server(member.start())
+            member.launch()
+            member.wait_until_ready(LOAD_SECONDS)
+            server = Server(member)
             started.callback(server.remote.close)
             return server
 
