@@ -92,15 +92,20 @@ def main() -> int:
     return 1 if failed else 0
 
 
+def uv_pip(python: Path, *arguments: str) -> None:
+    """Run ``uv pip`` on an environment. It installs in a fraction of pip's time."""
+    command = [sys.executable, "-m", "uv", "--quiet", "pip", *arguments, "--python", python]
+    subprocess.run(command, check=True)
+
+
 def passes(pair: Pair) -> bool:
     print(f"== {pair.name}: {', '.join(pair.requirements)}", flush=True)
     with tempfile.TemporaryDirectory() as folder:
-        venv.create(folder, with_pip=True)
+        venv.create(folder)
         python = Path(folder) / "bin" / "python"
-        install = [python, "-m", "pip", "install", "-qq", "--disable-pip-version-check"]
         package = f"{ROOT}[metrics,server,settings,srv,tracing]"
-        subprocess.run([*install, *pair.requirements, "--editable", package, *TOOLS], check=True)
-        subprocess.run([python, "-m", "pip", "check"], check=True)
+        uv_pip(python, "install", *pair.requirements, "--editable", package, *TOOLS)
+        uv_pip(python, "check")
         options = ["-q", "-m", pair.which, "--numprocesses", "6", "--dist", "worksteal"]
         environ = {**os.environ, "ETCD_PINWHEEL_TRANSPORT": "grpcio"}
         run = subprocess.run([python, "-m", "pytest", *options, *TESTS], cwd=ROOT, env=environ)

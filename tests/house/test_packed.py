@@ -16,7 +16,10 @@ from etcd_pinwheel.server_stub.local import LocalMember
 
 PACKAGE = Path(etcd_pinwheel.__file__).parent
 PROGRAM = Path(__file__).with_name("packed_program.py")
-NOT_NEEDED = "dns hypothesis opentelemetry prometheus_client pydantic pygments rich setuptools"
+NOT_NEEDED = """
+    django dns gevent hypothesis IPython ipdb opentelemetry prometheus_client pydantic pygments
+    pytest rich setuptools
+"""
 """What PyInstaller would look through because it is installed here."""
 
 
