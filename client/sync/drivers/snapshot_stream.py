@@ -49,7 +49,7 @@ def _chunks(
             )
             patience.start()
             for response in stream:
-                patience.cancel()
+                _stop(patience)
                 attempt.answered()
                 yield receiver.receive(response)
         except CallFailed as error:
@@ -58,6 +58,14 @@ def _chunks(
             patience.cancel()
             attempt.cancel()
             ended = attempt.finish(failed)
+            _stop(patience)
         if ended is None:
             return
         streams.run(source.prepare_retry(ended, receiver.received_bytes))
+
+
+def _stop(timer: threading.Timer) -> None:
+    """Cancel a timer and wait for its thread, which could otherwise outlive the client."""
+    timer.cancel()
+    if timer.is_alive():
+        timer.join()

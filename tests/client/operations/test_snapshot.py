@@ -8,6 +8,8 @@ import hashlib
 import os
 import stat
 import subprocess
+import threading
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -332,3 +334,21 @@ def test_a_refusal_before_the_first_byte_is_retried(
         # The last attempt still has to be refused in time on a busy machine
         forge(good, refusals=10**6, timeout=5.0).maintenance.snapshot(tmp_path / "t.db")
     assert os.listdir(tmp_path) == ["s.db"]
+
+
+@pytest.mark.process
+def test_no_timer_thread_outlives_a_snapshot(server, monkeypatch):
+    timers = []
+
+    class SlowToExit(threading.Timer):
+        def run(self):
+            timers.append(self)
+            super().run()
+            time.sleep(0.3)  # like a thread that a busy machine does not schedule
+
+    monkeypatch.setattr(threading, "Timer", SlowToExit)
+    with Client(server.endpoint) as etcd:
+        chunks = etcd.maintenance.snapshot_chunks()
+        assert next(chunks)
+        assert [timer.is_alive() for timer in timers] == [False]
+        chunks.close()
