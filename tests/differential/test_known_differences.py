@@ -237,6 +237,8 @@ def _(pair: Pair, fresh: Fresh) -> None:
     pair.call(rpcs.KV_PUT, key=b"a")
     pair.call(rpcs.MAINTENANCE_HASH_KV)
     pair.call(rpcs.MAINTENANCE_HASH_KV, revision=pair.compacted_revision)
+    pair.call(rpcs.KV_COMPACT, revision=pair.revision, physical=True)
+    pair.call(rpcs.MAINTENANCE_HASH_KV, revision=pair.base_revision)
 
 
 @reproduces("status-version", "status-storage-version", "status-quota", "status-downgrade-info")

@@ -48,6 +48,8 @@ class Pair:
         self.revision = 0
         """The newest revision in any reply."""
         self.compacted_revision = 0
+        self._compactions: set[int] = set()
+        """Every revision at which the servers were compacted, including by ``reset``."""
 
     @property
     def sides(self) -> tuple[Remote, Remote]:
@@ -108,7 +110,7 @@ class Pair:
             found += deltas(theirs, our)
         # Facts that a row of the table may require in addition to the fields of the request:
         at = getattr(asked, "revision", None)
-        facts = {"token": token, "at_compacted_revision": at == self.compacted_revision}
+        facts = {"token": token, "at_compacted_revision": at in self._compactions}
         yield from self.excuses.unexplained(rpc.name, found, asked, **facts)
 
     def _unexplained_in_txn(self, asked: pb.TxnRequest, etcd: Any, ours: Any) -> Iterator[Delta]:
@@ -141,6 +143,7 @@ class Pair:
             self.revision = max(self.revision, header.revision if header else 0)
         if rpc is rpcs.KV_COMPACT:
             self.compacted_revision = asked.revision
+            self._compactions.add(asked.revision)
 
     def reset(self) -> None:
         """Reset both servers: one marker key, no lease, no alarm, compacted, at the same revision.
@@ -157,6 +160,7 @@ class Pair:
             for _ in range(2):
                 compact = pb.CompactionRequest(revision=_put_marker(side), physical=True)
                 assert side.call(rpcs.KV_COMPACT, compact).status == "OK"
+                self._compactions.add(compact.revision)
         self.base_revision = self.revision = self.compacted_revision = meeting + 3
         self.call(rpcs.KV_RANGE, **EVERYTHING)
         self.call(rpcs.LEASE_LEASE_LEASES)
