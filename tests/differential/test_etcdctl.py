@@ -260,12 +260,15 @@ def test_check_perf_writes(start_both: Start, pair: Pair) -> None:
 @pytest.mark.slow
 @pytest.mark.exhaustive  # takes a minute, by definition
 @pytest.mark.timeout(180)
-def test_check_perf_passes(pair: Pair) -> None:
+def test_check_perf_completes_without_errors(pair: Pair) -> None:
+    """Its verdict is about speed, which depends on the machine's load and is not asserted."""
     check = Background(pair.ours, "check", "perf", "--load=s", "--auto-compact")
     try:
-        assert check.wait(120) == 0, check.lines(0)
-        text = "\n".join(check.lines(0))
-        assert re.search(r"^PASS$", text, re.MULTILINE), text
-        assert "FAIL" not in text
+        code, lines = check.wait(120), check.lines(0)
+        text = "\n".join(lines)
+        assert (code, lines[-1]) in ((0, "PASS"), (1, "FAIL")), text
+        assert re.search(r"Throughput (is|too low:) [1-9]\d* writes/s", text), text
+        assert "Compacted with revision" in text
+        assert "error" not in text.lower()
     finally:
         check.stop()
