@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import os
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager
@@ -56,6 +57,13 @@ def members() -> Iterator[Callable[[str], LocalMember]]:
     yield living
     for member in alive.values():
         member.close()
+
+
+@pytest.fixture
+def no_variables(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Clear the client's environment variables, which some runs use to choose the transport."""
+    for name in [name for name in os.environ if name.startswith("ETCD_PINWHEEL_")]:
+        monkeypatch.delenv(name)
 
 
 @pytest.fixture

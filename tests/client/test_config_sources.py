@@ -1,6 +1,5 @@
 """Choosing a balancer and other settings by URL, file and environment variable."""
 
-import os
 import sys
 import traceback
 from dataclasses import fields
@@ -26,11 +25,7 @@ number = 7
 """
 
 
-@pytest.fixture(autouse=True)
-def no_variables(monkeypatch):
-    """Some runs of the suite choose the transport through the environment."""
-    for variable in [name for name in os.environ if name.startswith("ETCD_PINWHEEL_")]:
-        monkeypatch.delenv(variable)
+pytestmark = pytest.mark.usefixtures("no_variables")
 
 
 @pytest.fixture
