@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
+from contextlib import closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
@@ -30,6 +30,7 @@ from etcd_pinwheel.client.policies.diagnosis import Cause, diagnose
 from etcd_pinwheel.client.transport.grpcio.channels import call_failed
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.certificates import Signed, sign
+from tests.tcp_server import TcpServer
 
 pytestmark = pytest.mark.process
 
@@ -46,26 +47,8 @@ def nobody() -> Iterator[str]:
 
 def serve(answer: Callable[[socket.socket], None]) -> Iterator[str]:
     """A TCP server that does with each connection what it is told."""
-    with closing(socket.create_server(("127.0.0.1", 0))) as listener:
-        taken: list[socket.socket] = []
-
-        def accept() -> None:
-            while True:
-                try:
-                    connection, _ = listener.accept()
-                except OSError:
-                    return
-                taken.append(connection)
-                with suppress(OSError):
-                    answer(connection)
-
-        thread = threading.Thread(target=accept)
-        thread.start()
-        yield f"127.0.0.1:{listener.getsockname()[1]}"
-        listener.shutdown(socket.SHUT_RDWR)
-        thread.join()
-        for connection in taken:
-            connection.close()
+    with closing(TcpServer(answer)) as server:
+        yield f"127.0.0.1:{server.port}"
 
 
 @pytest.fixture

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import shutil
 import socket
-import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +18,7 @@ from etcd_pinwheel.client.connections.link import QUIET_SECONDS
 from etcd_pinwheel.client.connections.pool import Connections
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.certificates import sign
+from tests.tcp_server import TcpServer
 
 from ..conftest import BINARIES, QUICK
 from ..forwarder import Forwarder
@@ -97,20 +97,14 @@ def test_a_connection_that_grpc_lets_go_of_is_made_again(
 def dropping() -> Iterator[tuple[str, Callable[[], int]]]:
     """A server that begins to speak HTTP/2, and hangs up; and how often it did."""
     accepted: list[None] = []
-    listener = socket.create_server(("127.0.0.1", 0))
 
-    def serve() -> None:
-        with suppress(OSError):
-            while True:
-                client, _ = listener.accept()
-                accepted.append(None)
-                with suppress(OSError), client:
-                    client.sendall(b"\0\0\0\4\0\0\0\0\0")  # SETTINGS, none of them
+    def hang_up(client: socket.socket) -> None:
+        accepted.append(None)
+        with client:
+            client.sendall(b"\0\0\0\4\0\0\0\0\0")  # SETTINGS, none of them
 
-    threading.Thread(target=serve, daemon=True).start()
-    yield f"127.0.0.1:{listener.getsockname()[1]}", lambda: len(accepted)
-    listener.shutdown(socket.SHUT_RDWR)
-    listener.close()
+    with closing(TcpServer(hang_up)) as server:
+        yield f"127.0.0.1:{server.port}", lambda: len(accepted)
 
 
 def test_a_member_that_hangs_up_is_connected_to_ever_more_rarely(
