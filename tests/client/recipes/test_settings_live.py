@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import Client, ConnectionLost, InvalidArgument, NotSent, SettingsError, put
+from etcd_pinwheel import Client, InvalidArgument, NotSent, SettingsError, put
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 from ..waiting import wait_until
@@ -223,7 +223,8 @@ def test_a_copy_of_another_environment_is_not_used(
             pass
     assert "that of billing/prod: use two files" in doubts(logged)[0]
     own_server.kill()
-    with pytest.raises((NotSent, ConnectionLost)) as caught:  # the kill may not be noticed yet
+    etcd = connect([own_server.endpoint], timeout=0.5)  # the old client may still look connected
+    with pytest.raises(NotSent) as caught:
         etcd.settings("billing", env="prod", copy=copy).open()
     assert "cannot be used: it is of billing/staging" in caught.value.__notes__[0]
     with etcd.settings("billing", env="staging", copy=copy) as settings:
