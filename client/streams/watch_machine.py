@@ -5,7 +5,7 @@ watcher.py has the rules for resuming without a gap, stream.py those of the stre
 Creations are serialised: the next one is sent when the last one has been answered, and the server
 chooses the ids. Choosing them here would save round trips, but a refused creation is answered with
 id -1 whatever id was requested, and etcd's grpc-proxy ignores requested ids: with several creations
-in progress it would be unknown which one an answer belongs to.
+in flight, the client could not match responses to requests.
 
 A watch whose buffer is full is *paused*: it is cancelled on the server, and created again at its
 position when half of the buffer has been taken. So a slow or forgotten consumer costs a bounded
@@ -65,7 +65,7 @@ from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 CREATE_PATIENCE_SECONDS: Final = 5.0
 """A member that does not answer a creation for so long hangs: the stream moves to another."""
 FATAL: Final = (NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
-"""Errors of a stream that every further stream would end with too."""
+"""Stream errors that end all watches, after any retries for tokens or oversized responses."""
 MAX_OVERSIZED_RETRIES: Final = 3
 """etcd does not fragment events that are ready before it has confirmed the watch's creation. That
 happens only while its stream is busy, so a new stream is likely to get them in fragments."""
@@ -180,7 +180,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return self._settle(now)
 
     def version_read(self, stream: int, version: str | None, now: float) -> Actions[WatchRequest]:
-        """Request progress, now that the version says what the answer will mean."""
+        """Request progress. The server version determines how to interpret the response."""
         if stream == self._opened and self.phase is Phase.OPEN:
             self._progress.version_read(version)
             self._request_progress(now)
@@ -321,7 +321,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._end(watcher, error)
 
     def _outlasts(self, watcher: Watcher, error: Exception | None) -> bool:
-        """Whether a watch goes on after an error because another token may come."""
+        """Return whether a watch survives an error because a new token may arrive."""
         return self._awaits_tokens and watcher.created and isinstance(error, Unauthenticated)
 
     def _recreate_silenced(self, watch_id: int, now: float) -> None:
