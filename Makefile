@@ -1,24 +1,30 @@
-# Everything sets itself up: a virtual environment in .venv with the package and its tools.
+# Each target creates the virtual environment that it needs.
 PYTHON ?= python3
+# The development environment: every extra, and the test, lint and interop groups
 VENV ?= .venv
 BIN = $(VENV)/bin
 STAMP = $(VENV)/.installed
-# Small environments, each with one extra and none of the development tools
+# Small environments, each for one job
 DEMO = .venvs/server
 BENCH = .venvs/bench
+TEST = .venvs/test
 DOCS ?= .venvs/docs
-# Real etcds to compare with, built once
+# Every extra except bench, whose matplotlib would double the size of the test environment
+FEATURES = cli,console,metrics,server,settings,srv,tracing
+# Where the real etcd releases are built
 export ETCDS ?= $(CURDIR)/.etcds
-# Without compiled files, each worker would compile all tests, and each server all of the package
+# Without bytecode files, each worker would compile all tests, and each server the whole package
 unexport PYTHONDONTWRITEBYTECODE
-# Tests of real processes wait more than they work, so there are more workers than cores
-PYTEST = $(BIN)/python -m pytest --numprocesses 6 --dist worksteal
+# Tests of real processes spend most of their time waiting, so there are more workers than cores
+WORKERS ?= 6
+PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal
+DEFAULT_TIERS = --numprocesses 3 --dist worksteal tests/contract tests/unit
 CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	{ echo "etcd-pinwheel needs Python 3.11 or newer: make PYTHON=python3.11 ..."; exit 1; }
 
-.PHONY: help demo docs docs-check test etcds releases prove combinations check fast soak lint mypy types format versions clean \
-	bench-throughput bench-failover bench-cluster bench-membership bench-startup bench-memory bench-fleet \
-	bench-registry
+.PHONY: help demo test test-all prove proofs releases versions combinations coverage etcds check \
+	integration docs docs-check soak lint mypy types format clean bench-throughput bench-failover \
+	bench-cluster bench-membership bench-startup bench-memory bench-fleet bench-registry
 
 help:  ## list the targets
 	@grep -E '^[a-z-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 20
@@ -26,44 +32,63 @@ help:  ## list the targets
 demo: $(DEMO)/.installed  ## a guided tour, in half a minute
 	@$(DEMO)/bin/python examples/demo
 
-test: $(STAMP)  ## run the tests, also against a real etcd
-	@$(BIN)/python benchmarks/real_etcd.py --if-possible 3.7
-	$(PYTEST) -m "not exhaustive"
+test: $(TEST)/.installed  ## unit and contract tests; needs only Python
+	REQUIRE_TOOLS=1 $(TEST)/bin/python -m pytest $(DEFAULT_TIERS)
 
-etcds: $(STAMP)  ## build etcd 3.5 to 3.7 to compare with: a minute each, once
+test-all: test integration  ## also real etcds, browsers, frameworks and old releases
+
+integration: $(STAMP) etcds  ## only the part that test-all adds
+	$(PYTEST) --numprocesses 3 -q tests/contract --variant=etcd,grpcio
+	THOROUGH=1 $(PYTEST) tests/integration tests/interop tests/promises tests/project
+
+prove: versions releases proofs soak  ## the long runs: versions, releases, proofs and soak
+
+proofs: $(STAMP) etcds  ## tests/proofs, and all examples of the random unit tests
+	THOROUGH=1 $(PYTEST) --numprocesses 2 -q tests/unit -m "hypothesis or scaled"
+	THOROUGH=1 $(PYTEST) tests/proofs
+
+# Each release gets another client API and transport. The last two runs mostly wait for timeouts.
+releases: $(STAMP) etcds  ## test the client against etcd 3.6, 3.5 and 3.4
+	COMPARE_WITH=3.6 $(PYTEST) -q -m real_etcd --variant=etcd,async,http2 \
+		tests/integration/client tests/interop/differential
+	COMPARE_WITH=3.5 $(PYTEST) -q -m real_etcd --variant=etcd,sync,grpcio \
+		--numprocesses 8 tests/integration/client
+	COMPARE_WITH=3.4 $(PYTEST) -q -m real_etcd --variant=etcd,sync,http2 \
+		--numprocesses 8 tests/integration/client
+
+versions: $(STAMP) etcds  ## test with the oldest allowed dependencies
+	$(BIN)/python -m tests.support.oldest_dependencies
+
+combinations: $(STAMP) etcds  ## every server, API, transport and balancer; takes hours
+	$(PYTEST) --all-combinations tests/integration tests/interop
+
+coverage: $(TEST)/.installed  ## branch coverage of make test, in build/coverage/html
+	rm -rf build/coverage
+	$(TEST)/bin/coverage run -m pytest -q $(DEFAULT_TIERS)
+	$(TEST)/bin/coverage combine --quiet
+	$(TEST)/bin/coverage html
+	$(TEST)/bin/coverage report
+
+etcds: $(STAMP)  ## build etcd 3.5 to 3.7 with Go, once
 	@$(BIN)/python benchmarks/real_etcd.py 3.7 3.6 3.5
 
-releases: $(STAMP) etcds  ## test with etcd 3.4, 3.5 and 3.6, too
-	$(BIN)/python tests/releases.py
-
-prove: $(STAMP) versions releases  ## all seeds and faults, each client and balancer; oldest libraries
-	$(PYTEST) -m "exhaustive and not combination"
-
-combinations: $(STAMP)  ## every client with every server, balancer and transport: an hour
-	$(PYTEST) -m combination
-
-check:  ## lint, mypy and the fast tests: before every commit
-	@$(MAKE) --no-print-directory --jobs=3 lint mypy fast
-
-# Fewer workers than elsewhere: these tests wait for nothing, and lint and mypy run beside them
-fast: $(STAMP)
-	$(PYTEST) --numprocesses 3 -q -m "not process and not differential and not slow and not exhaustive" \
-		--hypothesis-profile=quick
+check: lint mypy test  ## run this before every commit
 
 docs: $(DOCS)/.installed  ## build the guide and the API reference in build/site
 	NO_MKDOCS_2_WARNING=1 $(DOCS)/bin/mkdocs build --quiet --strict
 
 docs-check: docs $(STAMP)  ## check that the site's tables fit the page
-	$(BIN)/python tests/docs/site_tables.py build/site
+	$(BIN)/python tests/project/docs/site_tables.py build/site
 
 SEEDS ?= 2000
 FIRST ?= 0
-soak: $(STAMP)  ## simulate SEEDS clusters from seed FIRST on (0: for ever)
-	$(BIN)/python -m tests.simulation --first $(FIRST) --seeds $(SEEDS)
+soak: $(STAMP)  ## simulate SEEDS clusters from seed FIRST on (0: no end)
+	$(BIN)/python -m tests.support.simulation --first $(FIRST) --seeds $(SEEDS)
 
-lint: $(STAMP)
+lint: $(STAMP)  ## ruff and import-linter
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	$(BIN)/lint-imports --no-cache
 
 mypy: $(STAMP)
 	$(BIN)/mypy
@@ -75,13 +100,10 @@ format: $(STAMP)  ## format and sort imports
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
 
-versions: $(STAMP)  ## test the client with its oldest libraries
-	$(BIN)/python tests/versions.py
-
 bench-throughput: $(STAMP)  ## what a call costs, beside other clients and beside etcd
 	$(BIN)/python -m benchmarks.throughput
 
-bench-failover: $(BENCH)/.installed  ## compare the balancers while a member fails; options: ARGS=--help
+bench-failover: $(BENCH)/.installed  ## compare the balancers under faults; options: ARGS=--help
 	@$(BENCH)/bin/python -m benchmarks.failover $(ARGS)
 
 bench-cluster: $(STAMP)  ## what a cluster of three does a second, beside etcd's
@@ -112,14 +134,28 @@ $(DEMO)/.installed $(BENCH)/.installed: .venvs/%/.installed: pyproject.toml
 	@$(@D)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile --editable '.[$*]'
 	@touch $@
 
-$(DOCS)/.installed: pyproject.toml
-	$(PYTHON) -m venv $(DOCS)
-	$(DOCS)/bin/python -m pip install --quiet --disable-pip-version-check --editable '.[docs]'
+# pip 25.1 added --group
+$(TEST)/.installed: pyproject.toml constraints.txt
+	@$(CHECK_PYTHON)
+	@echo "Installing the test dependencies into $(TEST). This happens once."
+	@$(PYTHON) -m venv $(TEST)
+	@$(TEST)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile 'pip>=25.1'
+	@$(TEST)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile \
+		--constraint constraints.txt --group test --editable '.[$(FEATURES)]'
 	@touch $@
 
-$(STAMP): pyproject.toml
+$(STAMP): pyproject.toml constraints.txt
 	@$(CHECK_PYTHON)
 	$(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade pip
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
-	@touch $(STAMP)
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt uv
+	$(BIN)/uv --quiet pip install --python $(BIN)/python --constraint constraints.txt \
+		--group test --group lint --group interop --editable '.[bench,$(FEATURES)]'
+	@touch $@
+
+$(DOCS)/.installed: pyproject.toml constraints.txt
+	@$(CHECK_PYTHON)
+	$(PYTHON) -m venv $(DOCS)
+	$(DOCS)/bin/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt uv
+	$(DOCS)/bin/uv --quiet pip install --python $(DOCS) --constraint constraints.txt \
+		--group docs --editable .
+	@touch $@

@@ -61,7 +61,7 @@ def interpreter(peer: Peer) -> Path:
     if python.exists() and made_from.exists() and made_from.read_text() == contents:
         return python
     try:
-        venv.create(home, clear=True, with_pip=True)
+        venv.create(home, clear=True)
         install(python, requirements)
     except (subprocess.CalledProcessError, OSError) as error:
         shutil.rmtree(home, ignore_errors=True)
@@ -97,8 +97,8 @@ def go_program(source: Path) -> Path:
 
 def install(python: Path, requirements: list[str]) -> None:
     """Install from the package index into the environment of ``python``."""
-    pip = [str(python), "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
-    subprocess.run([*pip, *requirements], check=True, capture_output=True, text=True, timeout=300)
+    uv = [sys.executable, "-m", "uv", "pip", "install", "--quiet", f"--python={python}"]
+    subprocess.run([*uv, *requirements], check=True, capture_output=True, text=True, timeout=300)
 
 
 def reason(error: Exception) -> str:

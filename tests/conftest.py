@@ -1,45 +1,50 @@
-"""What all tests share."""
-
-from __future__ import annotations
+"""Settings and plugins for all test tiers."""
 
 import gc
 import os
 import signal
-import sys
-from collections.abc import Generator
 from importlib.metadata import version
-from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 
-sys.path.insert(0, str(Path(__file__).parent))  # for `consistency`, which no package holds
+pytest.register_assert_rewrite("tests.support")
 
-from real_etcds import CURRENT
+from tests.support.effort import THOROUGH, scaled  # noqa: E402
+from tests.support.real_etcds import CURRENT  # noqa: E402
 
-pytest_plugins = ["combinations"]
-if os.environ.get("SECOND_CHANCE"):
-    pytest_plugins.append("second_chance")
+pytest_plugins = [
+    "pytester",
+    "tests.support.plugins.clients",
+    "tests.support.plugins.matrix",
+    "tests.support.plugins.scheduling",
+    "tests.support.plugins.servers",
+    "tests.support.plugins.skips",
+]
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
-    # A shell starts background jobs like this, and the programs that tests start would inherit it
+    # Shells start background jobs with SIGINT ignored, and child processes would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
-# Whether an example is quick says something about the machine, and nothing about the product
+# A slow example says something about the machine, not about the product. The quick run always
+# generates the same examples, so its result depends only on the code.
 settings.register_profile(
-    "untimed", settings(), deadline=None, suppress_health_check=[HealthCheck.too_slow]
+    "untimed",
+    settings(),
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+    max_examples=scaled(25, 100),
+    **({} if THOROUGH else {"derandomize": True, "database": None}),
 )
-settings.register_profile("quick", settings.get_profile("untimed"), max_examples=20)  # make check
 settings.load_profile("untimed")
 
 
-def no_forks() -> None:
-    """Fail the test that forks this process. It has another process do that.
+def no_forks():
+    """Fail a test that forks the pytest process. It must fork in a subprocess instead.
 
-    grpcio ends its threads before a fork and starts them again after it, in both processes. On a
-    busy machine a channel may not survive that: it answers no call any more, here that of the
-    differential tests, which all tests of a process share. ``subprocess`` only forks when it is
-    given a ``preexec_fn``.
+    grpcio stops its threads before a fork and restarts them afterward, in both processes. On a busy
+    machine a channel may not survive that, and other tests share some channels. ``subprocess``
+    triggers this only when it is given a ``preexec_fn``.
     """
     raise AssertionError("a test must not fork the process that it shares with others")
 
@@ -48,18 +53,27 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(before=no_forks)
 
 
-def pytest_report_header() -> str:
-    """Name the packages that a range of versions is promised for, and the real etcd."""
+def pytest_report_header():
     packages = ("grpcio", "protobuf", "structlog", "tenacity")
     versions = ", ".join(f"{package} {version(package)}" for package in packages)
-    return f"{versions}; compared with etcd {CURRENT.version}"
+    return f"{versions}; real etcd: {CURRENT.version if CURRENT.etcd.exists() else 'none'}"
+
+
+def pytest_itemcollected(item):
+    if hasattr(item, "callspec") and item.callspec.params.get("make") == "etcd":
+        item.add_marker(pytest.mark.real_etcd)
+
+
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("real_etcd") and not CURRENT.etcd.exists():
+        pytest.skip("no etcd is installed: run `make etcds`")
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_collection() -> Generator[None, object, object]:
-    """Keep the garbage collector from the tests themselves: they live as long as the run.
+def pytest_collection():
+    """Exempt the collected tests from garbage collection, since they live as long as the run.
 
-    It took a third of the time of the collection, and half a second in each test that calls it.
+    Scanning them takes a third of the collection time, and half a second in each ``gc.collect()``.
     """
     gc.disable()
     try:

@@ -21,7 +21,7 @@ from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.server_stub.local import LocalMemberError
 
 OPERATIONS: Final = report.ROOT / "docs" / "operations"
-RECORDED: Final = report.ROOT / "tests" / "operations" / "recorded"
+RECORDED: Final = report.ROOT / "tests" / "data" / "recorded-faults"
 BETWEEN_STARTS_SECONDS: Final = 10.0
 
 

@@ -15,10 +15,9 @@ import pytest
 from etcd_pinwheel import AsyncClient, Client, Compacted, PermissionDenied, Unauthenticated
 from etcd_pinwheel.console import console
 from etcd_pinwheel.server_stub.__main__ import main
-from tests.console.asgi_browser import Browser
-
-from .stored import members_on
-from .stored_68782b6 import (
+from tests.support.console.asgi_browser import Browser
+from tests.support.promises.stored import members_on
+from tests.support.promises.stored_68782b6 import (
     CLERK,
     EXPECTED,
     ROOT_USER,
@@ -32,8 +31,6 @@ from .stored_68782b6 import (
     running_cluster,
     voters,
 )
-
-pytestmark = pytest.mark.slow
 
 REVISION = EXPECTED["revision"]
 BEFORE_KILL = EXPECTED["before_kill"]

@@ -11,8 +11,13 @@ import pytest
 
 import etcd_pinwheel
 from etcd_pinwheel import Client, Config, balancers
-
-from .stored_68782b6 import EXPECTED, WEB_INSTANCES, describe, extract, instances_of
+from tests.support.promises.stored_68782b6 import (
+    EXPECTED,
+    WEB_INSTANCES,
+    describe,
+    extract,
+    instances_of,
+)
 
 
 @pytest.fixture(scope="module")

@@ -6,11 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from .stored_68782b6 import all_keys, eventually, extract, root_client, running_cluster, voters
+from tests.support.promises.stored_68782b6 import (
+    all_keys,
+    eventually,
+    extract,
+    root_client,
+    running_cluster,
+    voters,
+)
 
 
 @pytest.mark.process
-@pytest.mark.exhaustive
 def test_a_promotion_and_a_write_survive_sigkill(tmp_path: Path) -> None:
     data = extract(tmp_path)
     with running_cluster(data, processes=True) as cluster, root_client(voters(cluster)) as etcd:

@@ -11,8 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcd_pinwheel import Client, KratosLayout, WaitTimedOut
-
-from .stored_68782b6 import (
+from tests.support.promises.stored_68782b6 import (
     EXPECTED,
     TIMEOUT_SECONDS,
     WEB_INSTANCES,
@@ -22,8 +21,6 @@ from .stored_68782b6 import (
     root_client,
     running_alone,
 )
-
-pytestmark = pytest.mark.slow
 
 TAKE = {"ttl": 30, "timeout": TIMEOUT_SECONDS}
 

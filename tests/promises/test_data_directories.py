@@ -15,11 +15,11 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.__main__ import main
+from tests.support.paths import PROMISES
+from tests.support.promises.contents import contents_of
+from tests.support.promises.stored import members_on, unpack
 
-from .contents import contents_of
-from .stored import HERE, members_on, unpack
-
-CASES: dict[str, Any] = json.loads((HERE / "datadirs-15d47e6.json").read_text())
+CASES: dict[str, Any] = json.loads((PROMISES / "datadirs-15d47e6.json").read_text())
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +27,6 @@ def archive(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return unpack("datadirs-15d47e6.tar.xz", tmp_path_factory.mktemp("datadirs"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", CASES)
 def test_a_data_directory_is_served(name: str, archive: Path, tmp_path: Path) -> None:
     stored = shutil.copytree(archive / name, tmp_path / name)

@@ -1,6 +1,6 @@
 """Examples and integration pages of earlier releases still run after the current ones change.
 
-tests/docs/test_snippets.py runs the code on the other archived pages.
+tests/project/docs/test_snippets.py runs the code on the other archived pages.
 """
 
 from __future__ import annotations
@@ -14,12 +14,10 @@ from pathlib import Path
 import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
-
-from .programs import (
-    HERE,
+from tests.support.paths import PROMISES, ROOT
+from tests.support.promises.programs import (
     INTEGRATION_TESTS,
     RELEASES,
-    ROOT,
     archived,
     integration_pages,
     releases_with_changed_examples,
@@ -45,10 +43,10 @@ SAID = {
     "recipes/work_queue.py": "made cat.jpg\nmade dog.jpg\n",
 }
 """What the programs print that need only a member."""
-RECIPES = "tests/client/recipes/test_programs.py"
-OPERATIONS = "tests/operations"
+RECIPES = "tests/integration/client/aio/recipes/test_programs.py"
+OPERATIONS = "tests/interop/operations"
 TESTED = {
-    "client.toml": "tests/client/test_examples.py::test_the_example_of_a_file",
+    "client.toml": "tests/project/docs/test_examples.py::test_the_example_of_a_file",
     "languages": f"{OPERATIONS}/test_languages.py",
     "monitoring": f"{OPERATIONS}/test_monitoring.py",
     "operations/bulk.py": f"{OPERATIONS}/test_migration.py",
@@ -73,7 +71,7 @@ def changed(groups: Mapping[str, Iterable[str]]) -> list[tuple[str, str]]:
 
 def run_pytest(arguments: str, **variables: str) -> None:
     """Run tests in another process with extra environment variables; skip if they all skip."""
-    options = ["-q", "-p", "no:cacheprovider", "-m", "not combination"]
+    options = ["-q", "-p", "no:cacheprovider"]
     done = subprocess.run(
         [sys.executable, "-m", "pytest", *options, *arguments.split()],
         cwd=ROOT,
@@ -88,14 +86,7 @@ def run_pytest(arguments: str, **variables: str) -> None:
 
 
 @pytest.mark.process
-@pytest.mark.parametrize(
-    ("name", "release"),
-    [
-        # Like the current demo, which also takes half a minute
-        pytest.param(name, release, marks=[pytest.mark.exhaustive] if name == "demo" else [])
-        for name, release in changed({name: [name] for name in SAID})
-    ],
-)
+@pytest.mark.parametrize(("name", "release"), changed({name: [name] for name in SAID}))
 def test_a_former_example_prints_what_it_did(name: str, release: str, tmp_path: Path) -> None:
     with LocalMember() as member:
         done = subprocess.run(
@@ -111,7 +102,6 @@ def test_a_former_example_prints_what_it_did(name: str, release: str, tmp_path: 
 
 
 @pytest.mark.process
-@pytest.mark.exhaustive
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("tests", "release"),
@@ -124,7 +114,6 @@ def test_a_former_example_passes_its_tests(tests: str, release: str, tmp_path: P
 
 
 @pytest.mark.process
-@pytest.mark.exhaustive
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("tests", "release"),
@@ -141,7 +130,7 @@ def test_a_former_integration_page_passes_its_tests(
 
 
 def test_every_archive_is_listed() -> None:
-    names = {path.name for path in HERE.glob("programs-*.tar.xz")}
+    names = {path.name for path in PROMISES.glob("programs-*.tar.xz")}
     assert names == {f"programs-{release}.tar.xz" for release in RELEASES}
 
 

@@ -7,13 +7,12 @@ and c was stopped so early that it needs a snapshot.
 from __future__ import annotations
 
 import pytest
-from mixed_clusters import QUICK, SECONDS, has_logged
 
 from benchmarks.earlier import server_of
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
-
-from .stored import members_on, unpack
+from tests.support.mixed_clusters import QUICK, SECONDS, has_logged
+from tests.support.promises.stored import members_on, unpack
 
 PEER_URLS = {name: f"http://127.0.0.1:{port}" for port, name in enumerate("abc", 23911)}
 HASH = 957376437
@@ -22,7 +21,6 @@ LAST_WITH_FORMER_PROTOCOL = "ec77035"
 ADVICE = "stop all members, install this version for all, and start them"
 
 
-@pytest.mark.slow
 def test_a_cluster_of_three_goes_on(tmp_path):
     stored = unpack("three-acd6e9b.tar.xz", tmp_path)
     with (
@@ -36,7 +34,6 @@ def test_a_cluster_of_three_goes_on(tmp_path):
 
 
 @pytest.mark.process
-@pytest.mark.exhaustive
 def test_a_member_that_is_upgraded_alone_says_what_to_do(tmp_path):
     try:
         former = server_of(LAST_WITH_FORMER_PROTOCOL, tmp_path)

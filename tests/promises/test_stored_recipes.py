@@ -16,8 +16,7 @@ import pytest
 
 from etcd_pinwheel import Client, PermissionDenied, load_settings
 from etcd_pinwheel.server_stub.__main__ import main
-
-from .stored import members_on, unpack
+from tests.support.promises.stored import members_on, unpack
 
 SOON = 20.0
 IN_FORCE = {"db": {"pool_size": 20, "hosts": ["a"]}, "mail": True}

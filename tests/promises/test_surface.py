@@ -16,19 +16,17 @@ import pytest
 
 import etcd_pinwheel
 from etcd_pinwheel.former_paths import FORMER_HOMES
-
-from . import surface
-from .breakage import breakage
-from .commands import commands
-from .interfaces import NAME_LISTS
-from .typed_program import typed_program
+from tests.support.paths import PROMISES, ROOT
+from tests.support.promises import surface
+from tests.support.promises.breakage import breakage
+from tests.support.promises.commands import commands
+from tests.support.promises.interfaces import NAME_LISTS
+from tests.support.promises.typed_program import typed_program
 
 PACKAGE = "etcd_pinwheel"
-ROOT = Path(__file__).parents[2]
-HERE = Path(__file__).parent
 RELEASES = {
     path.stem.removeprefix("surface-"): json.loads(path.read_text())
-    for path in sorted(HERE.glob("surface-*.json"))
+    for path in sorted(PROMISES.glob("surface-*.json"))
 }
 each_release = pytest.mark.parametrize("release", RELEASES)
 
@@ -85,8 +83,6 @@ def test_corrections_are_needed() -> None:
     assert CORRECTED.keys() <= lines
 
 
-@pytest.mark.slow
-@pytest.mark.exhaustive
 def test_a_change_of_the_package_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     before = present()
     monkeypatch.delattr(etcd_pinwheel.Client, "compact")
@@ -142,9 +138,7 @@ CORRECTED_TYPES = [("Instance", "weight")]
 """Attributes whose type was wrong: other programs register instances with weights such as 0.5."""
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(300)
-@pytest.mark.exhaustive
 def test_type_checkers_accept_the_calls_of_each_release(tmp_path: Path) -> None:
     """They must know the types: a signature that has become Any is an error in the program."""
     for release, promised in copy.deepcopy(RELEASES).items():

@@ -1,0 +1,16 @@
+"""The benchmark of one member: every kind of call and disk, in a small run."""
+
+from __future__ import annotations
+
+import pytest
+
+from benchmarks.capacity import __main__ as capacity
+
+
+def test_what_is_missing_is_told_before_anything_is_measured(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("PATH", "")
+    monkeypatch.setattr(capacity, "measure", None)
+    with pytest.raises(SystemExit, match="strace is needed"):
+        capacity.main([])

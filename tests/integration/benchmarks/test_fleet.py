@@ -1,0 +1,169 @@
+"""The simulated fleet: it is deterministic, and shows the known weaknesses of each policy."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from benchmarks.fleet import timelines
+from benchmarks.fleet.members import ROUND_TRIP_SECONDS, Clock, Member
+from benchmarks.fleet.run import FAULTS, Fault, Fleet, Outcome, Run
+from benchmarks.fleet.tables import callers_table, members_table
+from etcd_pinwheel.client.balancing import BUILT_IN
+
+SMALL = Fleet(clients=300, seed=7)
+RESTART, FROM_CLIENTS, FROM_PEERS = FAULTS
+_simulated: dict[tuple[str, str], Outcome] = {}
+
+
+def outcome(policy: str, fault: object) -> Outcome:
+    """The outcome of a policy under a fault; each is simulated once."""
+    chosen = next(each for each in FAULTS if each is fault)
+    key = policy, chosen.name
+    if key not in _simulated:
+        _simulated[key] = Run(policy, chosen, SMALL).simulate()
+    return _simulated[key]
+
+
+def faulted_picks(found: Outcome) -> list[int]:
+    """Picks of the faulted member, by second, from well after the fault until it is undone."""
+    return found.picks[0][int(found.struck_at) + 10 : int(found.undone_at)]
+
+
+# Clock and members
+
+
+def test_the_clock_keeps_order() -> None:
+    clock, seen = Clock(), list[tuple[str, float]]()
+    clock.at(2.0, lambda: seen.append(("late", clock.now)))
+    clock.at(1.0, lambda: clock.at(1.0, lambda: seen.append(("then", clock.now))))
+    clock.at(1.0, lambda: seen.append(("first", clock.now)))
+    clock.run(1.5)
+    assert seen == [("first", 1.0), ("then", 1.0)]
+    assert clock.now == 1.5
+    clock.run(3.0)
+    assert seen[2:] == [("late", 2.0)]
+
+
+def test_a_member_serves_one_after_the_other() -> None:
+    member = Member("m")
+    answers = [member.seconds_to_answer(5.0, 0.01) for _ in range(3)]
+    assert answers == pytest.approx([ROUND_TRIP_SECONDS + 0.01 * n for n in (1, 2, 3)])
+    assert member.seconds_to_answer(6.0, 0.01) == pytest.approx(ROUND_TRIP_SECONDS + 0.01)
+
+
+# The runs
+
+
+@pytest.mark.parametrize("policy", list(BUILT_IN))
+def test_a_run_is_the_same_each_time(policy: str) -> None:
+    again = Run(policy, RESTART, SMALL).simulate()
+    assert again == outcome(policy, RESTART)
+    other = Run(policy, RESTART, Fleet(clients=300, seed=8)).simulate()
+    assert other.picks != again.picks
+
+
+@pytest.mark.parametrize("policy", list(BUILT_IN))
+def test_every_call_ends(policy: str) -> None:
+    """When the faults are long over, no call is left waiting."""
+    run = Run(policy, FROM_CLIENTS, SMALL)
+    found = run.simulate()
+    assert found.calls > 0.9 * SMALL.clients * SMALL.calls_per_second * (run.seconds - 12)
+    settled = run.clock.now - 5.0
+    for client in run.clients:
+        waiting = [*client._waiting, *(c for line in client._lines.values() for c in line.calls)]
+        assert all(call.started > settled for call in waiting)
+
+
+@pytest.mark.parametrize(
+    ("policy", "each"), [("pinned_multi", 5), ("pinned_single", 1), ("round_robin", 5)]
+)
+def test_connections_are_those_of_the_generation(policy: str, each: int) -> None:
+    assert outcome(policy, RESTART).connections_before == each * SMALL.clients
+
+
+def test_health_aware_keeps_one_connection_for_each_endpoint() -> None:
+    assert outcome("health_aware", RESTART).connections_before == 5 * SMALL.clients
+
+
+@pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single"])
+def test_pins_do_not_come_back_to_a_member_that_was_restarted(policy: str) -> None:
+    found = outcome(policy, RESTART)
+    assert found.seconds_until_even is None
+    assert sum(found.picks[0][int(found.undone_at) + 5 :]) == 0
+
+
+@pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
+def test_the_load_is_even_again_after_a_restart(policy: str) -> None:
+    even = outcome(policy, RESTART).seconds_until_even
+    assert even is not None
+    assert even <= 12
+
+
+def test_round_robin_goes_on_calling_a_member_without_a_quorum() -> None:
+    """The known weakness: these calls cannot be served."""
+    found = outcome("round_robin", FROM_PEERS)
+    assert min(faulted_picks(found)) > 0.5 * SMALL.even_picks
+    assert found.failed > 0.03 * found.calls
+
+
+@pytest.mark.parametrize("fault", [FROM_CLIENTS, FROM_PEERS], ids=lambda fault: fault.name)
+def test_each_health_aware_client_learns_of_a_fault_by_one_or_two_calls(fault: object) -> None:
+    """Clients that call rarely learn late, but lose few calls."""
+    found = outcome("health_aware", fault)
+    lost = sum(found.picks[0][int(found.struck_at) + 1 : int(found.undone_at)])
+    assert lost < 1.5 * SMALL.clients
+    assert faulted_picks(found)[-1] < 0.25 * SMALL.even_picks
+    assert found.failed < 0.4 * outcome("round_robin", fault).failed
+
+
+def test_probes_are_no_load() -> None:
+    """More probes of 10,000 clients kept five members overloaded, although all probes timed out."""
+    found = outcome("health_aware", RESTART)
+    assert found.probes_before < 0.2 * SMALL.clients
+    assert max(max(each) for each in found.probes[1:]) < 0.2 * SMALL.clients
+
+
+def test_slow_members_stand_for_more_clients() -> None:
+    member = Member("m", slowness=10.0)
+    assert member.seconds_to_answer(5.0, 0.01) == pytest.approx(ROUND_TRIP_SECONDS + 0.1)
+
+
+@pytest.mark.parametrize("fault", [RESTART, FROM_PEERS], ids=lambda fault: fault.name)
+def test_a_member_that_is_back_gets_few_probes(fault: Fault) -> None:
+    """Stands for ten thousand clients."""
+    found = Run("health_aware", fault, Fleet(clients=1000, slowness=10.0, seed=7)).simulate()
+    assert found.seconds_until_even is not None
+    assert found.seconds_until_even <= 15
+    assert found.most_probes_once_back < 0.5 * found.fleet.clients
+
+
+@pytest.mark.parametrize("seed", [7, 8, 9])
+def test_an_overload_ends_when_its_cause_does_and_costs_no_more_calls(seed: int) -> None:
+    """Stands for 20,000 clients whose calls take 60 % of the members' capacity. Probes and retries
+    once kept them overloaded after the storm of connections at the start."""
+    fleet = Fleet(clients=500, slowness=40.0, seed=seed)
+    found = Run("health_aware", RESTART, fleet).simulate()
+    assert found.failed <= Run("round_robin", RESTART, fleet).simulate().failed
+    assert sum(found.retries[-5:]) < 0.02 * 5 * 5 * fleet.even_picks
+    probes = sum(sum(each[-5:]) for each in found.probes)
+    assert probes < 0.3 * 5 * 5 * fleet.even_picks
+
+
+def test_tables_have_a_row_for_each_run() -> None:
+    outcomes = [outcome(policy, RESTART) for policy in BUILT_IN]
+    assert [len(table(outcomes).rows) for table in (callers_table, members_table)] == [
+        len(BUILT_IN)
+    ] * 2
+
+
+def test_pictures_are_drawn(tmp_path: Path) -> None:
+    drawn = timelines.draw(tmp_path, [outcome(policy, RESTART) for policy in BUILT_IN])
+    assert [each.name for each in drawn] == [
+        "fleet-picks.svg",
+        "fleet-connections.svg",
+        "fleet-added.svg",
+    ]
+    for path in drawn:
+        assert all(f">{policy}<" in path.read_text() for policy in BUILT_IN)

@@ -1,0 +1,94 @@
+"""The benchmark of etcd's parameters: tables, picture, a small run."""
+
+from __future__ import annotations
+
+import threading
+from itertools import product
+from pathlib import Path
+from typing import Self
+
+import pytest
+
+from benchmarks.parameters import elections, history, quota, snapshots
+from benchmarks.parameters.servers import ETCD, OURS
+from benchmarks.steady import Call, first_good
+
+BOTH = (ETCD, OURS)
+
+
+def test_an_outage_ends_with_a_call_that_began_in_it_and_worked() -> None:
+    calls = [
+        Call(0.9, 1.3),  # began before
+        Call(1.1, 1.2, "NoLeader"),
+        Call(1.2, 2.5),
+        Call(1.3, 2.4),
+    ]
+    assert first_good(calls, since=1.0) == 2.4
+    assert first_good(calls, since=1.25) == 2.4
+    assert first_good(calls, since=2.0) is None
+
+
+class Dying:
+    """A cluster, its leader and a client; the leader takes writes until it is dead."""
+
+    def __init__(self, *_: object, **__: object) -> None:
+        self.is_alive = True
+        self.taken = threading.Semaphore(0)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.restart()
+
+    endpoints = ()
+    wait_for_leader = __enter__
+
+    def put(self, _key: str, _value: str) -> None:
+        if not self.is_alive:
+            raise ConnectionError
+        self.taken.release()
+
+    def kill(self) -> None:
+        self.taken = threading.Semaphore(0)
+        for _ in range(2):
+            self.taken.acquire()
+        self.is_alive = False
+        self.reviving = threading.Timer(0.05, self.restart)
+        self.reviving.start()
+
+    def restart(self) -> None:
+        self.is_alive = True
+
+
+def test_a_write_that_a_dying_leader_took_ends_no_outage(monkeypatch: pytest.MonkeyPatch) -> None:
+    dying = Dying()
+    for name in ("cluster", "Client"):
+        monkeypatch.setattr(elections, name, lambda *_, **__: dying)
+    for _ in elections.outages(ETCD, elections.TIMINGS[0], 1):
+        assert dying.is_alive
+    dying.reviving.join()
+
+
+def test_the_tables_of_the_parameters() -> None:
+    killed = elections.table({key: [1.0, 1.2, 3.0] for key in product(BOTH, elections.TIMINGS)})
+    assert killed.rows[0] == ("20 ms, 200 ms", "1.2 s", "3.0 s", "1.2 s", "3.0 s")
+    weight = snapshots.Weight(62.2, 0.14)
+    kept = snapshots.table(dict.fromkeys(product(BOTH, snapshots.COUNTS), weight), 15_000)
+    assert kept.rows[0] == ("1,000", "62 MB", "0.14 s", "62 MB", "0.14 s")
+    steps = [quota.Step("full", 18.1, "no space"), quota.Step("`defrag`", 1.0, "")]
+    assert quota.table({ETCD: steps, OURS: steps}).rows == [
+        ("full", "18 MB", "18 MB", "no space"),
+        ("`defrag`", "1 MB", "1 MB", "works"),
+    ]
+
+
+def test_the_sizes_of_stores_are_drawn(tmp_path: Path) -> None:
+    sizes = {
+        (server, kept): [size * second for second in range(1, 9)]
+        for server in BOTH
+        for kept, size in ((history.ALL, 2.0), (history.COMPACTED, 1.0))
+    }
+    assert history.table(sizes).rows[0] == (f"{ETCD}, {history.ALL}", "4 MB", "16 MB")
+    drawn = history.draw(tmp_path / "sizes.svg", sizes).read_text()
+    assert all(f">{name}<" in drawn for which in sizes for name in which)

@@ -1,0 +1,34 @@
+"""The benchmark of the service registry, on a small scale."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from benchmarks.registry.__main__ import Outcome, Samples, draw, summary, table
+
+OUTCOME = Outcome([(-3.0, 40), (-2.9, 0), (0.0, 0), (1.5, 40)], 0, 1.5, 1234)
+MEASURED = {
+    "ours": {"with its data": OUTCOME, "with an empty store": replace(OUTCOME, seconds=None)},
+    "by hand": {"with its data": OUTCOME, "with an empty store": OUTCOME},
+}
+
+
+def test_samples_of_all_processes_are_added() -> None:
+    samples = Samples()
+    samples.add(0, "100.0 3 0\n")
+    samples.add(1, "100.1 4 1\n")
+    samples.add(1, "100.3 5 0\n")
+    assert samples.total(samples.right, 100.2) == 7
+    assert samples.total(samples.right, 100.4) == 8
+    assert samples.total(samples.empty, 100.1) == 1
+
+
+def test_the_tables_and_the_picture(tmp_path: Path) -> None:
+    rows = table(MEASURED).rows
+    assert rows[0] == ("Restart with its data", "ours", "1.5 s", "0", "1,234")
+    assert rows[2][2] == "over 90 s"
+    assert "over 90 s with `ours` and 1.5 s with `by hand`" in summary(MEASURED, "3.7.4")
+    drawn = draw(tmp_path / "drawn.svg", MEASURED).read_text()
+    assert ">Restart with an empty store<" in drawn
+    assert all(f">{kind}<" in drawn for kind in MEASURED)

@@ -1,0 +1,33 @@
+"""The ZooKeeper benchmark: its tables, and an ensemble that loses its leader."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import psutil
+import pytest
+
+from benchmarks.zookeeper import coordination, outages, servers
+from benchmarks.zookeeper.outages import Outage
+
+
+def test_the_tables_compare_etcd_with_zookeeper() -> None:
+    found = coordination.table({"etcd": [{"a write": 0.5}], "ZooKeeper": [{"a write": 2.0}]})
+    assert found.rows == [("a write", "0.50 ms", "2.0 ms", "4.00")]
+    failed = outages.table({"etcd": {"the leader hangs": [Outage(1.0, 50, 0), Outage(2.0, 60, 0)]}})
+    assert [row[1] for row in failed.rows] == ["1.5 (2)", "55 (60)", "0 (0)"]
+
+
+def test_servers_that_do_not_serve_are_ended(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    java = tmp_path / "java"
+    java.write_text("#!/bin/sh\nexec sleep 60\n")
+    java.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setattr(servers, "START_SECONDS", 0.0)
+    before = psutil.Process().children()
+    with pytest.raises(TimeoutError, match="does not serve"), servers.zookeeper(1):
+        pass
+    assert psutil.Process().children() == before

@@ -1,0 +1,52 @@
+"""Tables at real terminals: when they are those of etcdctl, and when they are turned."""
+
+import os
+import subprocess
+import sys
+import termios
+
+import pytest
+
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.real_etcds import ETCD, release
+
+pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
+
+STATUS = ("endpoint", "status", "-w", "table")
+
+
+@pytest.fixture(scope="module")
+def etcd():
+    with LocalMember(binary=ETCD) as member:
+        yield member
+
+
+def at_a_terminal(columns, *command):
+    """Run a command at a terminal with so many columns, 0: without a size; return its lines."""
+    ours, theirs = os.openpty()
+    termios.tcsetwinsize(theirs, (24 if columns else 0, columns))
+    environment = {name: each for name, each in os.environ.items() if name != "COLUMNS"}
+    subprocess.run(command, stdin=theirs, stdout=theirs, env=environment, check=True)
+    os.close(theirs)
+    shown = b""
+    try:
+        while part := os.read(ours, 65536):
+            shown += part
+    except OSError:  # Linux says so at the end
+        pass
+    os.close(ours)
+    return shown.decode().splitlines()
+
+
+@pytest.mark.parametrize(
+    ("columns", "version", "is_turned"),
+    [(80, "3.7", True), (0, "3.7", False), (80, "3.6", False), (80, "3.5", False)],
+)
+def test_a_wide_table(etcd, columns, version, is_turned):
+    server = f"--endpoints={etcd.endpoint}"
+    etcdctl = release(version).etcdctl
+    expected = subprocess.run([etcdctl, server, *STATUS], capture_output=True, text=True).stdout
+    ours = (sys.executable, "-m", "etcd_pinwheel.cli", f"--output-version={version}")
+    shown = at_a_terminal(columns, *ours, server, *STATUS)
+    assert (shown != expected.splitlines()) is is_turned
+    assert max(map(len, shown)) <= 80 or not is_turned

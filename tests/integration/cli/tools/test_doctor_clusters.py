@@ -1,0 +1,114 @@
+"""``pinwheel doctor`` on real clusters with real faults."""
+
+from contextlib import ExitStack
+
+import pytest
+
+from etcd_pinwheel import Client
+from etcd_pinwheel.cli.program import run
+from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
+from etcd_pinwheel.server_stub.local.ports import ReservedPorts
+from tests.support.certificates import sign
+from tests.support.real_etcds import ETCD
+from tests.support.secured.newer_status import guarded_status
+
+BINARIES = {"ours": None, "etcd": ETCD}
+
+pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", BINARIES)]
+
+
+@pytest.fixture
+def doctor(capfd):
+    """Run it; return its exit code and its text on one line."""
+
+    def run_it(*arguments):
+        code = run(["doctor", *map(str, arguments)], "pinwheel")
+        return code, " ".join(capfd.readouterr().out.split())
+
+    return run_it
+
+
+def test_a_cluster_that_loses_a_member(doctor, make):
+    with LocalCluster(binary=BINARIES[make], processes=True) as cluster:
+        leader = cluster.wait_for_leader()
+        given = ("--endpoints", ",".join(cluster.endpoints))
+        code, text = doctor(*given)
+        assert (code, text[:31]) == (0, "Nothing is wrong: 3 members of "), text
+        victim = next(member for member in cluster if member is not leader)
+        victim.kill()
+        code, text = doctor(*given)
+        assert code == 1
+        assert f"{victim.endpoint} cannot be reached. Connection refused" in text
+        assert f"{victim.name} is down, or cut off from here. 2 of 3 voters are left" in text
+
+
+def test_wrong_addresses(doctor, make):
+    with LocalMember(binary=BINARIES[make]) as member:
+        peers = f"127.0.0.1:{member.peer_port}"
+        _, text = doctor("--endpoints", f"{member.endpoint},{peers}")
+        assert f"{peers} is where members reach one another" in text
+        _, text = doctor("--endpoints", f"https://{member.endpoint}")
+        assert f"Write http://{member.endpoint}." in text
+
+
+def test_certificates_and_users(doctor, make, tmp_path):
+    authority = sign(tmp_path, "authority")
+    server = sign(tmp_path, "server", authority)
+    tls = (f"--cert-file={server.certificate_file}", f"--key-file={server.key_file}")
+    with LocalMember(*tls, binary=BINARIES[make], client_scheme="https") as member:
+        _, text = doctor("--endpoints", f"http://{member.endpoint}")
+        assert f"Write https://{member.endpoint}." in text
+        _, text = doctor("--endpoints", member.client_url)
+        assert "Give the authority that has signed it" in text
+        given = ("--endpoints", member.client_url, "--cacert", authority.certificate_file)
+        _, text = doctor(*given)
+        assert f"The certificate of {member.endpoint} is valid for only 24 hours" in text
+        own = ("--cert", server.certificate_file, "--key", server.key_file)
+        assert "This client's certificate is valid for only 24 hours" in doctor(*given, *own)[1]
+        with Client(member.client_url, ca=authority.certificate_file) as etcd:
+            etcd.auth.add_user("root", "secret")
+            etcd.auth.grant_role("root", "root")
+            etcd.auth.enable()
+        assert "The cluster asks for a user." in doctor(*given)[1]
+        assert "The cluster refuses the user 'root'." in doctor(*given, "--user", "root:x")[1]
+        assert "refuses" not in doctor(*given, "--user", "root:secret")[1]
+
+
+def test_a_user_without_the_role_root(doctor, make):
+    """A front plays the releases that tell their status only to root; 3.7.4 tells every user."""
+    with LocalCluster("--bcrypt-cost=4", binary=BINARIES[make], size=3) as cluster:
+        cluster.wait_for_leader()
+        with Client(cluster.endpoints) as etcd:
+            for name in ("root", "ann"):
+                etcd.auth.add_user(name, "secret")
+            etcd.auth.grant_role("root", "root")
+            etcd.auth.enable()
+        given = ("--endpoints", ",".join(cluster.endpoints), "--user", "ann:secret")
+        code, text = doctor(*given)
+        assert (code, "Nothing is wrong: 3 members of etcd" in text) == (0, True), text
+        assert "The user 'ann' lacks the role root" in text
+        assert "Only root is told a hash of their data." in text
+        with ExitStack() as stack:
+            fronts = [
+                stack.enter_context(guarded_status(each, for_root_alone=True))[0]
+                for each in cluster.endpoints
+            ]
+            code, text = doctor("--endpoints", ",".join(fronts), "--user", "ann:secret")
+        assert "cannot be reached" not in text
+        assert "Only root is told the status of members." in text
+
+
+def test_advertised_addresses(doctor, make):
+    with LocalMember(binary=BINARIES[make]) as other:
+        ports = ReservedPorts(2)
+        for advertised, told in (
+            (f"http://0.0.0.0:{ports.numbers[0]}", "an address only to listen at"),
+            (f"http://{other.endpoint}", "Another cluster answers there"),
+            (f"https://127.0.0.1:{ports.numbers[0]}", "It is http:// that is spoken there"),
+        ):
+            flag = f"--advertise-client-urls={advertised}"
+            with LocalMember(flag, binary=BINARIES[make], ports=tuple(ports.numbers)) as member:
+                code, text = doctor("--endpoints", member.endpoint)
+                assert code == 1
+                assert f"advertises {advertised}" in text
+                assert told in text

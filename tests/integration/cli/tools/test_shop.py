@@ -1,0 +1,74 @@
+"""The shop that ``pinwheel console --demo`` shows."""
+
+from __future__ import annotations
+
+import json
+import signal
+from collections import Counter
+
+import pytest
+
+from etcd_pinwheel import AsyncClient, EventType
+from etcd_pinwheel.cli.tools.console.shop.goods import ENV, PROMOTION, PROMOTION_KEYS
+from etcd_pinwheel.cli.tools.console.shop.instance import SERVICES, SMALL, Instance
+from etcd_pinwheel.cli.tools.console.shop.shop import Shop
+from etcd_pinwheel.client.config import Config
+from tests.support.cli.running_console import console
+
+
+@pytest.fixture
+def config(etcd_member):
+    return Config(endpoints=(etcd_member.endpoint,))
+
+
+class IdleShop(Shop):
+    """Its instances do not come and go."""
+
+    def _habits(self):
+        return {}
+
+
+async def test_its_history(config):
+    """A sale was deleted, and a release is tried that one instance cannot use."""
+    async with AsyncClient(config=config) as etcd, IdleShop(config, pause_seconds=0) as shop:
+        await shop.has_history.wait()
+        async with etcd.watch(PROMOTION, prefix=True, start_revision=1) as watch:
+            batches = [await watch.next_batch(), await watch.next_batch()]
+        assert [len(batch.events) for batch in batches] == [len(PROMOTION_KEYS)] * 2
+        assert not await etcd.get_prefix(PROMOTION)
+        releases = etcd.releases("checkout", env=ENV)
+        latest, (trial,) = (await releases.current()).number, await releases.trials()
+        wanted = {trial.release: 2, latest: SERVICES["checkout"] - 3, latest - 1: 1}
+        reports = {}
+        while Counter(each.releases[f"checkout/{ENV}"] for each in reports.values()) != wanted:
+            reports = {user.instance: user for user in await releases.users()}  # a second later
+        while not reports[SMALL].trouble:
+            reports = {user.instance: user for user in await releases.users()}
+        assert "pool_size" in reports[SMALL].trouble
+
+
+async def test_an_instance_that_crashes_says_no_goodbye(config):
+    async with AsyncClient(config=config) as etcd:
+        instance = Instance(etcd, "search", 1)
+        async with etcd.watch("services/", prefix=True, prev_kv=True) as watch:
+            await instance.start()
+            await instance.crash()
+            came, gone = await watch.next_event(), await watch.next_event()
+        assert (came.type, gone.type) == (EventType.PUT, EventType.DELETE)
+        assert "leaving" not in gone.prev_kv.text
+
+
+@pytest.mark.process
+def test_the_demo(tmp_path):
+    with console("--demo", TMPDIR=str(tmp_path)) as running:
+        running.enter()
+        about = json.load(running.ask("/api/console"))
+        assert (about["name"], about["write"]) == ("shop", True)
+        missing = None
+        while missing != len(PROMOTION_KEYS):
+            told = json.load(running.ask(f"/api/keys?thing={PROMOTION}"))
+            missing = told.get("view", {}).get("missing")
+        running.process.send_signal(signal.SIGTERM)
+        assert running.process.wait(20) == 128 + signal.SIGTERM
+        assert not running.process.stderr.read().strip()
+    assert not list(tmp_path.iterdir())

@@ -1,0 +1,92 @@
+"""``pinwheel once`` runs a command once per period, on one machine."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from etcd_pinwheel import Client
+
+SOON = 30.0
+
+
+@pytest.mark.process
+def test_sigterm_leaves_it_to_another_machine(pinwheel, etcd_member):
+    environment = {**os.environ, "ETCDCTL_ENDPOINTS": etcd_member.endpoint}
+    command = [sys.executable, "-m", "etcd_pinwheel.cli", "once", "report", "--", "sleep", "60"]
+    with Client(etcd_member.endpoint) as etcd, subprocess.Popen(command, env=environment) as first:
+        deadline = time.monotonic() + SOON
+        while etcd.election("report.once/turn").leader() is None:
+            assert time.monotonic() < deadline
+        first.send_signal(signal.SIGTERM)
+        assert first.wait(SOON) == 143
+    assert pinwheel("once", "report", "echo", "sent").out == "sent\n"
+
+
+@pytest.mark.process
+def test_a_lost_turn_stops_the_command_and_begins_it_again(pinwheel, etcd_member, tmp_path):
+    begun = tmp_path / "begun"
+    script = f"if test -e {begun}; then echo sent; else touch {begun}; exec sleep 60; fi"
+    command = ["once", "report", "--", "sh", "-c", script]
+    with Client(etcd_member.endpoint) as etcd, ThreadPoolExecutor(1) as pool:
+
+        def interfere():
+            deadline = time.monotonic() + SOON
+            while not begun.exists():
+                assert time.monotonic() < deadline
+            etcd.delete("report.once/turn/", prefix=True)
+
+        interfering = pool.submit(interfere)
+        ended = pinwheel(*command)
+        interfering.result()
+    assert (ended.code, ended.out) == (0, "sent\n")
+    assert ended.err == "The lock was lost (deleted): stopping sh\n"
+
+
+@pytest.mark.process
+def test_it_waits_for_etcd(pinwheel, etcd_member):
+    etcd_member.stop()
+    with subprocess.Popen(
+        [sys.executable, "-m", "etcd_pinwheel.cli", "once", "report", "echo", "sent"],
+        env={**os.environ, "ETCDCTL_ENDPOINTS": etcd_member.endpoint},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    ) as waiting:
+        assert waiting.stderr.readline().endswith("Waiting for etcd ...\n")
+        etcd_member.start()
+        assert waiting.communicate(timeout=SOON) == ("sent\n", "")
+        assert waiting.returncode == 0
+
+
+def test_it_runs_once_a_day(pinwheel):
+    report = ("once", "report", "--", "sh", "-c", "echo sent as $ETCD_LOCK_KEY")
+    first = pinwheel(*report)
+    assert (first.code, first.err) == (0, "")
+    assert first.out.startswith("sent as report.once/turn/")
+    second = pinwheel(*report)
+    assert (second.code, second.out, second.err) == (0, "", ""), "cron would send a mail"
+    assert pinwheel("once", "report", "--every=month", "echo", "sent").out == "sent\n"
+    for sent in ("sent\n", ""):
+        assert pinwheel("once", "report", "--period=2000-01-01", "echo", "sent").out == sent
+
+
+def test_what_has_failed_runs_again(pinwheel):
+    for _ in range(2):
+        failed = pinwheel("once", "report", "--", "sh", "-c", "exit 3")
+        assert (failed.code, failed.out, failed.err) == (3, "", "")
+    missing = pinwheel("once", "report", "there-is-no-such-command")
+    assert (missing.code, missing.err) == (
+        1,
+        "Error: there-is-no-such-command: No such file or directory\n",
+    )
+    assert pinwheel("once", "report", "true").code == 0
+
+
+@pytest.mark.parametrize("words", [[], ["report"], ["report", "--"], ["", "true"]])
+def test_a_name_and_a_command_are_needed(pinwheel, words):
+    assert pinwheel("once", *words).code == 128

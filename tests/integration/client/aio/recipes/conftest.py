@@ -1,0 +1,36 @@
+"""Two servers, for mirrors from one into the other."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import Client
+from etcd_pinwheel.server_stub.local import LocalMember
+
+
+@pytest.fixture
+def other_server(
+    make: str,
+    members: Callable[[str], LocalMember],
+    sweepers: Callable[[LocalMember], Client],
+) -> LocalMember:
+    """The destination: the other make of server."""
+    member = members("ours" if make == "etcd" else "etcd")
+    sweepers(member).delete("", prefix=True)
+    return member
+
+
+@pytest.fixture
+def copy(other_server: LocalMember) -> Iterator[Client]:
+    """A client that looks at the copy."""
+    with Client(other_server.endpoint) as client:
+        yield client
+
+
+@pytest.fixture
+def destination(other_server: LocalMember, connect: Callable[..., Any]) -> Any:
+    """The client that a mirror writes with."""
+    return connect([other_server.endpoint])

@@ -1,0 +1,263 @@
+"""Barriers, queues, semaphores, shared locks and parties of both clients."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import ClaimLost, Client, InvalidArgument, WaitTimedOut
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+SHORT = 0.1
+
+
+@pytest.fixture
+def beside() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
+    """Run a function on another thread, in parallel to the test."""
+    with ThreadPoolExecutor(8) as pool:
+        yield pool.submit
+
+
+# Locks
+
+
+def test_a_lock_tells_who_holds_it(etcd: Any, direct: Client) -> None:
+    lock = etcd.lock("door", ttl=60, value="web-1")
+    assert lock.holder() is None
+    with lock:
+        assert lock.holder().text == "web-1"
+        with pytest.raises(WaitTimedOut, match="web-1"):
+            direct.lock("door", ttl=60, timeout=SHORT).open()
+
+
+def test_shared_locks_are_held_together(etcd: Any, direct: Client, beside: Any) -> None:
+    def shared() -> Any:
+        return etcd.lock("door", ttl=60, shared=True, timeout=SOON)
+
+    with shared() as first, shared() as second:
+        assert first.fence < second.fence
+        writer = direct.lock("door", ttl=60, timeout=SOON)
+        writing = beside(writer.open)
+        assert wait_until(lambda: direct.count("door/", prefix=True) == 3)
+        late = etcd.lock("door", ttl=60, shared=True)
+        reading = beside(late.open)
+        assert wait_until(lambda: direct.count("door/", prefix=True) == 4)
+        assert not writing.done()
+        assert not reading.done(), "it came after the writer, which would starve otherwise"
+    writing.result(SOON)
+    assert not reading.done()
+    writer.release()
+    reading.result(SOON).release()
+
+
+def test_a_semaphore_has_places(etcd: Any, direct: Client, beside: Any) -> None:
+    def place(**how: Any) -> Any:
+        return etcd.semaphore("gpu", 2, ttl=60, **how)
+
+    first, second = place(), place()
+    first.open()
+    second.open()
+    with pytest.raises(WaitTimedOut):
+        place(timeout=SHORT).open()
+    waiting = [place(timeout=SOON) for _ in range(2)]
+    opening = []
+    for number, each in enumerate(waiting, 3):
+        opening.append(beside(each.open))
+        assert wait_until(lambda number=number: direct.count("gpu/", prefix=True) == number)
+    second.release()
+    opening[0].result(SOON)
+    assert not opening[1].done(), "in order of arrival"
+    first.release()
+    opening[1].result(SOON)
+    for each in waiting:
+        each.release()
+    with pytest.raises(InvalidArgument, match="limit"):
+        etcd.semaphore("gpu", 0, ttl=60)
+
+
+# Elections
+
+
+def test_leading_goes_on_after_a_loss(
+    etcd: Any, direct: Client, work: Callable[[Any], Any]
+) -> None:
+    terms: list[int] = []
+
+    def lead(leadership: Any) -> str:
+        terms.append(leadership.fence)
+        if len(terms) < 3:
+            direct.delete(leadership.key)
+            assert leadership.lost.wait(SOON)
+            return "too late"
+        return "done"
+
+    assert etcd.election("job").lead(work(lead), "me") == "done"
+    assert len(terms) == 3
+    assert terms == sorted(set(terms))
+    assert direct.count("job/", prefix=True) == 0
+
+
+def test_an_error_of_the_leader_is_raised(etcd: Any, work: Callable[[Any], Any]) -> None:
+    with pytest.raises(ZeroDivisionError):
+        etcd.election("job").lead(work(lambda leadership: 1 // 0))
+    assert etcd.election("job").leader() is None
+
+
+# Barriers
+
+
+def test_a_barrier_opens_once_for_all(etcd: Any, direct: Client, beside: Any) -> None:
+    barrier = etcd.barrier("migration")
+    barrier.wait(timeout=SHORT)
+    assert barrier.hold()
+    assert not direct.barrier("migration").hold()
+    with pytest.raises(WaitTimedOut):
+        barrier.wait(timeout=SHORT)
+    waiting = [beside(lambda: etcd.barrier("migration").wait(timeout=SOON)) for _ in range(3)]
+    assert not any(each.done() for each in waiting)
+    barrier.release()
+    for each in waiting:
+        each.result(SOON)
+    barrier.release()
+
+
+def test_a_barrier_opens_with_its_lease(etcd: Any, beside: Any) -> None:
+    with etcd.lease(ttl=60) as lease:
+        etcd.barrier("b").hold(lease=lease)
+        waiting = beside(lambda: etcd.barrier("b").wait(timeout=SOON))
+    waiting.result(SOON)
+
+
+def test_a_double_barrier_is_entered_and_left_together(etcd: Any, beside: Any) -> None:
+    inside, arrived = [], threading.Barrier(3)
+
+    def take_part(number: int) -> None:
+        for _ in range(2):  # the same barrier serves several rounds
+            with etcd.double_barrier("phase", 3, timeout=SOON):
+                inside.append(number)
+                arrived.wait(SOON)
+                assert len(inside) % 3 == 0, "all are inside"
+                arrived.wait(SOON)
+
+    for each in [beside(lambda number=number: take_part(number)) for number in range(3)]:
+        each.result(SOON)
+    assert sorted(inside[:3]) == sorted(inside[3:]) == [0, 1, 2]
+
+
+def test_a_double_barrier_without_enough_ends_in_time(etcd: Any, direct: Client) -> None:
+    with pytest.raises(WaitTimedOut):
+        etcd.double_barrier("phase", 2, timeout=SHORT).enter()
+    assert direct.count("phase/arrived/", prefix=True) == 0
+
+
+# Queues
+
+
+def test_jobs_are_done_in_order(etcd: Any, direct: Client) -> None:
+    queue = etcd.queue("jobs")
+    ids = [queue.put(f"job {number}") for number in range(3)]
+    queue.put("urgent", priority=0)
+    queue.put("later", priority=1)
+    direct.queue("jobs").put("last", priority=1)
+    done = []
+    with etcd.lease(ttl=60) as lease:
+        for _ in range(6):
+            with queue.take(lease=lease, timeout=SOON) as job:
+                done.append(job.text)
+                assert job.attempts == 1
+    assert done == ["job 0", "job 1", "job 2", "urgent", "later", "last"]
+    assert ids == sorted(ids)
+    assert queue.count() == direct.count("jobs/", prefix=True) == 0
+
+
+def test_a_job_comes_back_when_its_worker_fails(etcd: Any) -> None:
+    queue = etcd.queue("jobs")
+    queue.put('{"a": 1}')
+    with pytest.raises(ZeroDivisionError), queue.take(ttl=60) as job:
+        raise ZeroDivisionError
+    with etcd.lease(ttl=60) as lease:
+        with pytest.raises(ZeroDivisionError), queue.take(lease=lease, timeout=SOON) as job:
+            raise ZeroDivisionError
+        with queue.take(lease=lease, timeout=SOON) as job:
+            assert (job.json(), job.attempts) == ({"a": 1}, 3)
+    assert queue.count() == 0
+
+
+def test_a_job_that_was_lost_is_not_done_twice_unnoticed(etcd: Any, direct: Client) -> None:
+    queue = etcd.queue("jobs")
+    queue.put("x")
+    first = queue.take(ttl=60)
+    first.open()
+    for lease in direct.leases.list():
+        direct.leases.revoke(lease)
+    with queue.take(ttl=60, timeout=SOON) as second:
+        assert second.fence > first.fence
+        assert not etcd.txn().when(first.condition).commit().succeeded
+        with pytest.raises(ClaimLost):
+            first.done()
+    assert queue.count() == 0
+
+
+def test_a_worker_waits_for_a_job(etcd: Any, beside: Any) -> None:
+    queue = etcd.queue("jobs")
+    with pytest.raises(WaitTimedOut):
+        queue.take(ttl=60, timeout=SHORT).open()
+    waiting = [beside(queue.take(ttl=60, timeout=SOON).open) for _ in range(3)]
+    for number in range(3):
+        queue.put(str(number))
+    jobs = [each.result(SOON) for each in waiting]
+    assert sorted(job.text for job in jobs) == ["0", "1", "2"]
+    for job in jobs:
+        job.done()
+
+
+def test_many_workers_do_each_job_once(etcd: Any, beside: Any) -> None:
+    queue, done = etcd.queue("jobs"), []
+    for number in range(40):
+        queue.put(str(number))
+
+    def work_on() -> None:
+        with etcd.lease(ttl=60) as lease:
+            while True:
+                try:
+                    with queue.take(lease=lease, timeout=SHORT) as job:
+                        done.append(job.text)
+                except WaitTimedOut:
+                    return
+
+    for worker in [beside(work_on) for _ in range(4)]:
+        worker.result(SOON)
+    assert sorted(map(int, done)) == list(range(40))
+
+
+def test_misuse_of_queues(etcd: Any) -> None:
+    with pytest.raises(InvalidArgument, match="priority"):
+        etcd.queue("jobs").put("x", priority=-1)
+    with pytest.raises(InvalidArgument, match="either ttl"):
+        etcd.queue("jobs").take()
+    with pytest.raises(InvalidArgument, match="open it first"):
+        _ = etcd.queue("jobs").take(ttl=60).value
+
+
+# Parties
+
+
+def test_a_party_knows_who_is_there(
+    etcd: Any, connect: Callable[..., Any], server: LocalMember
+) -> None:
+    other = connect([server.endpoint])
+    with etcd.party("workers", "one") as party:
+        assert list(party.snapshot().values()) == ["one"]
+        assert party.key in party
+        with other.party("workers", "two") as others:
+            assert sorted(others.snapshot().values()) == ["one", "two"]
+            party.wait_for(lambda there: len(there) == 2, timeout=SOON)
+        party.wait_for(lambda there: len(there) == 1, timeout=SOON)

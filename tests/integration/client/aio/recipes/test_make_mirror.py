@@ -1,0 +1,566 @@
+"""Mirrors into another cluster, of both clients, between the two servers, and under faults."""
+
+from __future__ import annotations
+
+import random
+import shutil
+import threading
+from collections.abc import Callable
+from itertools import count
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import (
+    Client,
+    InvalidArgument,
+    MirrorConflict,
+    MirrorProgress,
+    TimedOut,
+    WaitTimedOut,
+    delete,
+    put,
+)
+from etcd_pinwheel.client.aio.recipes import mirror_maker as aio_maker
+from etcd_pinwheel.client.mirroring.copying import Route
+from etcd_pinwheel.client.sync.recipes import mirror_maker as sync_maker
+from etcd_pinwheel.client.sync.recipes.mirror_copy import MirrorCopy
+from etcd_pinwheel.protos.errors import Code
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.client.mirrors import contents
+from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+KEY = "__etcd_pinwheel/mirrors/"
+
+
+def test_a_prefix_is_copied_and_followed(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    direct.txn().then(put("a/x", "1"), put("a/y", "1"), put("b", "1")).commit()
+    with etcd.make_mirror(destination, prefix="a/", dest_prefix="copy/") as mirror:
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == {"copy/x": "1", "copy/y": "1"}
+        direct.txn().then(put("a/x", "2"), delete("a/y"), put("a/z", "1")).commit()
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == {"copy/x": "2", "copy/z": "1"}
+        assert mirror.copied == 5
+        changed = {kv.mod_revision for kv in copy.get_prefix("copy/")}
+        assert len(changed) == 1, "one revision"
+        assert wait_until(lambda: mirror.lag.seconds < 5, SOON)
+        assert mirror.lag.revisions == 0
+        assert not mirror.trouble
+        mirror.wait(0.01)
+    mirror.wait()
+    with pytest.raises(InvalidArgument, match="not open"):
+        mirror.sync()
+
+
+def test_everything_is_copied_without_what_clients_note(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    lease = direct.leases.grant(60)
+    with etcd.make_mirror(destination) as mirror:
+        direct.put("held", "1", lease=lease)
+        direct.put("x", "1", retry="exactly_once")
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == {"x": "1", "held": "1"}
+        held = copy.get("held")
+        assert held is not None
+        assert held.lease == 0
+        assert copy.count("__etcd_pinwheel/", prefix=True) == 1, "the progress"
+        direct.leases.revoke(lease.id)
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == {"x": "1"}
+
+
+def test_a_key_that_would_have_no_name_is_left_out(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    """Others are copied all the same, and no call waits for it."""
+    direct.txn().then(put("a/", "1"), put("a/x", "1")).commit()
+    with etcd.make_mirror(destination, prefix="a/", dest_prefix="") as mirror:
+        mirror.sync(timeout=SOON)
+        direct.txn().then(put("a/", "2"), put("a/x", "2")).commit()
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == {"x": "2"}
+
+
+def test_thousands_of_changes_are_one_revision(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    for start in range(0, 3000, 100):
+        puts = (put(f"a/{number:04}", "1") for number in range(start, start + 100))
+        direct.txn().then(*puts).commit()
+    with etcd.make_mirror(destination, prefix="a/") as mirror:
+        mirror.sync(timeout=SOON)
+        with copy.watch("a/", prefix=True) as watch:
+            direct.delete_prefix("a/")
+            mirror.sync(timeout=SOON)
+            batch = watch.next_batch(SOON)
+            assert batch is not None
+            assert len(batch.events) == 3000
+
+
+def test_a_revision_that_is_too_large_is_written_in_parts(
+    etcd: Any, direct: Client, connect: Callable[..., Any]
+) -> None:
+    flags = (QUICK, "--max-request-bytes=20000", "--max-txn-ops=16")
+    with (
+        LocalMember(*flags) as small,
+        Client(small.endpoint) as copy,
+        etcd.make_mirror(connect([small.endpoint]), prefix="a/") as mirror,
+    ):
+        direct.txn().then(*(put(f"a/{number}", "-" * 1000) for number in range(100))).commit()
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == contents(direct)
+        assert mirror.copied == 100
+        assert len({kv.mod_revision for kv in copy.get_prefix("a/")}) > 5
+
+
+def test_the_first_copy_fits_a_destination_with_low_limits(
+    etcd: Any, direct: Client, connect: Callable[..., Any]
+) -> None:
+    for start in range(0, 300, 100):
+        puts = (put(f"a/{number}", "-" * 200) for number in range(start, start + 100))
+        direct.txn().then(*puts).commit()
+    flags = (QUICK, "--max-request-bytes=20000", "--max-txn-ops=16")
+    with (
+        LocalMember(*flags) as small,
+        Client(small.endpoint) as copy,
+        etcd.make_mirror(connect([small.endpoint]), prefix="a/") as mirror,
+    ):
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == contents(direct)
+        direct.delete_prefix("a/")
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == {}
+
+
+def test_the_next_mirror_continues_where_the_last_one_was(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    direct.put("a/x", "1")
+    with etcd.make_mirror(destination, prefix="a/") as mirror:
+        mirror.sync(timeout=SOON)
+    for number in range(5):
+        direct.put("a/y", str(number))
+    with copy.watch("a/", prefix=True) as watch:
+        with etcd.make_mirror(destination, prefix="a/") as mirror:
+            mirror.sync(timeout=SOON)
+            assert mirror.copied == 5
+        assert [watch.next_event(SOON).text for _ in range(5)] == list("01234")
+
+
+def test_several_revisions_may_become_one(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    """It skips states of the source, and shows no others."""
+    with etcd.make_mirror(destination, prefix="a/") as mirror:
+        mirror.sync(timeout=SOON)
+    states = {}
+    for number in range(200):
+        ops = [put(f"a/{number % 7}", str(number)), delete(f"a/{number % 5 + 1}")]
+        revision = direct.txn().then(*ops[: 1 + (number % 7 != number % 5 + 1)]).commit().revision
+        states[revision] = contents(direct, "a/")
+    with copy.watch("a/", prefix=True) as watch:
+        with etcd.make_mirror(destination, prefix="a/", merge=True) as mirror:
+            mirror.sync(timeout=SOON)
+        last, seen = contents(copy, "a/"), []
+        while not seen or seen[-1] != last:
+            batch = watch.next_batch(SOON)
+            assert batch is not None
+            found = copy.get_prefix("a/", revision=batch.revision)
+            seen.append({kv.key.decode(): kv.text for kv in found})
+    assert last == states[revision]
+    assert len(seen) < 100
+    assert all(state in states.values() for state in seen)
+
+
+def test_after_a_compaction_the_difference_is_written(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    direct.txn().then(put("a/x", "1"), put("a/y", "1"), put("a/gone", "1")).commit()
+    with etcd.make_mirror(destination, prefix="a/") as mirror:
+        mirror.sync(timeout=SOON)
+    direct.delete("a/gone")
+    direct.compact(direct.put("a/x", "2").revision)
+    with etcd.make_mirror(destination, prefix="a/") as mirror:
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == {"a/x": "2", "a/y": "1"}
+        assert mirror.copied == 2
+
+
+def pages_that(monkeypatch: pytest.MonkeyPatch, before: Callable[[bytes, int], None]) -> None:
+    """Have a mirror read pages of 8 keys from the source, and do something before each."""
+    for module in (aio_maker, sync_maker):
+
+        def read_page(
+            kv: Any,
+            first: bytes,
+            prefix: bytes,
+            most: int,
+            read: Any = module.read_page,
+            **more: Any,
+        ) -> Any:
+            before(first, most)
+            return read(kv, first, prefix, most, **more)
+
+        monkeypatch.setattr(module, "FIRST_PAGE_KEYS", 8)
+        monkeypatch.setattr(module, "next_page_keys", lambda most, *_, **__: most)
+        monkeypatch.setattr(module, "read_page", read_page)
+
+
+def test_a_first_copy_may_take_longer_than_the_source_keeps_its_history(
+    etcd: Any, direct: Client, destination: Any, copy: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It is compacted before each page, and changes keys on both sides of it."""
+    direct.txn().then(*(put(f"a/{number}", "1") for number in range(10, 50))).commit()
+    pages: list[bytes] = []
+
+    def compact(first: bytes, most: int) -> None:
+        if first not in pages:
+            changes = put("a/10", str(first)), delete(f"a/{40 + len(pages)}"), put(first, "2")
+            direct.compact(direct.txn().then(*changes).commit().revision)
+        pages.append(first)
+
+    pages_that(monkeypatch, compact)
+    with etcd.make_mirror(destination, prefix="a/") as mirror:
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == contents(direct)
+    assert pages == sorted(pages), "it never began again"
+
+
+def test_a_slow_line_gets_smaller_pages(
+    etcd: Any, direct: Client, destination: Any, copy: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """One that takes longer than a call may would fail for ever."""
+
+    def fail(first: bytes, most: int) -> None:
+        if most > 4:
+            raise TimedOut("too slow", code=Code.DEADLINE_EXCEEDED)
+
+    direct.txn().then(*(put(f"a/{number}", "1") for number in range(10, 20))).commit()
+    pages_that(monkeypatch, fail)
+    with etcd.make_mirror(destination, prefix="a/") as mirror:
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == contents(direct)
+
+
+def test_the_later_of_two_mirrors_goes_on(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    with etcd.make_mirror(destination, prefix="a/") as first:
+        first.sync(timeout=SOON)
+        with etcd.make_mirror(destination, prefix="a/") as second:
+            direct.put("a/x", "1")
+            with pytest.raises(MirrorConflict, match="another mirror has taken over"):
+                first.wait(SOON)
+            second.sync(timeout=SOON)
+            assert contents(copy) == {"a/x": "1"}
+        with pytest.raises(MirrorConflict):
+            first.sync()
+
+
+def test_a_mirror_takes_over_from_one_that_is_writing(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    """As when a new version of a program is started before the old one is stopped."""
+    stop = threading.Event()
+
+    def write() -> None:
+        for number in count():
+            if stop.is_set():
+                return
+            direct.put(f"a/{number % 50}", str(number))
+
+    with etcd.make_mirror(destination, prefix="a/") as first:
+        first.sync(timeout=SOON)
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            assert wait_until(lambda: first.copied > 10, SOON)
+            with etcd.make_mirror(destination, prefix="a/") as second:
+                with pytest.raises(MirrorConflict, match="another mirror has taken over"):
+                    first.wait(SOON)
+                stop.set()
+                writer.join()
+                second.sync(timeout=SOON)
+                assert contents(copy) == contents(direct)
+        finally:
+            stop.set()
+
+
+class Hurried(MirrorCopy):
+    """A copy that another mirror writes to before each of this one's transactions.
+
+    If that fails, the other one pauses for the next.
+    """
+
+    def __init__(self, client: Client, route: Route, other: MirrorCopy) -> None:
+        super().__init__(client, route)
+        self._other = other
+        self.commits = 0
+
+    def write(self, writes: Any, **progress: Any) -> None:
+        self.commits += 1
+        try:
+            self._other.write(())
+        except WaitTimedOut:
+            self._other.load()
+        super().write(writes, **progress)
+
+
+def test_a_mirror_takes_over_from_one_that_is_always_faster(direct: Client, copy: Client) -> None:
+    route = Route(b"a/", b"a/")
+    first = MirrorCopy(copy, route)
+    first.take_over(direct, overwrite=False)
+    second = Hurried(copy, route, first)
+    second.take_over(direct, overwrite=False)
+    assert second.commits == 2
+    assert second.progress.number > 0
+    with pytest.raises(MirrorConflict, match="another mirror has taken over"):
+        first.write(())
+
+
+def test_a_stopped_mirror_does_not_write_any_more(
+    etcd: Any, direct: Client, destination: Any, copy: Client
+) -> None:
+    direct.put("a/x", "1")
+    with etcd.make_mirror(destination, prefix="a/") as mirror:
+        mirror.sync(timeout=SOON)
+        stopped = destination.stop_mirror("a/")
+        assert isinstance(stopped, MirrorProgress)
+        assert stopped.revision <= direct.put("a/x", "2").revision
+        with pytest.raises(MirrorConflict, match="stopped"):
+            mirror.wait(SOON)
+    assert contents(copy) == {"a/x": "1"}
+    assert destination.stop_mirror("a/") is None
+    with pytest.raises(MirrorConflict, match="has 1 key there already"):
+        etcd.make_mirror(destination, prefix="a/").open()
+    with etcd.make_mirror(destination, prefix="a/", overwrite=True) as mirror:
+        mirror.sync(timeout=SOON)
+        assert contents(copy) == {"a/x": "2"}
+
+
+def test_bad_arguments_are_refused(
+    etcd: Any, server: LocalMember, destination: Any, connect: Callable[..., Any]
+) -> None:
+    for wrong in (None, server.endpoint):
+        with pytest.raises(InvalidArgument, match="destination: another"):
+            etcd.make_mirror(wrong)
+    for name in ("prefix", "dest_prefix"):
+        with pytest.raises(InvalidArgument, match=f"{name}: .* not copied"):
+            etcd.make_mirror(destination, **{name: KEY})
+    with pytest.raises(InvalidArgument, match="overlaps"):
+        etcd.make_mirror(etcd, prefix="a/", dest_prefix="a/b/")
+    with pytest.raises(MirrorConflict, match="is the source itself"):
+        etcd.make_mirror(connect([server.endpoint]), prefix="a/").open()
+    with etcd.make_mirror(destination, prefix="a/"):
+        with pytest.raises(MirrorConflict, match="mirror into 'a/' already"):
+            etcd.make_mirror(destination, prefix="a/b").open()
+        with pytest.raises(MirrorConflict, match="itself a mirror of the destination"):
+            destination.make_mirror(etcd).open()
+
+
+def test_within_one_cluster(etcd: Any, direct: Client) -> None:
+    direct.put("a/x", "1")
+    with etcd.make_mirror(etcd, prefix="a/", dest_prefix="b/") as mirror:
+        mirror.sync(timeout=SOON)
+        assert contents(direct) == {"a/x": "1", "b/x": "1"}
+        with pytest.raises(MirrorConflict, match="itself a mirror of the destination"):
+            etcd.make_mirror(etcd, prefix="b/", dest_prefix="a/", overwrite=True).open()
+    with etcd.make_mirror(etcd, prefix="a/", dest_prefix="b/") as mirror:
+        mirror.sync(timeout=SOON)
+
+
+def test_a_source_that_lost_its_data_does_not_take_the_copy_with_it(
+    own_server: LocalMember, destination: Any, copy: Client, connect: Callable[..., Any]
+) -> None:
+    source = connect([own_server.endpoint])
+    with Client(own_server.endpoint, timeout=SOON) as direct:
+        for number in range(10):
+            direct.put("x", str(number))
+        with source.make_mirror(destination) as mirror:
+            mirror.sync(timeout=SOON)
+            own_server.kill()
+            shutil.rmtree(own_server.data_dir / "data")
+            own_server.start()
+            with pytest.raises(MirrorConflict, match="lost its data"):
+                mirror.wait(SOON)
+        assert contents(copy) == {"x": "9"}
+        with pytest.raises(MirrorConflict, match="lost its data"):
+            source.make_mirror(destination).open()
+        for number in range(20):
+            direct.put("y", str(number))
+        with pytest.raises(MirrorConflict, match="another history"):
+            source.make_mirror(destination).open()
+        with source.make_mirror(destination, overwrite=True) as mirror:
+            mirror.sync(timeout=SOON)
+        assert contents(copy) == {"y": "19"}
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+def test_a_source_that_was_replaced_while_the_destination_was_down(
+    own_server: LocalMember,
+    other_server: LocalMember,
+    copy: Client,
+    connect: Callable[..., Any],
+    is_compacted: bool,
+) -> None:
+    """By then it has more revisions than before, so that only its keys can tell.
+
+    It is compacted after ``restore --bump-revision``.
+    """
+    source = connect([own_server.endpoint])
+    with (
+        Client(own_server.endpoint, timeout=SOON) as direct,
+        FaultProxy(other_server.endpoint) as proxy,
+    ):
+        direct.put("x", "0")
+        direct.put("x", "1")
+        with source.make_mirror(connect([proxy.endpoint], timeout=0.5)) as mirror:
+            mirror.sync(timeout=SOON)
+            proxy.refuse()
+            proxy.cut()
+            direct.put("x", "2")
+            assert wait_until(lambda: bool(mirror.trouble), SOON)
+            own_server.kill()
+            shutil.rmtree(own_server.data_dir / "data")
+            own_server.start()
+            direct.put("x", "0")
+            for number in range(20):
+                last = direct.put("y", str(number)).revision
+            if is_compacted:
+                direct.compact(last)
+            proxy.heal()
+            with pytest.raises(MirrorConflict, match="another history"):
+                mirror.wait(SOON)
+            with pytest.raises(MirrorConflict, match="another history"):
+                source.make_mirror(connect([other_server.endpoint])).open()
+        assert contents(copy) == {"x": "1"}
+
+
+def test_programs_that_have_moved_to_the_copy_lose_nothing(
+    server: LocalMember, direct: Client, destination: Any, copy: Client, connect: Callable[..., Any]
+) -> None:
+    """The source comes back, and nobody has stopped the mirror."""
+    with FaultProxy(server.endpoint) as proxy:
+        source = connect([proxy.endpoint], timeout=0.5)
+        with source.make_mirror(destination, prefix="a/") as mirror:
+            direct.put("a/x", "1")
+            mirror.sync(timeout=SOON)
+            proxy.refuse()
+            proxy.cut()
+            direct.put("a/x", "2")
+            copy.put("a/x", "moved")
+            proxy.heal()
+            with pytest.raises(MirrorConflict, match="in use: something else has changed 'a/x'"):
+                mirror.wait(SOON)
+        assert contents(copy) == {"a/x": "moved"}
+
+
+def test_the_lag_grows_while_the_destination_is_down(
+    etcd: Any,
+    direct: Client,
+    other_server: LocalMember,
+    copy: Client,
+    connect: Callable[..., Any],
+    logged: list[dict[str, Any]],
+) -> None:
+    with FaultProxy(other_server.endpoint) as proxy:
+        destination = connect([proxy.endpoint], timeout=0.5)
+        with etcd.make_mirror(destination, prefix="a/") as mirror:
+            mirror.sync(timeout=SOON)
+            proxy.refuse()
+            proxy.cut()
+            for number in range(10):
+                direct.put("a/x", str(number))
+            assert wait_until(lambda: mirror.lag.revisions >= 9, SOON)
+            assert wait_until(lambda: bool(mirror.trouble), SOON)
+            with pytest.raises(WaitTimedOut):
+                mirror.sync(timeout=0.1)
+            proxy.heal()
+            mirror.sync(timeout=SOON)
+            assert contents(copy) == {"a/x": "9"}
+            assert wait_until(lambda: mirror.lag.revisions == 0, SOON)
+    assert any(line["event"] == "recipe_failing" for line in logged)
+
+
+# Everything at once
+
+
+def changes_of(client: Client, first: int, last: int) -> list[list[tuple[str, bytes, bytes]]]:
+    """What each revision has changed under ``a/``."""
+    found = []
+    with client.watch("a/", prefix=True, start_revision=first) as watch:
+        while not found or watch.revision < last:
+            batch = watch.next_batch(SOON)
+            assert batch is not None
+            found.append([(each.type.value, each.key, each.value) for each in batch.events])
+    return found
+
+
+def test_the_copy_has_the_same_history(make: str, face: str, connect: Any) -> None:
+    """Members of both clusters are killed, and the mirror starts again, while keys change.
+
+    Every revision of the source arrives once, whole and in order.
+    """
+    rng = random.Random(make + face)
+    other = "ours" if make == "etcd" else "etcd"
+    with (
+        LocalMember(QUICK, binary=BINARIES[make]) as here,
+        LocalMember(QUICK, binary=BINARIES[other]) as there,
+        Client(here.endpoint, timeout=SOON) as direct,
+        Client(there.endpoint, timeout=SOON) as copy,
+    ):
+        source, destination = (
+            connect([here.endpoint], timeout=1),
+            connect([there.endpoint], timeout=1),
+        )
+        with source.make_mirror(destination, prefix="a/") as mirror:
+            mirror.sync(timeout=SOON)
+            first = direct.put("a/first", "").revision
+            mirror.sync(timeout=SOON)
+            copied = copy.get("a/first")
+            assert copied is not None
+
+        stop = threading.Event()
+
+        def write() -> None:
+            keys = [f"a/{number}" for number in range(8)]
+            for number in count():
+                if stop.wait(rng.random() * 0.01) and number >= 30:
+                    return
+                chosen = rng.sample(keys, rng.randint(1, 4))
+                ops = [
+                    put(key, str(rng.random())) if rng.random() < 0.7 else delete(key)
+                    for key in chosen
+                ]
+                direct.txn().then(*ops, put("elsewhere")).commit(retry="exactly_once")
+
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            for victim in rng.sample([here, there, None], 3):
+                with source.make_mirror(destination, prefix="a/") as mirror:
+                    mirror.wait(rng.random() * 0.3)
+                    if victim is not None:
+                        victim.kill()
+                        victim.start()
+                    mirror.wait(rng.random() * 0.3)
+        finally:
+            stop.set()
+            writer.join()
+        last = direct.put("a/last", "").revision
+        with source.make_mirror(destination, prefix="a/") as mirror:
+            mirror.sync(timeout=SOON)
+            end = copy.get("a/last")
+            assert end is not None
+        assert contents(copy, "a/") == contents(direct, "a/")
+        expected = changes_of(direct, first, last)
+        assert len(expected) > 10
+        assert changes_of(copy, copied.mod_revision, end.mod_revision) == expected

@@ -1,0 +1,185 @@
+"""Mirrors of both clients, against both servers and under faults."""
+
+from __future__ import annotations
+
+import shutil
+import threading
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from queue import SimpleQueue
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import Client, ClientClosed, InvalidArgument, NotSent, WaitTimedOut, put
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+
+
+def test_a_mirror_follows_its_prefix(etcd: Any, direct: Client) -> None:
+    direct.put("a/x", "1")
+    direct.put("b/x", "1")
+    with etcd.mirror("a/", int) as mirror:
+        assert dict(mirror.snapshot()) == {"a/x": 1}
+        assert mirror.kv("a/x").version == 1
+        changes = mirror.changes()
+        before = mirror.snapshot()
+        direct.txn().then(put("a/x", "2"), put("a/y", "3")).commit()
+        mirror.sync()
+        assert dict(mirror.snapshot()) == {"a/x": 2, "a/y": 3}
+        assert dict(before) == {"a/x": 1}
+        assert (mirror["a/y"], len(mirror), "b/x" in mirror) == (3, 2, False)
+        assert changes.next_change(SOON).previous == 1
+        assert changes.next_change(SOON).kind == "created"
+        with pytest.raises(WaitTimedOut):
+            changes.next_change(0.01)
+    assert changes.next_change(SOON) is None, "closed"
+    assert mirror["a/x"] == 2, "the last state stays"
+    with pytest.raises(InvalidArgument, match="opened once"):
+        mirror.open()
+
+
+def test_syncing_shows_deletions_and_writes_elsewhere(etcd: Any, direct: Client) -> None:
+    """There may be no event that tells how far the mirror is."""
+    direct.put("a/x", "1")
+    with etcd.mirror("a/") as mirror:
+        direct.delete("a/x")
+        direct.put("b", "1")
+        mirror.sync(timeout=SOON)
+        assert len(mirror) == 0
+
+
+def test_waiting_for_a_condition(etcd: Any, direct: Client) -> None:
+    with etcd.mirror("a/", str) as mirror:
+        threading.Timer(0.05, direct.put, ("a/x", "1")).start()
+        assert mirror.wait_for(lambda keys: keys.get("a/x"), timeout=SOON) == "1"
+        with pytest.raises(WaitTimedOut, match="a/"):
+            mirror.wait_for(lambda keys: "a/y" in keys, timeout=0.01)
+
+
+def test_callbacks_may_use_the_client(
+    etcd: Any, direct: Client, face: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    seen: SimpleQueue[Any] = SimpleQueue()
+    with etcd.mirror("a/", str) as mirror:
+
+        def copy(change: Any) -> None:
+            if face == "sync":  # on the event loop it must not block
+                revision = etcd.put("copy", change.value).revision
+                with etcd.watch("copy", start_revision=revision) as watch:
+                    assert watch.next_event(SOON).text == change.value
+            seen.put(change.value)
+
+        def fails(change: Any) -> None:
+            raise ZeroDivisionError
+
+        if face == "sync":
+            errors: SimpleQueue[Any] = SimpleQueue()
+            monkeypatch.setattr(threading, "excepthook", lambda told: errors.put(told.exc_type))
+            mirror.add_callback(fails)
+            direct.put("a/x", "0")
+            assert errors.get(timeout=SOON) is ZeroDivisionError
+            mirror.remove_callback(fails)
+        mirror.add_callback(copy)
+        for value in ("1", "2"):  # a callback that is behind gets the latest only
+            direct.put("a/x", value)
+            assert seen.get(timeout=SOON) == value
+
+
+def test_a_compaction_during_an_outage_is_survived(
+    proxy: FaultProxy, direct: Client, connect: Callable[..., Any]
+) -> None:
+    """milvus-io/milvus#9810, cilium/cilium#3011: the watch was dead afterwards."""
+    direct.put("a/x", "1")
+    direct.put("a/gone", "1")
+    with connect([proxy.endpoint]).mirror("a/", str) as mirror:
+        changes = mirror.changes()
+        proxy.refuse()
+        proxy.cut()
+        direct.put("a/x", "2")
+        direct.delete("a/gone")
+        direct.compact(direct.put("a/y", "1").revision)
+        assert mirror["a/x"] == "1"
+        proxy.heal()
+        mirror.wait_for(lambda keys: "a/y" in keys, timeout=SOON)
+        assert dict(mirror.snapshot()) == {"a/x": "2", "a/y": "1"}
+        told = {changes.next_change(SOON).key for _ in range(3)}
+        assert told == {"a/x", "a/y", "a/gone"}
+        direct.put("a/x", "3")
+        mirror.wait_for(lambda keys: keys["a/x"] == "3", timeout=SOON)
+
+
+def test_a_store_that_was_restored_is_read_again(make: str, connect: Callable[..., Any]) -> None:
+    """Its revisions are in the past, so that a watch would be silent."""
+    from tests.support.plugins.servers import BINARIES, QUICK
+
+    with LocalMember(QUICK, binary=BINARIES[make]) as member:
+        etcd = connect([member.endpoint])
+        for number in range(20):
+            etcd.put("a/x", str(number))
+        with etcd.mirror("a/", str) as mirror:
+            member.kill()
+            shutil.rmtree(member.data_dir / "data")
+            member.start()
+            with Client([member.endpoint], timeout=SOON) as other:
+                other.put("a/new", "1")
+            mirror.wait_for(lambda keys: "a/new" in keys, timeout=SOON)
+            assert dict(mirror.snapshot()) == {"a/new": "1"}
+
+
+def test_a_restored_store_that_has_caught_up_is_read_again(
+    own_server: LocalMember, connect: Callable[..., Any]
+) -> None:
+    """Its revision is no sign then: the watch would go on, and nobody would notice."""
+    with FaultProxy(own_server.endpoint) as proxy, Client([own_server.endpoint]) as other:
+        other.put("a/old", "1")
+        with connect([proxy.endpoint]).mirror("a/", str) as mirror:
+            assert wait_until(lambda: mirror.synced)
+            proxy.refuse()
+            proxy.cut()
+            own_server.kill()
+            shutil.rmtree(own_server.data_dir / "data")
+            own_server.start()
+            for number in range(20):
+                other.put("a/new", str(number), timeout=SOON)
+            proxy.heal()
+            mirror.wait_for(lambda keys: "a/new" in keys, timeout=SOON)
+            assert dict(mirror.snapshot()) == {"a/new": "19"}
+
+
+def test_a_hung_member_does_not_block_readers(
+    own_server: LocalMember,
+    connect: Callable[..., Any],
+    paused: Callable[[LocalMember], AbstractContextManager[None]],
+) -> None:
+    etcd = connect([own_server.endpoint], timeout=1)
+    etcd.put("a/x", "1")
+    with etcd.mirror("a/", str) as mirror:
+        with paused(own_server):
+            assert mirror["a/x"] == "1"
+            with pytest.raises(Exception, match=r"not answered|no answer|sent|in time|Deadline"):
+                mirror.sync(timeout=0.2)
+        etcd.put("a/x", "2", timeout=SOON)
+        mirror.wait_for(lambda keys: keys["a/x"] == "2", timeout=SOON)
+
+
+def test_closing_the_client_ends_a_mirror(etcd: Any, direct: Client) -> None:
+    mirror = etcd.mirror("a/")
+    mirror.open()
+    changes = mirror.changes()
+    etcd.close()
+    assert changes.next_change(SOON) is None
+    mirror.close()
+    with pytest.raises((ClientClosed, InvalidArgument)):
+        mirror.sync()
+
+
+def test_without_etcd_opening_says_so(connect: Callable[..., Any]) -> None:
+    with LocalMember() as member:
+        endpoint = member.endpoint
+    with pytest.raises(NotSent):
+        connect([endpoint], timeout=0.3).mirror("a/").open()

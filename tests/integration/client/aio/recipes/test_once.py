@@ -1,0 +1,132 @@
+"""Work that one of several machines does, once in a period."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import textwrap
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import Client, InvalidArgument
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+TURNS = "report.once/turn/"
+DONE = "report.once/done/"
+
+
+@pytest.fixture
+def beside() -> Iterator[Callable[..., Future[Any]]]:
+    """Run functions on other threads, in parallel to the test."""
+    with ThreadPoolExecutor(4) as pool:
+        yield pool.submit
+
+
+def test_one_of_three_machines_does_it(
+    connect: Callable[..., Any],
+    server: LocalMember,
+    direct: Client,
+    work: Callable[[Any], Any],
+    beside: Any,
+) -> None:
+    machines = [connect([server.endpoint]) for _ in range(3)]
+    done_by: list[str] = []
+
+    def report(leadership: Any) -> None:
+        assert wait_until(lambda: direct.count(TURNS, prefix=True) == 3, SOON), "the others wait"
+        done_by.append(direct.election("report.once/turn").leader().text)  # type: ignore[union-attr]
+
+    started = [beside(each.once, "report", work(report)) for each in machines]
+    assert sorted(each.result(SOON) for each in started) == [False, False, True]
+    assert len(done_by) == 1
+    assert machines[0].once("report", work(report)) is False, "one that is late"
+    (done,) = direct.get_prefix("report.once/")
+    assert done.text == done_by[0]
+    assert 47 * 3600 < direct.leases.time_to_live(done.lease).ttl <= 48 * 3600
+    assert machines[0].once("report", work(lambda leadership: None), every="month")
+    for is_first in (True, False):
+        again = machines[0].once("report", work(lambda leadership: None), period="2000-01-01")
+        assert again is is_first, "the day that the scheduler names counts, and not today"
+    assert direct.get(f"{DONE}2000-01-01")
+
+
+def test_another_machine_takes_over_from_one_that_has_died(
+    etcd: Any, server: LocalMember, direct: Client, work: Callable[[Any], Any]
+) -> None:
+    program = f"""
+        import time
+        from etcd_pinwheel import Client
+        with Client({server.endpoint!r}) as etcd:
+            etcd.once("report", lambda turn: (etcd.put("half", "done"), time.sleep(60)), ttl=1)
+    """
+    winner = subprocess.Popen([sys.executable, "-c", textwrap.dedent(program)])
+    try:
+        assert wait_until(lambda: direct.get("half") is not None, SOON)
+    finally:
+        winner.kill()
+        winner.wait()
+    assert etcd.once("report", work(lambda leadership: None))
+
+
+def test_what_has_failed_is_not_done(etcd: Any, direct: Client, work: Callable[[Any], Any]) -> None:
+    with pytest.raises(ZeroDivisionError):
+        etcd.once("report", work(lambda leadership: 1 // 0))
+    assert direct.count("report.once/", prefix=True) == 0
+    assert etcd.once("report", work(lambda leadership: None))
+
+
+def test_work_that_lost_its_turn_begins_again(
+    etcd: Any, direct: Client, work: Callable[[Any], Any]
+) -> None:
+    turns: list[int] = []
+
+    def report(leadership: Any) -> None:
+        turns.append(leadership.fence)
+        if len(turns) == 1:
+            direct.delete(leadership.key)
+            assert leadership.lost.wait(SOON)
+            leadership.lost.check()
+
+    assert etcd.once("report", work(report))
+    assert len(turns) == 2
+
+
+def test_work_that_ends_while_etcd_is_away_is_not_repeated(
+    own_server: LocalMember, connect: Callable[..., Any], work: Callable[[Any], Any], beside: Any
+) -> None:
+    etcd, other = (connect([own_server.endpoint], timeout=1) for _ in range(2))
+    done: list[str] = []
+
+    def report(leadership: Any) -> None:
+        done.append("once")
+        own_server.kill()
+
+    first = beside(etcd.once, "report", work(report))
+    assert wait_until(lambda: not own_server.is_alive, SOON)
+    second = beside(other.once, "report", work(report))
+    own_server.start()
+    assert (first.result(SOON), second.result(SOON)) == (True, False)
+    assert done == ["once"]
+
+
+def test_both_kinds_of_functions_work_with_asyncio(etcd: Any, face: str) -> None:
+    """An error after the work was done would have it done again."""
+    assert etcd.once("report", lambda leadership: None)
+    if face == "sync":
+
+        async def report(leadership: Any) -> None: ...
+
+        with pytest.raises(InvalidArgument, match="AsyncClient"):
+            etcd.once("other", report)
+
+
+def test_in_a_namespace(etcd: Any, direct: Client, work: Callable[[Any], Any]) -> None:
+    assert etcd.namespace("billing/").once("report", work(lambda leadership: None))
+    assert direct.count(f"billing/{DONE}", prefix=True) == 1

@@ -1,0 +1,475 @@
+"""Recipes that are cancelled, closed at a bad moment, or meet what others have written."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import signal
+import subprocess
+import sys
+import textwrap
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from queue import SimpleQueue
+from typing import Any
+
+import pytest
+from pydantic import BaseModel, ConfigDict
+
+from etcd_pinwheel import (
+    AsyncClient,
+    Client,
+    InvalidArgument,
+    LeaseLost,
+    NotSent,
+    SettingsError,
+    WaitTimedOut,
+)
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+SHORT = 0.1
+WEB = "10.0.0.7:80"
+
+
+@dataclass(frozen=True)
+class Db:
+    size: int = 1
+
+
+class Free(BaseModel):
+    model_config = ConfigDict(extra="allow")
+
+
+@dataclass(frozen=True)
+class Limits:
+    db: Db = field(default_factory=Db)
+    more: Free = field(default_factory=Free)
+
+
+def calls_of(client: Any) -> int:
+    return sum(endpoint.calls for endpoint in client.endpoints.values())
+
+
+def test_settings_without_a_release_wait_for_one(etcd: Any, direct: Client) -> None:
+    with etcd.settings("billing", report=False) as settings:
+        before = calls_of(etcd)
+        with pytest.raises(WaitTimedOut):
+            settings.wait_for(lambda now: "a" in now, timeout=0.5)
+        assert calls_of(etcd) < before + 5, "and do not ask all the time"
+        direct.releases("billing").publish({"a": 1})
+        settings.wait_for(lambda now: "a" in now, timeout=SOON)
+
+
+def test_settings_go_on_after_a_repaired_pointer(etcd: Any, direct: Client) -> None:
+    releases = direct.releases("billing")
+    releases.publish({"a": 1})
+    pointer = direct.get("settings/billing/default/current")
+    assert pointer is not None
+    with etcd.settings("billing") as settings:
+        direct.put(pointer.key, "12")
+        assert wait_until(lambda: "pointer" in settings.trouble, SOON)
+        direct.put(pointer.key, pointer.value)
+        releases.publish({"a": 2})
+        settings.wait_for(lambda now: now.a == 2, timeout=SOON)
+    with pytest.raises(InvalidArgument, match="closed"):
+        settings.wait_for(lambda now: now.a == 3)
+
+
+def test_recipes_with_one_name_do_not_block_each_other(etcd: Any) -> None:
+    etcd.queue("n").put("x")
+    with etcd.double_barrier("n", 1), etcd.party("n", "me"), etcd.queue("n").take(ttl=60):
+        pass
+    with etcd.lock("n", ttl=60, timeout=SOON):
+        pass
+
+
+def test_a_third_client_waits_for_the_next_round(etcd: Any) -> None:
+    order: SimpleQueue[str] = SimpleQueue()
+    inside, leave = threading.Barrier(3), threading.Event()
+
+    def take_part(name: str) -> None:
+        with etcd.double_barrier("b", 2, timeout=SOON):
+            order.put(name)
+            if name != "late":
+                inside.wait(SOON)
+                leave.wait(SOON)
+
+    threads = [threading.Thread(target=take_part, args=(name,)) for name in ("one", "two")]
+    for thread in threads:
+        thread.start()
+    inside.wait(SOON)
+    with pytest.raises(WaitTimedOut):
+        etcd.double_barrier("b", 2, timeout=SHORT).enter()
+    leave.set()
+    for thread in threads:
+        thread.join(SOON)
+    assert {order.get(), order.get()} == {"one", "two"}
+
+
+def test_a_mapping_can_be_iterated_over_while_it_changes(etcd: Any, direct: Client) -> None:
+    for number in range(10):
+        direct.put(f"a/{number}", str(number))
+    with etcd.mirror("a/", int) as mirror:
+        seen = 0
+        for _ in mirror.items():
+            if not seen:
+                direct.delete("a/", prefix=True)
+                mirror.wait_for(lambda keys: not len(keys), timeout=SOON)
+            seen += 1
+        assert seen == 10
+
+
+def test_closing_in_a_callback(etcd: Any, direct: Client, face: str) -> None:
+    closed: SimpleQueue[int] = SimpleQueue()
+    with etcd.mirror("a/", str) as mirror:
+        inner = getattr(mirror, "_inner", mirror)
+
+        def close(_: Any) -> None:
+            if face == "sync":
+                inner.close()
+                closed.put(etcd.put("after", "1").revision)
+            else:
+                closed.put(0)
+
+        mirror.add_callback(close)
+        direct.put("a/x", "1")
+        closed.get(timeout=SOON)
+    assert mirror["a/x"] == "1"
+
+
+def test_the_client_may_be_closed_in_a_callback(server: LocalMember, direct: Client) -> None:
+    client = Client(server.endpoint)
+    closed = threading.Event()
+    before = set(direct.leases.list())
+    client.lock("door", ttl=60).open()
+    mirror = client.mirror("a/").open()
+    mirror.add_callback(lambda _: (client.close(), closed.set()))
+    direct.put("a/x", "1")
+    assert closed.wait(SOON)
+    client.close()
+    assert set(direct.leases.list()) == before
+
+
+async def test_what_ends_at_once_is_not_kept(server: LocalMember) -> None:
+    async with AsyncClient(server.endpoint) as etcd:
+        for _ in range(20):
+            await etcd.barrier("open").wait()
+        await asyncio.sleep(0)
+        assert not etcd._streams._running
+
+
+async def test_a_cancelled_worker_leaves_no_claim(server: LocalMember, direct: Client) -> None:
+    queue = direct.queue("jobs")
+    queue.put("x")
+    async with AsyncClient(server.endpoint) as etcd, etcd.lease(ttl=60) as lease:
+        for _ in range(20):
+            taking = asyncio.ensure_future(etcd.queue("jobs").take(lease=lease).open())
+            await asyncio.sleep(0.002)
+            taking.cancel()
+            (result,) = await asyncio.gather(taking, return_exceptions=True)
+            if not isinstance(result, BaseException):
+                await result.give_back()
+        async with etcd.queue("jobs").take(lease=lease, timeout=SOON) as job:
+            assert job.text == "x"
+
+
+def test_a_worker_that_cannot_reach_etcd_says_so(
+    own_server: LocalMember, connect: Callable[..., Any]
+) -> None:
+    """Each time; not that its lease should have been opened first."""
+    own_server.kill()
+    jobs = connect([own_server.endpoint], timeout=0.5).queue("jobs")
+    for _ in range(2):
+        with pytest.raises(NotSent, match="no endpoint could be reached"):
+            jobs.take(ttl=5).open()
+
+
+def test_a_worker_waits_through_an_outage_that_ends_its_lease(own_server: LocalMember) -> None:
+    with Client(own_server.endpoint, timeout=0.5) as etcd, ThreadPoolExecutor(1) as pool:
+        job = etcd.queue("jobs").take(ttl=1, timeout=SOON)
+        taking = pool.submit(job.open)
+        assert wait_until(lambda: job._claim.lease is not None, SOON)
+        lease = job._claim.lease
+        assert lease is not None
+        own_server.kill()
+        assert wait_until(lease.lost.is_set, SOON)
+        own_server.start()
+        with Client(own_server.endpoint, timeout=SOON) as direct:
+            direct.queue("jobs").put("x")
+        assert taking.result().text == "x"
+        job.done()
+
+
+def test_a_worker_outlives_its_lease_while_it_waits(etcd: Any, direct: Client) -> None:
+    results: SimpleQueue[str] = SimpleQueue()
+
+    def work() -> None:
+        with etcd.queue("jobs").take(ttl=60, timeout=SOON) as job:
+            results.put(job.text)
+
+    worker = threading.Thread(target=work)
+    worker.start()
+    assert wait_until(lambda: bool(direct.leases.list()))
+    for lease in direct.leases.list():
+        direct.leases.revoke(lease)
+    direct.queue("jobs").put("x")
+    assert results.get(timeout=SOON) == "x"
+    worker.join(SOON)
+    with etcd.lease(ttl=6) as shared:  # its loss is noticed when it is renewed
+        direct.leases.revoke(shared.id)
+        assert shared.lost.wait(SOON)
+        with pytest.raises(LeaseLost):
+            etcd.queue("jobs").take(lease=shared, timeout=SOON).open()
+
+
+def test_a_job_is_given_back_after_an_outage(
+    proxy: FaultProxy, direct: Client, connect: Callable[..., Any]
+) -> None:
+    etcd = connect([proxy.endpoint], timeout=0.5, reconnect_backoff_max=0.2)
+    direct.queue("jobs").put("x")
+    with etcd.lease(ttl=60) as lease:
+        job = etcd.queue("jobs").take(lease=lease)
+        job.open()
+        proxy.refuse()
+        job.give_back()
+        proxy.heal()
+        with direct.queue("jobs").take(ttl=60, timeout=SOON) as job:
+            assert job.attempts == 2
+
+
+def test_metadata_has_to_be_json(etcd: Any, direct: Client) -> None:
+    with pytest.raises(InvalidArgument, match="metadata"):
+        etcd.register("web", WEB, metadata={"x": {1}}).open()
+    with etcd.register("web", WEB, drain=0) as me:
+        with pytest.raises(InvalidArgument, match="metadata"):
+            me.update(metadata={"x": {1}})
+        assert wait_until(lambda: me.registered)
+    assert direct.count("services/", prefix=True) == 0
+
+
+def test_a_failing_health_check_says_why(etcd: Any, work: Callable[[Any], Any]) -> None:
+    def fails() -> None:
+        raise OSError("the disk is gone")
+
+    with etcd.register("web", WEB, check=work(fails), check_interval=0.05, drain=0) as me:
+        assert not me.registered
+        assert "the disk is gone" in me.trouble
+
+
+async def test_a_check_that_is_cancelled_within_goes_on(server: LocalMember) -> None:
+    calls = []
+
+    async def check() -> None:
+        calls.append(None)
+        if len(calls) == 1:
+            raise asyncio.CancelledError
+
+    async with (
+        AsyncClient(server.endpoint) as etcd,
+        etcd.register("web", WEB, check=check, check_interval=0.02, drain=0) as me,
+    ):
+        async with etcd.services("web") as web:
+            await web.wait_for(len, timeout=SOON)
+        # Others may see it before its own answer arrives
+        assert await asyncio.to_thread(wait_until, lambda: me.registered, SOON)
+        assert len(calls) > 1
+
+
+def test_closing_does_not_wait_for_a_callback_that_blocks(
+    server: LocalMember, direct: Client
+) -> None:
+    client, called, goes_on = Client(server.endpoint), threading.Event(), threading.Event()
+    mirror = client.mirror("a/").open()
+    mirror.add_callback(lambda _: (called.set(), goes_on.wait(SOON)))
+    direct.put("a/x", "1")
+    assert called.wait(SOON)
+    client.close(timeout=0)
+    goes_on.set()
+
+
+def test_addresses_that_others_have_registered(etcd: Any, direct: Client) -> None:
+    direct.put("services/web/x", json.dumps({"Addr": "10.0.0.1"}))
+    direct.put("services/web/y", json.dumps({"Addr": WEB, "Metadata": {"weight": -1}}))
+    direct.put("services/web/z", json.dumps({"Addr": WEB}))
+    with etcd.services("web") as web:
+        assert list(web) == ["z"]
+        assert web.pick().address == WEB
+
+
+@pytest.mark.parametrize("clients", [1, 2])
+def test_sigterm_with_asyncio(clients: int, server: LocalMember, direct: Client) -> None:
+    program = f"""
+        import asyncio, signal
+        from etcd_pinwheel import AsyncClient
+
+        async def main():
+            all = [AsyncClient({server.endpoint!r}) for _ in range({clients})]
+            for number, etcd in enumerate(all):
+                etcd.close_on_signal(drain=0.01)
+                await etcd.lock(f"door-{{number}}", ttl=60).open()
+            print("holds all", flush=True)
+            await asyncio.sleep(60)
+
+        asyncio.run(main())
+    """
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    process = subprocess.Popen([sys.executable, "-c", textwrap.dedent(program)], text=True, **pipes)
+    try:
+        assert process.stdout.readline() == "holds all\n"
+        process.send_signal(signal.SIGTERM)
+        assert process.communicate(timeout=SOON) == ("", ""), "and no traceback"
+        assert process.returncode == 143
+        assert direct.count("door", prefix=True) == 0
+    finally:
+        process.kill()
+        process.wait()
+
+
+async def test_a_registration_that_is_cancelled_does_not_stay(server: LocalMember) -> None:
+    async with AsyncClient(server.endpoint) as etcd:
+        for seconds in (0.0, 0.001, 0.002, 0.005, 0.01):
+            opening = asyncio.ensure_future(etcd.register("web", WEB, drain=0).open())
+            await asyncio.sleep(seconds)
+            opening.cancel()
+            (result,) = await asyncio.gather(opening, return_exceptions=True)
+            if not isinstance(result, BaseException):
+                await result.close()
+        assert not etcd._streams._running
+        assert await etcd.count("services/", prefix=True) == 0
+
+
+def test_a_slow_callback_holds_up_nobody(etcd: Any, direct: Client, work: Any) -> None:
+    called, goes_on = threading.Event(), threading.Event()
+    changes: list[str] = []
+
+    def slow(change: Any) -> None:
+        changes.append(str(change.value))
+        called.set()
+
+    with etcd.mirror("a/", str) as mirror:
+        mirror.add_callback(lambda change: (slow(change), work(lambda: goes_on.wait(SOON))())[1])
+        direct.put("a/x", "1")
+        assert called.wait(SOON)
+        for value in ("2", "3"):
+            direct.put("a/x", value)
+        mirror.wait_for(lambda now: now["a/x"] == "3", timeout=SOON)
+        goes_on.set()
+        assert wait_until(lambda: len(changes) > 1, SOON)
+    assert changes == ["1", "3"], "and it gets the latest value"
+
+
+def test_a_view_has_to_be_open(etcd: Any) -> None:
+    for use in (
+        dict,
+        len,
+        lambda mirror: mirror.snapshot(),
+        lambda mirror: mirror.changes(),
+        lambda mirror: mirror.wait_for(lambda _: False),
+    ):
+        with pytest.raises(InvalidArgument, match="open it first"):
+            use(etcd.mirror("a/"))
+    with pytest.raises(InvalidArgument, match="open it first"):
+        etcd.services("web").pick()
+
+
+def test_settings_that_vanish_are_kept(etcd: Any, direct: Client) -> None:
+    direct.releases("billing").publish({"a": 1})
+    with etcd.settings("billing", defaults={"a": 0}) as settings:
+        direct.delete("settings/", prefix=True)
+        assert wait_until(lambda: "gone" in settings.trouble, SOON)
+        assert settings.current.a == 1
+        direct.releases("billing").publish({"a": 2})
+        settings.wait_for(lambda now: now.a == 2, timeout=SOON)
+        assert wait_until(lambda: not settings.trouble, SOON)
+
+
+def test_a_missing_release_does_not_prevent_the_next_one(etcd: Any) -> None:
+    releases = etcd.releases("billing")
+    releases.publish({"a": 1})
+    etcd.delete("settings/billing/default/releases/0000000001")
+    assert releases.publish({"a": 2}).number == 2
+
+
+def test_unknown_names_are_not_published(etcd: Any) -> None:
+    releases = etcd.releases("billing", Limits)
+    with pytest.raises(SettingsError, match=r"has no db\.poolsize"):
+        releases.publish({"db": {"poolsize": 3}})
+    etcd.releases("billing").publish({"db": {"poolsize": 3}})
+    assert releases.rollback(1).number == 2, "it was published for another model"
+    etcd.releases("common").publish({"others need": "this"})
+    inheriting = etcd.releases("billing", Limits, inherits="common")
+    assert inheriting.publish({"db": {"size": 3}, "more": {"any": 1}}).number == 3
+
+
+def test_a_path_has_to_exist(etcd: Any) -> None:
+    settings = etcd.settings("billing", Limits)
+    settings.on_change("db.poolsize")(print)
+    with pytest.raises(InvalidArgument, match="poolsize"):
+        settings.open()
+
+
+def test_a_blocking_client_refuses_async_functions(server: LocalMember) -> None:
+    async def nothing(_: Any = None) -> None: ...
+
+    with Client(server.endpoint) as etcd:
+        with pytest.raises(InvalidArgument, match="AsyncClient"):
+            etcd.transact(nothing)
+        with etcd.register("web", WEB, check=nothing, drain=0) as me:
+            assert "AsyncClient" in me.trouble
+
+
+async def test_asyncio_takes_functions_of_both_kinds(server: LocalMember, direct: Client) -> None:
+    seen: asyncio.Queue[Any] = asyncio.Queue()
+    direct.releases("billing").publish({"key": "secret://key"})
+    async with AsyncClient(server.endpoint) as etcd:
+        settings = etcd.settings("billing", resolve=lambda name: f"the {name}")
+        settings.on_change("b")(seen.put)
+        async with settings, etcd.register("web", WEB, check=lambda: True, drain=0) as me:
+            assert settings.current.key == "the key"
+            assert me.registered
+            await etcd.releases("billing").publish({"b": 1})
+            assert await asyncio.wait_for(seen.get(), SOON) == 1
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+def test_a_forked_child_is_told(server: LocalMember) -> None:
+    program = f"""
+        import os
+        from etcd_pinwheel import Client, ClientForked
+
+        def told(use):
+            try:
+                use()
+            except ClientForked:
+                return True
+
+        with Client({server.endpoint!r}) as etcd:
+            with (
+                etcd.services("web") as web,
+                etcd.settings("billing", defaults={{"a": 1}}) as settings,
+                etcd.register("web", "{WEB}", drain=0) as me,
+            ):
+                web.wait_for(len)
+                if child := os.fork():
+                    status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+                    assert status == 0, status
+                    assert me.registered and web.pick()
+                else:
+                    assert told(web.pick) and told(lambda: settings.current)
+                    assert told(me.set_ready) and not me.registered and not web.synced
+    """
+    program = textwrap.dedent(program)
+    done = subprocess.run(
+        [sys.executable, "-W", "ignore", "-c", program],
+        timeout=SOON,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr

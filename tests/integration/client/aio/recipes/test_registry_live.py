@@ -1,0 +1,296 @@
+"""Registrations and views of both clients; those that cite an issue are complaints of others."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import textwrap
+from collections.abc import Callable
+from contextlib import AbstractContextManager, suppress
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import (
+    Client,
+    InvalidArgument,
+    LeaseNotFound,
+    NoInstances,
+    PermissionDenied,
+    SkyDnsLayout,
+    TraefikLayout,
+)
+from etcd_pinwheel.client.registry.layouts import Layout
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+WEB = "10.0.0.7:80"
+
+
+def shown(view: Any) -> dict[str, bool]:
+    """Return the ids that a view shows, and whether they are stale."""
+    return {name: instance.stale for name, instance in view.snapshot().items()}
+
+
+def becomes(view: Any, expected: dict[str, bool]) -> None:
+    view.wait_for(lambda present: shown(present) == expected, timeout=SOON)
+
+
+def test_a_service_registers_and_leaves(etcd: Any, connect: Callable[..., Any]) -> None:
+    with etcd.services("web") as web:
+        with pytest.raises(NoInstances, match="web"):
+            web.pick()
+        with etcd.register("web", WEB, metadata={"zone": "a"}, weight=2, drain=0.01) as me:
+            becomes(web, {WEB: False})
+            assert web.pick() == me.instance
+            assert web.pick().metadata == {"zone": "a"}
+            me.update(weight=0)
+            web.wait_for(lambda view: view[WEB].weight == 0, timeout=SOON)
+            with pytest.raises(NoInstances):
+                web.pick()
+            assert wait_until(lambda: me.registered, SOON), "its own answer may come later"
+        becomes(web, {})
+        assert not me.registered
+
+
+def test_other_services_with_the_same_beginning_are_not_shown(etcd: Any) -> None:
+    with (
+        etcd.register("user-admin", WEB, drain=0),
+        etcd.register("user/admin", WEB, drain=0),
+        etcd.register("user", "10.0.0.8:80", drain=0),
+        etcd.services("user") as users,
+    ):
+        assert "10.0.0.8:80" in users
+        assert WEB not in users
+
+
+def test_it_comes_back_after_its_lease_was_lost(etcd: Any, direct: Client) -> None:
+    """go-kratos/kratos#3883, zeromicro/go-zero#4201, gogf/gf#3167, smallnest/rpcx#420."""
+    with etcd.services("web") as web, etcd.register("web", WEB, drain=0):
+        for _ in range(2):
+            becomes(web, {WEB: False})
+            for lease in direct.leases.list():
+                with suppress(LeaseNotFound):  # a former one may end by itself
+                    direct.leases.revoke(lease)
+            becomes(web, {WEB: True})
+        becomes(web, {WEB: False})
+
+
+def test_it_comes_back_after_somebody_deleted_its_key(etcd: Any, direct: Client) -> None:
+    """zeromicro/go-zero#4960."""
+    with etcd.services("web") as web, etcd.register("web", WEB, drain=0):
+        becomes(web, {WEB: False})
+        direct.delete("services/", prefix=True)
+        becomes(web, {WEB: True})
+        becomes(web, {WEB: False})
+
+
+def test_it_comes_back_after_the_store_was_restored(make: str, connect: Callable[..., Any]) -> None:
+    """The views show the last known instances meanwhile (alibaba/nacos#4470)."""
+    with LocalMember(QUICK, binary=BINARIES[make]) as member:
+        etcd = connect([member.endpoint])
+        for number in range(9):
+            etcd.put("history", str(number))
+        with etcd.services("web") as web, etcd.register("web", WEB, ttl=2, drain=0):
+            becomes(web, {WEB: False})
+            told = []
+            web.add_callback(lambda change: told.append(change.kind))
+            member.kill()
+            shutil.rmtree(member.data_dir / "data")
+            member.start()
+            with Client([member.endpoint], timeout=SOON) as other:
+                assert wait_until(lambda: other.count("services/", prefix=True) == 1, SOON)
+            web.sync(timeout=SOON)
+            becomes(web, {WEB: False})
+            assert "deleted" not in told
+
+
+def test_it_comes_back_after_a_pause(
+    own_server: LocalMember,
+    connect: Callable[..., Any],
+    paused: Callable[[LocalMember], AbstractContextManager[None]],
+) -> None:
+    """apache/dubbo#5625: the process was suspended, and its lease expired."""
+    etcd, other = connect([own_server.endpoint]), connect([own_server.endpoint])
+    with FaultProxy(own_server.endpoint) as proxy:
+        registrar = connect([proxy.endpoint], timeout=1)
+        with other.services("web") as web, registrar.register("web", WEB, ttl=1, drain=0):
+            becomes(web, {WEB: False})
+            proxy.stall()
+            becomes(web, {WEB: True})
+            proxy.heal()
+            becomes(web, {WEB: False})
+            assert etcd.count("services/web/", prefix=True) == 1, "and the first one is gone"
+
+
+def test_nothing_stays_behind(etcd: Any, direct: Client) -> None:
+    """apache/dubbo-go#688, multigres/multigres#1376: entries without a lease."""
+    before = set(direct.leases.list())
+    with etcd.register("web", WEB, drain=0):
+        (kv,) = direct.get_prefix("services/web/")
+        assert kv.lease in direct.leases.list()
+    assert direct.count("services/", prefix=True) == 0
+    assert set(direct.leases.list()) == before
+
+
+def test_closing_the_client_takes_leave(
+    connect: Callable[..., Any], server: LocalMember, direct: Client
+) -> None:
+    etcd = connect([server.endpoint])
+    etcd.register("web", WEB).open()
+    with direct.services("web") as web:
+        becomes(web, {WEB: False})
+        etcd.close()
+        becomes(web, {})
+
+
+def test_it_is_registered_only_when_it_is_ready(etcd: Any) -> None:
+    """apache/shenyu#1266."""
+    with etcd.services("web") as web, etcd.register("web", WEB, ready=False, drain=0) as me:
+        assert not me.registered
+        assert shown(web) == {}
+        me.set_ready()
+        becomes(web, {WEB: False})
+        me.set_ready(False)
+        becomes(web, {})
+
+
+def test_it_is_registered_while_its_health_check_holds(
+    etcd: Any, work: Callable[[Any], Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    healthy = [False]
+    check = work(lambda: healthy[0])
+    with (
+        etcd.services("web") as web,
+        etcd.register("web", WEB, check=check, check_interval=0.02, drain=0),
+    ):
+        assert shown(web) == {}
+        healthy[0] = True
+        becomes(web, {WEB: False})
+        healthy[0] = False
+        becomes(web, {})
+
+
+def test_processes_with_one_address_are_one_instance(
+    connect: Callable[..., Any], server: LocalMember
+) -> None:
+    """benoitc/gunicorn#3074, nacos-group/nacos-sdk-python#21; or each has an id of its own."""
+    first, second = connect([server.endpoint]), connect([server.endpoint])
+    with first.services("web") as web, first.register("web", WEB, drain=0):
+        with second.register("web", WEB, drain=0), second.register("web", WEB, id="2", drain=0):
+            becomes(web, {WEB: False, "2": False})
+        becomes(web, {WEB: False})
+
+
+def test_picks_follow_the_weights(etcd: Any) -> None:
+    with (
+        etcd.register("web", "10.0.0.1:80", weight=3, drain=0),
+        etcd.register("web", "10.0.0.2:80", drain=0),
+        etcd.services("web") as web,
+    ):
+        web.sync()
+        picks = [web.pick().host for _ in range(4000)]
+        assert 2800 < picks.count("10.0.0.1") < 3200, "3000 are expected, give or take 27"
+        others = {web.pick(other_than=["10.0.0.1:80"]).host for _ in range(50)}
+        assert others == {"10.0.0.2"}
+        assert web.pick(other_than=["10.0.0.1:80", "10.0.0.2:80"]), "better one of them than none"
+        assert [each.host for each in web.instances] == ["10.0.0.1", "10.0.0.2"]
+
+
+def test_a_fraction_of_another_program_is_a_fraction_of_the_picks(etcd: Any) -> None:
+    for name, weight in {"one": 1, "half": 0.5, "none": None}.items():
+        value = {"Op": 0, "Addr": "10.0.0.1:80", "Metadata": {"weight": weight}}
+        etcd.put(f"services/web/{name}", json.dumps(value))
+    with etcd.services("web") as web:
+        picks = [web.pick().id for _ in range(5000)]
+        assert 850 < picks.count("half") < 1150, "1000 are expected, give or take 28"
+
+
+def test_an_instance_without_weight_is_not_in_dns(etcd: Any, direct: Client) -> None:
+    """CoreDNS would send it most of the calls."""
+    with etcd.register("web.example.org", WEB, layout=SkyDnsLayout(), drain=0) as me:
+        assert direct.count("/skydns/org/example/web/", prefix=True) == 1
+        me.update(weight=0)
+        assert wait_until(lambda: not direct.count("/skydns/", prefix=True), SOON)
+        assert not me.registered
+        me.update(weight=2)
+        assert wait_until(lambda: me.registered, SOON)
+        assert direct.count("/skydns/", prefix=True) == 1
+
+
+@pytest.mark.parametrize("layout", [SkyDnsLayout(), TraefikLayout()])
+def test_an_instance_without_weight_gets_no_calls_at_once(etcd: Any, layout: Layout) -> None:
+    """Its key is deleted, which looked like a crash of the only one, or of most."""
+    with (
+        etcd.services("web", layout=layout) as web,
+        etcd.register("web", WEB, layout=layout, drain=0) as me,
+    ):
+        becomes(web, {WEB: False})
+        changes = web.changes()
+        me.update(weight=0)
+        assert changes.next_change(SOON).kind == "deleted", "and not changed to a stale one"
+        with pytest.raises(NoInstances):
+            web.pick()
+
+
+def test_it_starts_without_etcd_and_registers_later(
+    own_server: LocalMember, connect: Callable[..., Any]
+) -> None:
+    own_server.kill()
+    etcd = connect([own_server.endpoint], timeout=0.3)
+    with etcd.register("web", WEB, drain=0) as me:
+        assert not me.registered
+        assert wait_until(lambda: "connect" in me.trouble.lower())
+        own_server.start()
+        assert wait_until(lambda: me.registered, SOON)
+        assert me.trouble == ""
+
+
+def test_what_refuses_a_registration_is_raised(etcd: Any) -> None:
+    with pytest.raises(InvalidArgument, match="address"):
+        etcd.register("web", "nowhere").open()
+    for wrong in ({"ttl": 0}, {"drain": -1}, {"ready": "yes"}, {"check_interval": 0}):
+        with pytest.raises(InvalidArgument):
+            etcd.register("web", WEB, **wrong)
+    with pytest.raises(InvalidArgument, match="a name is needed"):
+        etcd.services("")
+    assert issubclass(PermissionDenied, Exception)
+
+
+@pytest.mark.parametrize("way", ["with", "signal"])
+def test_sigterm_takes_leave(way: str, server: LocalMember, direct: Client) -> None:
+    """go-chassis/go-chassis#710, apache/dubbo#2514: callers have time to notice."""
+    program = f"""
+        import signal, sys, time
+        from etcd_pinwheel import Client
+        etcd = Client({server.endpoint!r})
+        if {way!r} == "signal":
+            etcd.close_on_signal(drain=0.01)
+            etcd.register("web", {WEB!r}).open()
+            etcd.lock("door", ttl=60).open()
+            time.sleep(60)
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+        with etcd, etcd.register("web", {WEB!r}, drain=0.01):
+            time.sleep(60)
+    """
+    with direct.services("web") as web:
+        process = subprocess.Popen([sys.executable, "-c", textwrap.dedent(program)])
+        try:
+            becomes(web, {WEB: False})
+            if way == "signal":
+                assert wait_until(lambda: direct.count("door/", prefix=True) == 1)
+            os.kill(process.pid, signal.SIGTERM)
+            assert process.wait(SOON) == 143
+            becomes(web, {})
+            assert direct.count("door/", prefix=True) == 0
+        finally:
+            process.kill()
+            process.wait()

@@ -1,0 +1,364 @@
+"""The configuration centre with both clients; those that cite an issue are complaints of others."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from queue import SimpleQueue
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import Client, InvalidArgument, NotSent, SettingsError, put
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+
+
+@dataclass(frozen=True)
+class Db:
+    size: int = 5
+    password: str = ""
+
+
+@dataclass(frozen=True)
+class Settings:
+    db: Db = field(default_factory=Db)
+    name: str = "none"
+
+
+@dataclass(frozen=True)
+class Needed:
+    size: int
+
+
+def test_settings_follow_their_releases(etcd: Any, direct: Client) -> None:
+    releases = direct.releases("billing", Settings, env="prod")
+    releases.publish({"db": {"size": 7}}, author="ann", comment="first")
+    settings = etcd.settings("billing", Settings, env="prod")
+    seen: SimpleQueue[Any] = SimpleQueue()
+    settings.on_change("db.size")(seen.put)
+    settings.on_change("name")(lambda name: seen.put("never"))
+    with settings:
+        assert (settings.current, settings.source) == (Settings(Db(7)), "etcd")
+        before = settings.current
+        releases.publish({"db": {"size": 8}})
+        assert seen.get(timeout=SOON) == 8
+        assert settings.wait_for(lambda now: now.db.size == 8, timeout=SOON)
+        assert settings.releases == {"billing/prod": 2}
+        assert before.db.size == 7, "a snapshot does not change"
+    first = releases.history()[-1]
+    assert (first.author, first.comment, first.number) == ("ann", "first", 1)
+    with pytest.raises(InvalidArgument, match="opened once"):
+        settings.open()
+    assert settings.current.db.size == 8
+
+
+def test_environments_and_shared_settings(etcd: Any, direct: Client) -> None:
+    direct.releases("common").publish({"name": "shared", "log": "info"})
+    direct.releases("billing").publish({"name": "billing"})
+    direct.releases("common", env="prod").publish({"log": "warning"})
+    with etcd.settings("billing", env="prod", inherits="common") as settings:
+        assert (settings.current.name, settings.current.log) == ("billing", "warning")
+        direct.releases("common", env="prod").publish({"log": "error"})
+        settings.wait_for(lambda now: now.log == "error", timeout=SOON)
+
+
+def test_a_release_that_does_not_fit_is_not_published(etcd: Any, direct: Client) -> None:
+    releases = etcd.releases("billing", Settings, env="prod")
+    releases.publish({"db": {"size": 7}})
+    before = direct.get_prefix("settings/").revision
+    with pytest.raises(SettingsError, match=r"nothing was published.*db\.size"):
+        releases.publish({"db": {"size": "many"}})
+    with pytest.raises(SettingsError, match="in 'prod'"):
+        etcd.releases("billing", Settings).publish({"name": ["a"]})
+    with pytest.raises(InvalidArgument, match="a mapping is needed"):
+        releases.publish([1])
+    assert direct.get_prefix("settings/").revision == before
+    assert len(releases.history()) == 1, "and the history has no failures (alibaba/nacos#14482)"
+
+
+def test_a_bad_release_keeps_the_last_good_one(etcd: Any, direct: Client) -> None:
+    unchecked = direct.releases("billing", env="prod")
+    unchecked.publish({"db": {"size": 7}})
+    with etcd.settings("billing", Settings, env="prod") as settings:
+        unchecked.publish({"db": {"size": "many"}})
+        assert wait_until(lambda: "db.size" in settings.trouble, SOON)
+        assert settings.current.db.size == 7
+
+        def told() -> bool:
+            return any("db.size" in user.trouble for user in unchecked.users())
+
+        assert wait_until(told, SOON)
+        unchecked.publish({"db": {"size": 9}})
+        settings.wait_for(lambda now: now.db.size == 9, timeout=SOON)
+        assert settings.trouble == ""
+
+
+def test_rolling_back_keeps_everything(etcd: Any) -> None:
+    """alibaba/nacos#434, #2374: the configuration was lost."""
+    releases = etcd.releases("billing")
+    for size in (1, 2, 3):
+        releases.publish({"db": {"size": size}})
+    assert releases.rollback(1).number == 4
+    assert releases.current().values == {"db": {"size": 1}}
+    assert releases.current().comment == "back to release 1"
+    assert [each.number for each in releases.history(limit=3)] == [4, 3, 2]
+    (difference,) = releases.diff(1, 2)
+    assert (difference.path, difference.before, difference.after) == ("db.size", 1, 2)
+    with pytest.raises(SettingsError, match="no release 9"):
+        releases.rollback(9)
+
+
+def test_nobody_overwrites_a_change_unknowingly(etcd: Any) -> None:
+    releases = etcd.releases("billing")
+    releases.publish({"a": 1})
+    releases.publish({"a": 2}, based_on=1)
+    with pytest.raises(SettingsError, match="release 2 of billing/default is in force, not 1"):
+        releases.publish({"a": 3}, based_on=1)
+    for change in (
+        lambda: releases.start_trial({"a": 3}, based_on=1),
+        lambda: releases.rollback(1, based_on=1),
+        lambda: releases.promote(1, based_on=1),
+    ):
+        with pytest.raises(SettingsError, match="release 2 of billing/default is in force, not 1"):
+            change()
+    assert releases.current().values == {"a": 2}
+    releases.promote(1, based_on=2)
+    assert releases.current().values == {"a": 1}
+
+
+def test_releases_published_together_all_count(etcd: Any) -> None:
+    releases = etcd.releases("billing")
+    threads = [threading.Thread(target=releases.publish, args=({"a": n},)) for n in range(4)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert sorted(each.number for each in releases.history()) == [1, 2, 3, 4]
+
+
+def test_some_instances_try_a_release(etcd: Any, direct: Client) -> None:
+    """apolloconfig/apollo#849: addresses had to be known in advance."""
+    releases = direct.releases("billing")
+    releases.publish({"a": 1})
+    with (
+        etcd.settings("billing", instance="web-1", labels={"zone": "a"}) as first,
+        etcd.settings("billing", instance="web-2") as second,
+    ):
+        trial = releases.start_trial({"a": 2}, labels={"zone": "a"})
+        first.wait_for(lambda now: now.a == 2, timeout=SOON)
+        assert second.current.a == 1
+        assert [each.release for each in releases.trials()] == [trial.number]
+
+        def running() -> dict[str, int]:
+            return {user.instance: user.releases["billing/default"] for user in releases.users()}
+
+        assert wait_until(lambda: running() == {"web-1": 2, "web-2": 1}, SOON)
+        releases.widen_trial(trial.number, percent=100)
+        second.wait_for(lambda now: now.a == 2, timeout=SOON)
+        releases.end_trial(trial.number)
+        second.wait_for(lambda now: now.a == 1, timeout=SOON)
+        releases.promote(trial.number)
+        second.wait_for(lambda now: now.a == 2, timeout=SOON)
+        assert releases.trials() == ()
+    assert wait_until(lambda: releases.users() == ())
+
+
+def test_who_publishes_is_told_which_trials_end(etcd: Any) -> None:
+    releases = etcd.releases("billing")
+    releases.publish({"a": 1})
+    second = releases.start_trial({"a": 2}, labels={"n": "2"})
+    releases.promote(second.number)
+    third = releases.start_trial({"a": 4}, percent=10)
+    hotfix = releases.publish({"a": 5})
+    assert [(each.release, each.percent) for each in hotfix.ended_trials] == [(third.number, 10)]
+    assert releases.current() == hotfix
+    assert releases.rollback(1).ended_trials == ()
+
+
+def test_starting_while_etcd_is_down(
+    own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path
+) -> None:
+    """apolloconfig/apollo#5208: a fresh container could not start during an outage."""
+    etcd = connect([own_server.endpoint], timeout=0.5)
+    copy = tmp_path / "copy.json"
+    with Client([own_server.endpoint]) as other:
+        other.releases("billing").publish({"db": {"size": 7}})
+    with etcd.settings("billing", Settings, copy=copy):
+        assert copy.exists()
+    own_server.kill()
+    shipped = {"db": {"size": 1}, "name": "shipped"}
+    with (
+        etcd.settings("billing", Settings, copy=copy, defaults=shipped) as copied,
+        etcd.settings("billing", Settings, defaults=shipped) as fresh,
+    ):
+        assert (copied.source, copied.current) == ("copy", Settings(Db(7), "shipped"))
+        assert (fresh.source, fresh.current) == ("defaults", Settings(Db(1), "shipped"))
+        with pytest.raises(NotSent):
+            etcd.settings("billing", dict[str, int], defaults=shipped).open()
+        own_server.start()
+        for settings in (copied, fresh):
+            assert wait_until(lambda settings=settings: settings.source == "etcd", SOON)
+            assert settings.current.db.size == 7
+
+
+def test_a_copy_of_another_environment_is_not_used(
+    own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path, logged: Any
+) -> None:
+    etcd = connect([own_server.endpoint], timeout=0.5)
+    copy = tmp_path / "copy.json"
+    with Client([own_server.endpoint]) as other:
+        other.releases("billing").publish({"db": "test-db"})
+        for env in ("prod", "staging"):
+            other.releases("billing", env=env).publish({"db": f"{env}-db"})
+    for env in ("prod", "staging"):
+        with etcd.settings("billing", env=env, copy=copy):
+            pass
+    assert "that of billing/prod: use two files" in doubts(logged)[0]
+    own_server.kill()
+    etcd = connect([own_server.endpoint], timeout=0.5)  # the old client may still look connected
+    with pytest.raises(NotSent) as caught:
+        etcd.settings("billing", env="prod", copy=copy).open()
+    assert "cannot be used: it is of billing/staging" in caught.value.__notes__[0]
+    with etcd.settings("billing", env="staging", copy=copy) as settings:
+        assert (settings.source, settings.current.db) == ("copy", "staging-db")
+
+
+def test_a_copy_is_used_when_more_is_inherited_than_before(
+    own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path, logged: Any
+) -> None:
+    etcd = connect([own_server.endpoint], timeout=0.5)
+    copy = tmp_path / "copy.json"
+    with Client([own_server.endpoint]) as other:
+        other.releases("billing", env="prod").publish({"db": "prod-db"})
+    with etcd.settings("billing", env="prod", copy=copy):
+        pass
+    own_server.kill()
+    with etcd.settings("billing", env="prod", inherits=["common"], copy=copy) as settings:
+        assert (settings.source, settings.current.db) == ("copy", "prod-db")
+    assert "is used, but it has no settings of common/default, common/prod" in doubts(logged)[0]
+
+
+def test_a_copy_of_an_earlier_version_is_used_with_a_warning(
+    connect: Callable[..., Any], tmp_path: Path, logged: Any
+) -> None:
+    etcd = connect(["127.0.0.1:1"], timeout=0.3)
+    copy = tmp_path / "copy.json"
+    copy.write_text('{"billing/prod": {"release": 3, "values": {"db": "prod-db"}}}')
+    with etcd.settings("billing", env="prod", copy=copy) as settings:
+        assert (settings.source, settings.current.db) == ("copy", "prod-db")
+    assert "does not say whose it is" in doubts(logged)[0]
+    with pytest.raises(NotSent):
+        etcd.settings("billing", env="staging", copy=copy).open()
+
+
+def test_a_name_that_is_a_number_in_the_defaults_is_told(
+    etcd: Any, direct: Client, logged: Any
+) -> None:
+    direct.releases("billing").publish({"ports": {8080: "web"}})
+    with etcd.settings("billing", defaults={"ports": {8080: "admin"}}) as settings:
+        assert settings.current.ports["8080"] == "web"
+    (doubt,) = doubts(logged)
+    assert doubt.startswith("ports.8080 is there twice, as 8080 and as '8080': put it in quotes in")
+    with etcd.settings("billing", defaults={"ports": {"8080": "admin"}}) as settings:
+        assert dict(settings.current.ports) == {"8080": "web"}
+    assert doubts(logged) == [doubt]
+
+
+def test_a_misspelt_name_is_told(etcd: Any, direct: Client, logged: Any) -> None:
+    direct.releases("billing", env="prod").publish({"a": 1})
+    for app, env in (("billing", "prod"), ("biling", "prod"), ("billing", "production")):
+        with etcd.settings(app, env=env) as settings:
+            assert len(settings.current) == (env == "prod" and app == "billing")
+    with etcd.settings("biling", defaults={"a": 1}):
+        pass
+    with pytest.raises(SettingsError):
+        etcd.settings("bill", Needed).open()
+    assert [text.partition(": ")[0] for text in doubts(logged)] == [
+        "nothing is published for biling/default, biling/prod",
+        "nothing is published for billing/default, billing/production",
+        "nothing is published for bill/default",
+    ]
+
+
+def test_names_with_dots(etcd: Any, direct: Client, logged: Any) -> None:
+    """As Spring's users write nested settings. Releases that have such names stay as they are."""
+    direct.releases("billing").publish({"db": {"pool": 5}})
+    releases = etcd.releases("billing", env="prod")
+    for publish in (releases.publish, releases.start_trial):
+        with pytest.raises(SettingsError, match=r'"db\.pool" is one name with dots'):
+            publish({"db.pool": 20})
+    assert releases.history() == ()
+    etcd.releases("billing", dict, env="prod").publish({"db.pool": 20})
+    assert releases.rollback(1).values == {"db.pool": 20}
+    with etcd.settings("billing", env="prod") as settings:
+        assert (settings.current["db.pool"], settings.current.db.pool) == (20, 5)
+    assert doubts(logged)[0] == 'db.pool and "db.pool" are two settings: keep the nested one'
+    releases.publish({"db": {"pool": 20}})
+    assert [each.path for each in releases.diff(2, 3)] == ['"db.pool"', "db.pool"]
+
+
+def doubts(logged: Any) -> list[str]:
+    return [each["reason"] for each in logged if each["event"] == "settings_doubtful"]
+
+
+def test_a_missed_change_is_found_by_looking(
+    proxy: FaultProxy, direct: Client, connect: Callable[..., Any]
+) -> None:
+    """apolloconfig/apollo#5313: some clients stayed stale for hours."""
+    releases = direct.releases("billing")
+    releases.publish({"a": 1})
+    etcd = connect([proxy.endpoint])
+    settings = etcd.settings("billing", check_interval=0.1)
+    inner = getattr(settings, "_inner", settings)
+    inner._watch_loop.wake = lambda: None  # no change is ever told
+    with settings:
+        releases.publish({"a": 2})
+        settings.wait_for(lambda now: now.a == 2, timeout=SOON)
+
+
+def test_readers_never_see_half_a_change(etcd: Any, direct: Client) -> None:
+    """traefik/traefik#191, kelseyhightower/confd#593."""
+    releases = direct.releases("billing")
+    releases.publish({"a": 0, "b": {"c": 0}})
+    torn = []
+    settings = etcd.settings("billing")
+    settings.on_change()(lambda now: torn.append(now.a != now.b.c))
+    with settings:
+        for number in range(1, 20):
+            releases.publish({"a": number, "b": {"c": number}})
+        settings.wait_for(lambda now: now.a == 19, timeout=SOON)
+        assert wait_until(lambda: bool(torn), SOON)
+    assert not any(torn)
+
+
+def test_secrets_are_resolved_and_not_kept(
+    etcd: Any, direct: Client, work: Callable[[Any], Any], tmp_path: Path, logged: Any
+) -> None:
+    direct.releases("billing", Settings).publish({"db": {"password": "secret://vault/db"}})
+    known = {"vault/db": "hidden"}
+    copy = tmp_path / "copy.json"
+    with pytest.raises(SettingsError, match="give resolve="):
+        etcd.settings("billing", Settings).open()
+    with etcd.settings("billing", Settings, copy=copy, resolve=work(known.__getitem__)) as settings:
+        assert settings.current.db.password == "hidden"
+        direct.releases("billing").publish({"db": {"password": "secret://vault/other"}})
+        assert wait_until(lambda: "vault/other" in settings.trouble, SOON)
+        assert settings.current.db.password == "hidden"
+        assert "hidden" not in f"{settings!r} {copy.read_text()} {logged}"
+
+
+def test_a_damaged_store_is_told(etcd: Any, direct: Client) -> None:
+    direct.releases("billing").publish({"a": 1})
+    with etcd.settings("billing") as settings:
+        direct.txn().then(put("settings/billing/default/current", "no JSON")).commit()
+        assert wait_until(lambda: "pointer" in settings.trouble, SOON)
+        assert settings.current.a == 1
+    with pytest.raises(SettingsError):
+        etcd.settings("billing", dict[str, int], defaults={"a": "x"}).open()

@@ -1,0 +1,127 @@
+"""Elections on clusters of three, one of whose members is killed.
+
+The killed member is the one that serves the client's streams: for pinned policies, the pinned one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
+from tests.support.faults.staging import eventually
+from tests.support.real_etcds import ETCD
+
+pytestmark = pytest.mark.process
+
+Connect = Callable[..., Any]
+SOON = 40.0
+TTL = 20
+POLICIES = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
+
+
+def real_etcds() -> LocalCluster:
+    return LocalCluster("--unsafe-no-fsync", size=3, binary=ETCD)
+
+
+def in_this_process() -> LocalCluster:
+    return LocalCluster("--unsafe-no-fsync", size=3)
+
+
+@pytest.fixture(scope="module", params=[real_etcds, in_this_process])
+def clusters(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
+    """The cluster of one kind of server, started once."""
+    with request.param() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def cluster(clusters: LocalCluster) -> LocalCluster:
+    """The cluster, with all members running."""
+    clusters.start()
+    clusters.wait_for_leader()
+    return clusters
+
+
+def carrier(cluster: LocalCluster, client: Any) -> AnyMember:
+    """Return a member that serves the client's streams.
+
+    Just after a failover there may be none, until the client is connected to the next member.
+    """
+    found: list[AnyMember] = []
+
+    def carried() -> bool:
+        urls = [url for url, view in client.endpoints.items() if view.streams]
+        found[:] = [each for each in cluster if f"http://{each.endpoint}" in urls]
+        return bool(found)
+
+    eventually(carried, "a stream is open", lambda: client.endpoints)
+    return found[0]
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_the_queue_stays_the_same_when_a_member_dies(
+    policy: str, cluster: LocalCluster, connect: Connect, election: str
+) -> None:
+    """The leader still leads, the next candidate still waits, the observer misses nothing."""
+    settings = {"balancer": policy, "timeout": SOON, "reconnect_backoff_max": 0.5}
+    one, other, third = (connect(cluster.endpoints, **settings) for _ in range(3))
+    with third.election(election).observe() as leaders, ThreadPoolExecutor(1) as pool:
+        assert leaders.next_leader(SOON) is None
+        with one.election(election).campaign("first", ttl=TTL) as first:
+            assert leaders.next_leader(SOON).value == b"first"
+            waiting = pool.submit(other.election(election).campaign("second", ttl=TTL).open)
+            with third.watch(f"{election}/", prefix=True) as watch:
+                while third.count(f"{election}/", prefix=True) != 2:
+                    watch.next_event(SOON)
+            killed = carrier(cluster, third)
+            killed.kill()
+            cluster.wait_for_leader()
+            first.proclaim("still the first")
+            assert leaders.next_leader(SOON).value == b"still the first"
+            cluster.start()
+            cluster.wait_for_leader()
+            carrier(cluster, other).kill()
+            cluster.wait_for_leader()
+            assert not first.lost.is_set()
+            assert not waiting.done()
+            first.proclaim("the first to the end")
+        second = waiting.result(SOON)
+        assert second.fence > first.fence
+        seen = [leaders.next_leader(SOON).value for _ in range(2)]
+        assert seen == [b"the first to the end", b"second"]
+        second.resign()
+        assert leaders.next_leader(SOON) is None
+    assert one.count(f"{election}/", prefix=True) == 0
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_campaigns_go_on_while_members_die(
+    policy: str, cluster: LocalCluster, connect: Connect, election: str
+) -> None:
+    """Each leadership begins, is observed and ends, although answers are lost."""
+    settings = {"balancer": policy, "timeout": SOON, "reconnect_backoff_max": 0.5}
+    candidate = connect(cluster.endpoints, **settings)
+    observer = connect(cluster.endpoints, **settings)
+    fences = []
+    with observer.election(election).observe() as leaders, ThreadPoolExecutor(1) as pool:
+        assert leaders.next_leader(SOON) is None
+        for number in range(2):
+            killing = pool.submit(carrier(cluster, observer).kill)
+            with candidate.election(election).campaign(str(number), ttl=TTL) as leadership:
+                fences.append(leadership.fence)
+                assert leaders.next_leader(SOON).value == str(number).encode()
+            assert leaders.next_leader(SOON) is None
+            killing.result(SOON)
+            cluster.start()
+            cluster.wait_for_leader()
+    assert fences == sorted(set(fences))
+
+
+@pytest.fixture
+def election(request: pytest.FixtureRequest) -> str:
+    """The name of this test's own election."""
+    return f"job {request.node.name}"

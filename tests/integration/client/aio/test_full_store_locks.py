@@ -1,0 +1,39 @@
+"""Locks can be released in a store that is full."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from itertools import count
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import NoSpace
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.plugins.servers import BINARIES, QUICK
+
+pytestmark = pytest.mark.process
+
+QUOTA = "--quota-backend-bytes=2000000"
+
+
+def fill(etcd: Any) -> None:
+    """Write until that is refused: the quota is checked against the size at the last commit."""
+    for number in count():
+        etcd.put(f"large/{number}", b"x" * 50_000)
+
+
+def test_a_lock_in_a_full_store_is_released(make: str, connect: Callable[..., Any]) -> None:
+    """etcd before 3.5.7 then refuses every transaction, but no plain deletion."""
+    with LocalMember(QUICK, QUOTA, binary=BINARIES[make]) as member:
+        etcd = connect([member.endpoint], timeout=30)
+        lease = etcd.lease(ttl=60).open()
+        with etcd.lock("job", lease=getattr(lease, "_inner", lease)):
+            with pytest.raises(NoSpace):
+                fill(etcd)
+            assert etcd.maintenance.alarms()
+            assert etcd.count("job/", prefix=True) == 1
+        assert etcd.count("job/", prefix=True) == 0
+        with pytest.raises(NoSpace):
+            etcd.lock("job", lease=getattr(lease, "_inner", lease)).open()
+        assert etcd.count("job/", prefix=True) == 0

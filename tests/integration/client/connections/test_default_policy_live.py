@@ -1,0 +1,96 @@
+"""Clients that were told of no policy, before three real etcds, one of which is struck."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import grpc
+import pytest
+
+from etcd_pinwheel.protos.etcdserverpb import CORRUPT, NOSPACE, AlarmRequest
+from etcd_pinwheel.protos.rpcs import MAINTENANCE_ALARM
+from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
+from tests.support.plugins.servers import QUICK
+from tests.support.real_etcds import ETCD
+
+pytestmark = pytest.mark.process
+
+Connect = Callable[..., Any]
+SETTLED_SECONDS = 30.0
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[LocalCluster]:
+    with LocalCluster(QUICK, binary=ETCD) as made:
+        yield made
+
+
+def wait_until(true: Callable[[], bool], what: str) -> None:
+    deadline = time.monotonic() + SETTLED_SECONDS
+    while not true():
+        assert time.monotonic() < deadline, f"not in time: {what}"
+        time.sleep(0.01)
+
+
+def connected(connect: Connect, cluster: LocalCluster, **settings: Any) -> Any:
+    client = connect(cluster.endpoints, **settings)
+    client.put("k", "v")
+    wait_until(lambda: all(view.standing.eligible for view in client.endpoints.values()), "serve")
+    return client
+
+
+def follower(cluster: LocalCluster) -> AnyMember:
+    leader = cluster.wait_for_leader()
+    return next(member for member in cluster if member is not leader)
+
+
+def test_no_read_is_lost_to_a_member_that_hangs(cluster: LocalCluster, connect: Connect) -> None:
+    client = connected(connect, cluster)
+    struck = follower(cluster)
+    url = f"http://{struck.endpoint}"
+    struck.pause()
+    try:
+        for _ in range(12):
+            assert client.get("k").value == b"v"
+    finally:
+        struck.resume()
+    wait_until(lambda: client.get("k") and client.endpoints[url].standing.eligible, "back")
+
+
+def test_the_load_is_even_again_after_a_restart(cluster: LocalCluster, connect: Connect) -> None:
+    client = connected(connect, cluster)
+    struck = follower(cluster)
+    url = f"http://{struck.endpoint}"
+    struck.kill()
+    for _ in range(20):
+        assert client.get("k").value == b"v"
+    struck.restart()
+
+    def has_its_share() -> bool:
+        before = client.endpoints[url].calls
+        for _ in range(150):
+            client.get("k")
+        return bool(30 <= client.endpoints[url].calls - before <= 75)
+
+    wait_until(has_its_share, "a third of the calls")
+
+
+def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect) -> None:
+    """All members report the alarm, and one about space, which ejects no member."""
+    struck, other = follower(cluster), cluster.wait_for_leader()
+    url = f"http://{struck.endpoint}"
+    client = connected(connect, cluster, balancer_options={"probe_interval": 0.05})
+    ids = {each: client.maintenance.status(each.endpoint).header.member_id for each in cluster}
+    with grpc.insecure_channel(other.endpoint) as channel:
+        alarm = channel.unary_unary(
+            MAINTENANCE_ALARM.path, MAINTENANCE_ALARM.request.SerializeToString
+        )
+        for member, kind in ((other, NOSPACE), (struck, CORRUPT)):
+            alarm(AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=ids[member], alarm=kind))
+    wait_until(lambda: client.endpoints[url].standing.reason == "corrupt", "the corrupt one is out")
+    for view in client.endpoints.values():
+        assert view.standing.eligible is (view.url != url)
+    assert len(client.maintenance.disarm()) == 2
+    wait_until(lambda: client.endpoints[url].standing.eligible, "back")

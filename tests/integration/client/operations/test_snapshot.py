@@ -1,0 +1,139 @@
+"""Snapshots of real servers are complete and verified, or leave no file."""
+
+from __future__ import annotations
+
+import os
+import stat
+import subprocess
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import (
+    CallError,
+    Client,
+    ConnectionLost,
+    InvalidArgument,
+    NotSent,
+    TimedOut,
+)
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.client.forged_snapshots import Connect, signed
+from tests.support.real_etcds import ETCDUTL, since
+
+# Over the wire
+
+
+@pytest.fixture
+def filled(own_server: LocalMember) -> LocalMember:
+    """A member with a few megabytes of data."""
+    with Client([own_server.endpoint]) as client:
+        for number in range(40):
+            client.put(f"s/{number}", os.urandom(200_000))
+    return own_server
+
+
+@pytest.mark.process
+def test_saving_a_snapshot(filled: LocalMember, connect: Connect, tmp_path: Path) -> None:
+    told: list[tuple[int, int]] = []
+    path = tmp_path / "s.db"
+    client = connect([filled.endpoint], timeout=1.0)
+
+    def progress(received: int, remaining: int) -> None:
+        told.append((received, remaining))
+
+    snapshot = client.maintenance.snapshot(path, progress=progress)
+    data = path.read_bytes()
+    assert os.listdir(tmp_path) == ["s.db"]
+    assert stat.S_IMODE(path.stat().st_mode) == 0o600
+    assert (len(data), data[-32:]) == (snapshot.size_bytes, snapshot.sha256)
+    assert signed(data[:-32]) == data
+    assert len(data) % 512 == 32
+    assert told[-1] == (len(data), 0)
+    assert [received for received, _ in told] == sorted({received for received, _ in told})
+    named = client.maintenance.snapshot(path, endpoint=filled.endpoint)
+    assert named.size_bytes % 512 == 32
+    assert sum(map(len, client.maintenance.snapshot_chunks())) % 512 == 32
+
+
+@pytest.mark.process
+@since("3.5")  # the first release with etcdutl
+@pytest.mark.parametrize("make", ["etcd"])
+def test_etcdutl_accepts_the_file(filled: LocalMember, connect: Connect, tmp_path: Path) -> None:
+    path = tmp_path / "s.db"
+    connect([filled.endpoint]).maintenance.snapshot(path)
+    command = [ETCDUTL, "snapshot", "restore", path, "--data-dir", tmp_path / "restored"]
+    subprocess.run(command, check=True, capture_output=True, timeout=60)
+
+
+@pytest.mark.process
+def test_a_stream_that_breaks_leaves_no_file(
+    filled: LocalMember, connect: Connect, tmp_path: Path
+) -> None:
+    with FaultProxy(filled.endpoint) as proxy:
+        client = connect([proxy.endpoint], timeout=1.0)
+        with pytest.raises(ConnectionLost):
+            client.maintenance.snapshot(tmp_path / "s.db", progress=lambda *_: proxy.cut())
+        assert os.listdir(tmp_path) == []
+        with pytest.raises(TimedOut):
+            client.maintenance.snapshot(
+                tmp_path / "s.db", progress=lambda *_: proxy.stall(), timeout=1.0
+            )
+        assert os.listdir(tmp_path) == []
+
+
+@pytest.mark.process
+def test_another_endpoint_is_tried_before_the_first_byte(
+    server: LocalMember, connect: Connect, tmp_path: Path
+) -> None:
+    client = connect(["127.0.0.1:1", server.endpoint])
+    for _ in range(4):
+        client.maintenance.snapshot(tmp_path / "s.db")
+    with pytest.raises(NotSent):
+        client.maintenance.snapshot(tmp_path / "t.db", endpoint="127.0.0.1:1")
+    with pytest.raises(InvalidArgument, match="not among"):
+        client.maintenance.snapshot(tmp_path / "t.db", endpoint="127.0.0.1:2")
+    assert os.listdir(tmp_path) == ["s.db"]
+
+
+@pytest.mark.process
+def test_wrong_paths_raise_invalid_argument(etcd: Any, tmp_path: Path) -> None:
+    with pytest.raises(FileNotFoundError, match="nowhere"):
+        etcd.maintenance.snapshot(tmp_path / "nowhere" / "s.db")
+    (tmp_path / "taken").mkdir()
+    with pytest.raises(IsADirectoryError):
+        etcd.maintenance.snapshot(tmp_path / "taken")
+    assert os.listdir(tmp_path) == ["taken"]
+
+
+def test_a_refusal_before_the_first_byte_is_retried(
+    forge: Callable[..., Any], tmp_path: Path
+) -> None:
+    good = signed(b"d" * 1024)
+    forge(good, refusals=3).maintenance.snapshot(tmp_path / "s.db")
+    with pytest.raises(CallError, match="no leader"):
+        # The last attempt still has to be refused in time on a busy machine
+        forge(good, refusals=10**6, timeout=5.0).maintenance.snapshot(tmp_path / "t.db")
+    assert os.listdir(tmp_path) == ["s.db"]
+
+
+@pytest.mark.process
+def test_no_timer_thread_outlives_a_snapshot(server, monkeypatch):
+    timers = []
+
+    class SlowToExit(threading.Timer):
+        def run(self):
+            timers.append(self)
+            super().run()
+            time.sleep(0.3)  # like a thread that a busy machine does not schedule
+
+    monkeypatch.setattr(threading, "Timer", SlowToExit)
+    with Client(server.endpoint) as etcd:
+        chunks = etcd.maintenance.snapshot_chunks()
+        assert next(chunks)
+        assert [timer.is_alive() for timer in timers] == [False]
+        chunks.close()

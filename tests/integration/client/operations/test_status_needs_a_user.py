@@ -1,0 +1,101 @@
+"""Clients of an etcd that needs a token for Status, as the newest releases do."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import Unauthenticated
+from tests.support.secured.etcds import ALICE, Secured, secured, wait_until
+from tests.support.secured.newer_status import GuardedStatus, counted, guarded_status
+
+pytestmark = pytest.mark.process
+
+Connect = Callable[..., Any]
+PROBED_OFTEN = {
+    "balancer": "health_aware",
+    "balancer_options": {"probe_interval": 0.05, "reprobe_first": 0.05},
+}
+NOBODY = "etcdserver: user name is empty"
+FORGOTTEN = "etcdserver: invalid auth token"
+NOT_ROOT = "etcdserver: permission denied"
+
+
+@pytest.fixture(scope="module")
+def etcd() -> Iterator[Secured]:
+    with secured() as etcd:
+        yield etcd
+
+
+@pytest.fixture(params=[False, True], ids=["for known users", "for root alone"])
+def for_root_alone(request: pytest.FixtureRequest) -> bool:
+    return bool(request.param)
+
+
+@pytest.fixture
+def fronts(etcd: Secured, for_root_alone: bool) -> Iterator[dict[str, GuardedStatus]]:
+    """Two fake members."""
+    with ExitStack() as stack:
+        enter = stack.enter_context
+        yield dict(
+            enter(guarded_status(etcd.endpoints[0], for_root_alone=for_root_alone))
+            for _ in range(2)
+        )
+
+
+def assert_nobody_left(client: Any) -> None:
+    for view in client.endpoints.values():
+        assert view.standing.eligible, view
+        assert view.standing.ejections == 0, view
+        assert view.health is None or view.health.serving
+
+
+def test_probes_carry_the_token(
+    fronts: dict[str, GuardedStatus], connect: Connect, for_root_alone: bool
+) -> None:
+    told = counted(list(fronts.values()))
+    alice = connect([*fronts], **PROBED_OFTEN, **ALICE)
+    with alice.watch("a", prefix=True) as watch:
+        seen = told(NOT_ROOT if for_root_alone else "")
+        wait_until(lambda: told(NOT_ROOT if for_root_alone else "") > seen + 6, "probes")
+        assert told(FORGOTTEN) == 0
+        assert_nobody_left(alice)
+        alice.put("a", "here")
+        assert watch.next_event(10.0).value == b"here"
+
+
+def test_an_expired_token_takes_no_endpoint_out_of_rotation(
+    etcd: Secured, fronts: dict[str, GuardedStatus], connect: Connect
+) -> None:
+    told = counted(list(fronts.values()))
+    alice = connect([*fronts], **PROBED_OFTEN, **ALICE)
+    alice.put("a", "")
+    etcd.outdate_tokens()
+    wait_until(lambda: told(FORGOTTEN) > 6, "probes with the old token")
+    assert_nobody_left(alice)
+    alice.put("a", "")
+
+
+def test_a_client_without_a_user_keeps_its_endpoints(
+    fronts: dict[str, GuardedStatus], connect: Connect
+) -> None:
+    told = counted(list(fronts.values()))
+    nobody = connect([*fronts], **PROBED_OFTEN)
+    with pytest.raises(Unauthenticated):
+        nobody.get("a")
+    wait_until(lambda: told(NOBODY) > 6, "probes without a token")
+    assert_nobody_left(nobody)
+
+
+def test_a_refused_status_call_is_repeated_with_a_token(
+    etcd: Secured, fronts: dict[str, GuardedStatus], connect: Connect, for_root_alone: bool
+) -> None:
+    """``maintenance.status`` does not wait for a token, and may be refused without one."""
+    root = connect([*fronts], username="root", password="root's")
+    for endpoint in fronts:
+        assert root.maintenance.status(endpoint).leader
+    etcd.ctl("user", "passwd", "root", "--interactive=false", stdin="root's")
+    assert root.maintenance.status().leader

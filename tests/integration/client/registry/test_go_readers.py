@@ -1,0 +1,80 @@
+"""What Go programs with etcd's own packages find, and share with this client.
+
+They need Go and etcd's packages for it, as Debian's golang-go and golang-etcd-server-dev have them.
+"""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import grpc
+import pytest
+from grpc_health.v1 import health, health_pb2_grpc
+
+from etcd_pinwheel import Client, WaitTimedOut
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.go_programs import built, needs_etcd_for_go
+from tests.support.waiting import wait_until
+
+SOON = 30.0
+
+pytestmark = [
+    pytest.mark.process,
+    needs_etcd_for_go,
+]
+
+
+@pytest.fixture(scope="module")
+def reader(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return built("reader", tmp_path_factory.mktemp("go"))
+
+
+@pytest.fixture
+def go(reader: Path, server: LocalMember) -> Callable[..., subprocess.Popen[str]]:
+    def start(*arguments: str) -> subprocess.Popen[str]:
+        what, name = arguments
+        command = [str(reader), what, server.endpoint, name]
+        pipe = subprocess.PIPE
+        return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
+
+    return start
+
+
+def test_go_s_grpc_finds_registered_services(go: Any, direct: Client) -> None:
+    served = grpc.server(ThreadPoolExecutor(2))
+    health_pb2_grpc.add_HealthServicer_to_server(health.HealthServicer(), served)
+    address = f"127.0.0.1:{served.add_insecure_port('127.0.0.1:0')}"
+    served.start()
+    with direct.register("health", address, metadata={"zone": "a"}, drain=0):
+        assert go("list", "services/health").communicate(timeout=SOON) == (f"[{address}]\n", "")
+        expected = f"SERVING at {address}\n"
+        assert go("call", "services/health").communicate(timeout=SOON) == (expected, "")
+    assert go("list", "services/health").communicate(timeout=SOON) == ("[]\n", "")
+    served.stop(None).wait()
+
+
+def test_barriers_are_shared(go: Any, direct: Client) -> None:
+    barrier = direct.barrier("b")
+    barrier.hold()
+    waiting = go("barrier", "b")
+    with pytest.raises(subprocess.TimeoutExpired):
+        waiting.communicate(timeout=1)
+    barrier.release()
+    assert waiting.communicate(timeout=SOON)[0] == "open\n"
+
+
+def test_shared_locks_keep_go_s_mutex_out(go: Any, direct: Client) -> None:
+    with direct.lock("door", ttl=60, shared=True) as lock:
+        waiting = go("lock", "door")
+        assert wait_until(lambda: direct.count("door/", prefix=True) == 2, SOON)
+        assert direct.lock("door", ttl=60).holder().key == lock.key
+    assert waiting.stdout.readline() == "locked\n"
+    with pytest.raises(WaitTimedOut):
+        direct.lock("door", ttl=60, shared=True, timeout=0.2).open()
+    assert waiting.communicate("done\n", timeout=SOON)[1] == ""
+    with direct.lock("door", ttl=60, shared=True, timeout=SOON):
+        pass

@@ -1,0 +1,247 @@
+"""Signal handlers that interrupt calls to real servers."""
+
+from __future__ import annotations
+
+import os
+import random
+import signal
+import subprocess
+import sys
+import textwrap
+import time
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import Client, EventType
+from etcd_pinwheel.client.sync.drivers.jobs import Helpers
+from etcd_pinwheel.client.sync.election import LeaderWatch
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
+from tests.support.plugins.skips import not_applicable
+
+RESULTS = """
+    import random, signal, sys
+    from etcd_pinwheel.client.sync.drivers.interrupts import undone_by
+
+    class TimeLimit(Exception): ...
+    def limit(*_): raise TimeLimit
+    signal.signal(signal.SIGALRM, limit)
+
+    class Numbers:
+        next = 0
+        def take_back(self, number): self.next = number
+        @undone_by(take_back)
+        def take(self):
+            self.next += 1
+            return self.next - 1
+
+    pauses, numbers, taken = random.Random(int(sys.argv[1])), Numbers(), []
+    for _ in range(1000):
+        try:
+            signal.setitimer(signal.ITIMER_REAL, pauses.uniform(0.0001, 0.0005))
+            while True:
+                taken += [numbers.take()]
+        except TimeLimit:
+            pass
+    print(taken == list(range(len(taken))), len(taken) > 0, flush=True)
+"""
+
+
+@pytest.mark.process
+def test_no_result_is_lost_on_the_way_to_its_caller() -> None:
+    """Wherever a signal comes. It was lost at one signal of 15 when Python ran handlers there."""
+    seed = random.randrange(2**32)
+    print("seed", seed)
+    program = [sys.executable, "-c", textwrap.dedent(RESULTS), str(seed)]
+    done = subprocess.run(program, capture_output=True, text=True, timeout=90, check=False)
+    assert done.stdout == "True True\n", done.stderr
+
+
+# In programs
+
+FORK = """
+    import os, signal, sys, threading
+    from etcd_pinwheel.client.sync.drivers.interrupts import shielded
+
+    def handler():
+        return signal.getsignal(signal.SIGINT)
+
+    def fork():
+        child = os.fork()
+        if not child:
+            is_main = shielded(handler)() is not signal.default_int_handler
+            os._exit(0 if is_main and handler() is signal.default_int_handler else 7)
+        print("child", os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+
+    def fork_meanwhile():
+        thread = threading.Thread(target=fork)
+        thread.start()
+        thread.join()
+
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    shielded(fork_meanwhile)()
+"""
+
+
+@pytest.mark.process
+@not_applicable(not hasattr(os, "fork"), "no fork here")
+def test_the_thread_that_forks_is_the_main_one_of_the_child() -> None:
+    program = [sys.executable, "-c", textwrap.dedent(FORK)]
+    done = subprocess.run(program, capture_output=True, text=True, timeout=SOON, check=False)
+    assert done.stdout == "child 0\n", done.stderr
+
+
+EXITS = """
+    import signal, sys, threading
+    from etcd_pinwheel import Client
+    if sys.argv[2] == "SIGTERM":
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
+    with Client([sys.argv[1]]) as client, client.watch("w"):
+        def call():
+            while True:
+                client.put("w", "x")
+        threading.Thread(target=call, daemon=True).start()
+        print("calling", flush=True)
+        try:
+            while True:
+                client.get("w")
+        except KeyboardInterrupt:
+            sys.exit(7)
+"""
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
+def test_a_program_ends_at_once(own_server: LocalMember, name: str) -> None:
+    """In one of three programs like this, grpc's lock stayed taken and closing never ended."""
+    seed = random.randrange(2**32)
+    print("seed", seed)
+    pauses = random.Random(seed)
+    for _ in range(3):
+        program = [sys.executable, "-c", textwrap.dedent(EXITS), own_server.endpoint, name]
+        with subprocess.Popen(program, stdout=subprocess.PIPE, text=True) as calling:
+            try:
+                assert calling.stdout is not None
+                assert calling.stdout.readline() == "calling\n"
+                time.sleep(pauses.uniform(0.1, 0.3))  # to strike anywhere in a call
+                calling.send_signal(signal.Signals[name])
+                assert calling.wait(SOON) == 7
+            finally:
+                calling.kill()
+
+
+LIMITS = """
+    import random, signal, sys, threading
+    from etcd_pinwheel import Client
+
+    class TimeLimit(Exception): ...
+    def limit(*_): raise TimeLimit
+    signal.signal(signal.SIGALRM, limit)
+    pauses = random.Random(int(sys.argv[2]))
+
+    with Client([sys.argv[1]], timeout=20) as client:
+        revision = client.put("n", "0").revision
+        with client.watch("n", start_revision=revision) as watch:
+            def count():
+                for number in range(1, 300):
+                    client.put("n", str(number))
+            counting = threading.Thread(target=count, daemon=True)
+            counting.start()
+            seen, limits = [], 0
+            while len(seen) < 300:
+                try:
+                    # Ever longer, so that calls are also answered where that takes long
+                    longest = 0.002 + limits / 1000
+                    signal.setitimer(signal.ITIMER_REAL, pauses.uniform(0.001, longest))
+                    while len(seen) < 300:
+                        client.get("n")
+                        # Python runs no handler between the event's return and its being kept
+                        seen += [watch.next_event(timeout=20)]
+                except TimeLimit:
+                    limits += 1
+            signal.setitimer(signal.ITIMER_REAL, 0)
+            counting.join()
+    print([int(event.value) for event in seen] == list(range(300)), limits > 0, flush=True)
+"""
+
+
+@pytest.mark.process
+def test_time_limits_lose_no_event_and_hold_up_no_other_thread(own_server: LocalMember) -> None:
+    seed = random.randrange(2**32)
+    print("seed", seed)
+    program = [sys.executable, "-c", textwrap.dedent(LIMITS), own_server.endpoint, str(seed)]
+    done = subprocess.run(program, capture_output=True, text=True, timeout=90, check=False)
+    assert done.stdout == "True True\n", done.stderr
+
+
+@pytest.mark.process
+def test_a_leader_that_nobody_has_received_is_told_again(
+    own_server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    on_alarm(reach_limit)
+    limits = [alarm]
+    with Client([own_server.endpoint]) as client, client.election("job").observe() as leaders:
+
+        def leader(leaders: Any) -> None:
+            if limits:
+                limits.pop()()
+
+        monkeypatch.setattr(LeaderWatch, "leader", property(leader))
+        with pytest.raises(TimeLimit):
+            leaders.next_leader(SOON)
+        assert leaders.next_leader(SOON) is None
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("kind", ["lease", "lock"])
+def test_a_signal_before_anything_is_released_does_not_prevent_that(
+    own_server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
+    on_alarm(reach_limit)
+    limits, take = [alarm], Helpers.take
+
+    def take_later(helpers: Helpers, job: Any) -> None:
+        if limits:
+            limits.pop()()
+        take(helpers, job)
+
+    with Client([own_server.endpoint]) as client, client.watch("door/", prefix=True) as watch:
+        held: Any = client.lock("door", ttl=60) if kind == "lock" else client.lease(60)
+        held.open()
+        if kind == "lease":
+            client.put("door/1", "x", lease=held)
+        monkeypatch.setattr(Helpers, "take", take_later)
+        with pytest.raises(TimeLimit):
+            held.__exit__(None, None, None)
+        told = [watch.next_event(SOON) for _ in range(2)]
+        assert [each.type for each in told if each] == [EventType.PUT, EventType.DELETE]
+
+
+BEATS = """
+    import random, signal, sys
+    from etcd_pinwheel import Client
+
+    pauses, beats = random.Random(int(sys.argv[2])), 0
+    def beat(*_):
+        global beats
+        client.put("beat", "1")
+        beats += 1
+    signal.signal(signal.SIGALRM, beat)
+    with Client([sys.argv[1]], timeout=20) as client:
+        while beats < 300:
+            before = beats  # read first: the signal may come at once
+            signal.setitimer(signal.ITIMER_REAL, pauses.uniform(0.0005, 0.003))
+            while beats == before:
+                client.get("a")
+        print(client.get("beat").version, flush=True)
+"""
+
+
+@pytest.mark.process
+def test_a_signal_handler_may_call_the_client(own_server: LocalMember) -> None:
+    seed = random.randrange(2**32)
+    print("seed", seed)
+    program = [sys.executable, "-c", textwrap.dedent(BEATS), own_server.endpoint, str(seed)]
+    done = subprocess.run(program, capture_output=True, text=True, timeout=90, check=False)
+    assert done.stdout == "300\n", done.stderr

@@ -1,0 +1,131 @@
+"""uWSGI, which imports a program once, forks it in C, and runs threads only if it is told to."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import Client
+from etcd_pinwheel.client.sync.drivers.uwsgi import runs_threads
+from etcd_pinwheel.server_stub.local import LocalMember
+from etcd_pinwheel.server_stub.local.ports import ReservedPorts
+from tests.support.client.web import answer_of
+from tests.support.paths import ROOT
+from tests.support.plugins.skips import skip_as_not_applicable
+from tests.support.waiting import wait_until
+
+PAGE = ROOT / "docs" / "client" / "web-servers.md"
+UWSGI = Path(sys.executable).with_name("uwsgi")
+SOON = 60.0
+
+pytestmark = pytest.mark.usefixtures("own_transport")
+
+
+@pytest.mark.parametrize(
+    ("options", "runs"),
+    [
+        ({"processes": b"4"}, False),
+        ({"enable-threads": True}, True),
+        ({b"enable-threads": b"true"}, True),
+        ({"enable-threads": b"false"}, False),
+        ({"threads": b"4"}, True),
+        ({"threads": [b"2", b"4"]}, True),
+        ({"gevent": b"100"}, True),
+    ],
+)
+def test_options_that_let_threads_run(options: dict[Any, Any], runs: bool) -> None:
+    assert runs_threads(options) == runs
+
+
+PAGES = """
+import os
+from etcd_pinwheel import Client
+
+etcd = Client(os.environ["ETCD_PINWHEEL_ENDPOINTS"])
+for number in range(16):
+    etcd.put(f"pages/{number}", f"{number}")
+
+def application(environ, start_response):
+    start_response("200 OK", [])
+    return [etcd.get("pages" + environ["PATH_INFO"]).value]
+"""
+
+HOLDS_A_LEASE = f"""
+from uwsgidecorators import postfork
+{PAGES}
+postfork(lambda: etcd.lease(ttl=60).open())
+"""
+
+
+@contextmanager
+def serving(program: str, server: LocalMember, folder: Path, *options: str) -> Iterator[str]:
+    """Run a program under uWSGI; yield its address."""
+    if not UWSGI.exists():
+        skip_as_not_applicable("pyuwsgi has no wheel for this Python")
+    (folder / "served.py").write_text(program)
+    ports = ReservedPorts(1)
+    address = f"127.0.0.1:{ports.numbers[0]}"
+    ports.release()
+    command = [UWSGI, f"--http-socket={address}", "--master", "--die-on-term"]
+    with (
+        (folder / "log").open("w") as log,
+        subprocess.Popen(
+            [*command, "--wsgi-file=served.py", *options],
+            cwd=folder,
+            env={**os.environ, "ETCD_PINWHEEL_ENDPOINTS": server.endpoint},
+            stdout=log,
+            stderr=log,
+        ) as uwsgi,
+    ):
+        try:
+            assert wait_until(lambda: answer_of(f"{address}/0") is not None, SOON)
+            yield address
+        finally:
+            uwsgi.terminate()
+            uwsgi.wait(SOON)
+
+
+@pytest.mark.process
+def test_workers_get_their_own_answers(server: LocalMember, tmp_path: Path) -> None:
+    with (
+        serving(PAGES, server, tmp_path, "--processes=4") as address,
+        ThreadPoolExecutor(16) as browsers,
+    ):
+        answers = browsers.map(lambda number: answer_of(f"{address}/{number}"), range(16))
+        assert list(answers) == [f"{number}" for number in range(16)]
+
+
+@pytest.mark.process
+def test_it_warns_that_leases_will_expire(server: LocalMember, tmp_path: Path) -> None:
+    with serving(HOLDS_A_LEASE, server, tmp_path):
+        pass
+    assert "Start it with --enable-threads" in (tmp_path / "log").read_text()
+    with serving(HOLDS_A_LEASE, server, tmp_path, "--enable-threads"):
+        pass
+    assert "threads_stand_still" not in (tmp_path / "log").read_text()
+
+
+@pytest.mark.process
+def test_the_page_shows_how_to_register(server: LocalMember, tmp_path: Path) -> None:
+    ((program,), (options,)) = (
+        re.findall(rf"```{kind}\n(.*?)```", PAGE.read_text(), re.DOTALL)
+        for kind in ("python\n# uwsgi_app.py", "ini\n\\[uwsgi\\]")
+    )
+    given = [f"--{name}" for name in re.findall(r"^(\S*thread\S*) = true$", options, re.MULTILINE)]
+    with Client([server.endpoint]) as client:
+        client.put("colour", "0")
+        with (
+            serving(program, server, tmp_path, *given),
+            client.services("billing") as instances,
+        ):
+            assert instances.wait_for(len, timeout=SOON)
+        assert client.count("services/billing/", prefix=True) == 0

@@ -1,0 +1,169 @@
+"""Tracing wraps grpc's channels and calls: everything works as it does without.
+
+Each kind is switched on for a whole process, so these are programs of their own.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+import textwrap
+import time
+from pathlib import Path
+
+import pytest
+
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.plugins.skips import not_applicable
+
+pytestmark = pytest.mark.process
+
+SOON = 60.0
+
+SWITCH_ON = {
+    "nothing": "",
+    "opentelemetry": """
+from opentelemetry.instrumentation import grpc
+grpc.GrpcInstrumentorClient().instrument()
+grpc.GrpcAioInstrumentorClient().instrument()
+""",
+    "sentry": """
+import sentry_sdk
+from sentry_sdk.integrations.grpc import GRPCIntegration
+sentry_sdk.init(integrations=[GRPCIntegration()])
+""",
+    "the client's own": """
+import os
+from opentelemetry import trace
+from opentelemetry.sdk.trace import TracerProvider
+trace.set_tracer_provider(TracerProvider())
+os.environ |= {"ETCD_PINWHEEL_METRICS": "true", "ETCD_PINWHEEL_TRACING": "true"}
+""",
+}
+
+BLOCKING = """
+import os, sys, threading
+from etcd_pinwheel import Client
+
+before = set(threading.enumerate())
+with Client(sys.argv[1]) as client:
+    client.put("a", "b")
+    child = os.fork()
+    if not child:
+        with Client(sys.argv[1]) as own:
+            os._exit(7 if own.get("a").value == b"b" else 8)
+    print("child", os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+    with client.watch("a") as watch, client.lease(10) as lease:
+        client.put("a", "c", lease=lease)
+        print("event", watch.next_event(timeout=20).value)
+    print("snapshot", client.maintenance.snapshot(sys.argv[2]).size_bytes > 0)
+    print("chunk", len(next(client.maintenance.snapshot_chunks())) > 0)
+print("left", set(threading.enumerate()) - before)
+"""
+
+AWAITED = """
+import asyncio, sys
+from etcd_pinwheel import AsyncClient
+
+async def main():
+    async with AsyncClient(sys.argv[1]) as client:
+        await client.put("a", "b")
+        async with client.watch("a") as watch, client.lease(10) as lease:
+            await client.put("a", "c", lease=lease)
+            print("event", (await watch.next_event(timeout=20)).value)
+        print("snapshot", (await client.maintenance.snapshot(sys.argv[2])).size_bytes > 0)
+    print("left", asyncio.all_tasks() - {asyncio.current_task()})
+
+asyncio.run(main())
+"""
+
+
+def run(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+    quiet = "ignore:This process"  # is multi-threaded: Python 3.12 and later warn of its fork
+    command = [sys.executable, "-W", quiet, "-c", program, *arguments]
+    return subprocess.run(command, capture_output=True, text=True, timeout=SOON, check=False)
+
+
+@pytest.mark.parametrize("tracing", ["opentelemetry", "sentry", "the client's own"])
+def test_a_client_works_forks_and_closes(server: LocalMember, tracing: str, tmp_path: Path) -> None:
+    done = run(SWITCH_ON[tracing] + BLOCKING, server.endpoint, str(tmp_path / "backup.db"))
+    said = ["child 7", "event b'c'", "snapshot True", "chunk True", "left set()"]
+    assert done.stdout.splitlines() == said, done.stderr
+    assert done.stderr == ""
+
+
+@pytest.mark.parametrize("tracing", ["opentelemetry", "sentry", "the client's own"])
+def test_an_async_client_works_and_closes(
+    server: LocalMember, tracing: str, tmp_path: Path
+) -> None:
+    done = run(SWITCH_ON[tracing] + AWAITED, server.endpoint, str(tmp_path / "backup.db"))
+    assert done.stdout.splitlines() == ["event b'c'", "snapshot True", "left set()"], done.stderr
+    assert done.stderr == ""
+
+
+APPLICATION = """
+import os
+from etcd_pinwheel import Client, ClientForked
+
+endpoint = os.environ["ENDPOINT"]
+etcd = Client(endpoint)
+etcd.put("a", "b")
+
+def application(environ, start_response):
+    global etcd
+    try:
+        etcd.get("a")
+    except ClientForked:  # what is traced goes over grpcio
+        etcd = Client(endpoint)
+    start_response("200 OK", [])
+    return [etcd.get("a").value]
+"""
+
+
+@not_applicable(not hasattr(os, "fork"), "no fork here")
+@pytest.mark.parametrize("tracing", SWITCH_ON)
+def test_gunicorn_forks_workers_beside_a_client_in_use(
+    server: LocalMember, tracing: str, tmp_path: Path
+) -> None:
+    (tmp_path / "served.py").write_text(SWITCH_ON[tracing] + textwrap.dedent(APPLICATION))
+    command = [sys.executable, "-m", "gunicorn", "--preload", "--workers=2", "--bind=unix:socket"]
+    environment = {**os.environ, "ENDPOINT": server.endpoint}
+    with (
+        (tmp_path / "log").open("w+") as log,
+        subprocess.Popen(
+            [*command, "served"], cwd=tmp_path, env=environment, stderr=log
+        ) as gunicorn,
+    ):
+        try:
+            answers = {ask(tmp_path / "socket") for _ in range(6)}
+            gunicorn.send_signal(signal.SIGTERM)
+            code = gunicorn.wait(SOON)
+        finally:
+            gunicorn.kill()
+        log.seek(0)
+        told = log.read()
+    assert answers == {b"b"}, told
+    assert code == 0
+    assert told.count("Booting worker") == 2, "none has died"
+    assert "Traceback" not in told
+
+
+def ask(path: Path) -> bytes:
+    """Send a request, once there is a server; return the body of its answer."""
+    deadline = time.monotonic() + SOON
+    while True:
+        with socket.socket(socket.AF_UNIX) as connection:
+            try:
+                connection.connect(str(path))
+            except OSError:
+                if time.monotonic() > deadline:
+                    raise
+                time.sleep(0.05)
+                continue
+            connection.settimeout(SOON)
+            connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            answer = b"".join(iter(lambda: connection.recv(4096), b""))
+            return answer.partition(b"\r\n\r\n")[2]

@@ -1,0 +1,11 @@
+"""Fixtures for the tests of local members and clusters."""
+
+from tests.support.server_stub.local_fixtures import (
+    _no_process_is_left,
+    echo,
+    etcd_binary,
+    kind,
+    start,
+)
+
+__all__ = ["_no_process_is_left", "echo", "etcd_binary", "kind", "start"]

@@ -1,0 +1,226 @@
+"""Callers of the peer port that are not members, and servers that are none: one line in the log."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from contextlib import AsyncExitStack, suppress
+
+import pytest
+
+from etcd_pinwheel.server_stub.peers import FormerProtocol, PeerLimits, fetch_cluster
+from etcd_pinwheel.server_stub.peers.wire import Encoder
+from tests.support.server_stub.peers import (
+    A,
+    B,
+    C,
+    answering,
+    by_hand,
+    calling,
+    ended,
+    heartbeat,
+    joined,
+    of_etcd,
+    request,
+    snapshot,
+    soon,
+    warnings,
+)
+
+STREAM = "GET /raft/stream/message/b"
+FORMER_GREETING = b"PINWHEEL\0\1\1" + bytes(37)
+
+
+def posted(message, **changes):
+    return request("POST /raft", of_etcd(**changes), b"".join(Encoder().encode(message)))
+
+
+async def still_works(a, make):
+    _, c = await joined(a, await make(C))
+    c.peers.send([heartbeat(C, A)])
+    await a.receiver.until(lambda: a.receiver.messages == [heartbeat(C, A)])
+
+
+@pytest.mark.parametrize(
+    ("garbage", "text"),
+    [
+        (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "HTTP/2, or gRPC"),
+        (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS on a port without TLS"),
+        (random.Random(7).randbytes(1 << 20), "not HTTP/1.1"),
+        (b"GET /" + b"x" * 100_000, "not HTTP/1.1"),
+        (request("POST /leases", body=bytes(70_000)), "a body of more than 65536 bytes"),
+        (FORMER_GREETING, "stop all members, install this version for all, and start them"),
+    ],
+    ids=["gRPC", "TLS", "random", "long head", "long body", "earlier version"],
+)
+async def test_other_protocols_are_refused_at_once(make, garbage, text, caplog):
+    a = await make(A)
+    for _ in range(5):
+        async with calling(a) as (reader, writer):
+            writer.write(garbage)
+            assert not (await ended(reader)).startswith(b"HTTP")
+    (line,) = warnings(caplog)
+    assert "rejected connection on peer endpoint: " in line
+    assert text in line
+    await still_works(a, make)
+
+
+@pytest.mark.parametrize(
+    ("asked", "status", "text"),
+    [
+        (request(STREAM, of_etcd(X_Server_Version="3.4.23")), 412, "incompatible version"),
+        (request(STREAM, of_etcd(X_Server_Version="")), 412, "incompatible version"),
+        (request(STREAM, of_etcd(X_Min_Cluster_Version="3.8.0")), 412, "incompatible version"),
+        (request(STREAM, of_etcd(X_Etcd_Cluster_ID="bad")), 412, "cluster ID mismatch"),
+        (request(STREAM, of_etcd(0xDEAD)), 410, "removed member"),
+        (request(STREAM, of_etcd(X_Raft_To="c")), 412, "to field mismatch"),
+        (request(STREAM, of_etcd(A)), 400, "invalid from"),
+        (request(STREAM, of_etcd(X_Server_From="-1")), 400, "invalid from"),
+        (posted(heartbeat(B, A), X_Etcd_Cluster_ID="bad"), 412, "cluster ID mismatch"),
+        (posted(heartbeat(0xDEAD, A), sender=0xDEAD), 410, "removed member"),
+        (posted(heartbeat(B, C)), 400, "member b sent a message to member c"),
+        (posted(heartbeat(C, A)), 400, "member b sent a message in the name of member c"),
+        (posted(snapshot(B, A)), 400, "member b sent a snapshot without its database"),
+        (request("POST /raft", of_etcd(), b"\xff"), 400, "member b sent not a raft message"),
+        (request("GET /raft", of_etcd()), 405, "/raft takes only POST"),
+        (request("GET /members/hashkv", {"X-Etcd-Cluster-ID": "1"}), 412, "cluster ID mismatch"),
+        (request("GET /members/hashkv", body=b"[]"), 400, "error unmarshalling request"),
+        (request("POST /leases", body=b"\xff"), 400, "error unmarshalling request"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+async def test_wrong_requests_are_answered_and_refused(make, asked, status, text, caplog):
+    """Never with 403, for which an etcd stops."""
+    a = await make(A)
+    a.receiver.removed_ids.add(0xDEAD)
+    a.peers.set_members({B: []})
+    for _ in range(3):
+        assert await by_hand(a, asked) == (status, text)
+    assert len([each for each in warnings(caplog) if "cannot connect" not in each]) == 1
+    assert a.receiver.messages == []
+
+
+@pytest.mark.parametrize(
+    ("asked", "text"),
+    [
+        (request(STREAM, of_etcd()), "error sender not found"),
+        (request("GET /health"), "404 page not found"),
+        (request("GET /raft/stream/other/b", of_etcd()), "404 page not found"),
+        (request("POST /members/promote/" + "9" * 5000), "membership: ID not found"),
+        (b"", ""),
+    ],
+    ids=["a new member", "a page", "a stream", "an id", "a check of the port"],
+)
+async def test_what_may_be_normal_is_not_logged(make, asked, text, caplog):
+    a = await make(A)
+    if asked:
+        assert await by_hand(a, asked) == (404, text)
+    async with calling(a):
+        pass
+    await still_works(a, make)
+    assert warnings(caplog) == []
+
+
+@pytest.mark.parametrize("sent", [b"GET /ver", request("POST /leases", body=b"abc")[:-1]])
+async def test_a_slow_caller_is_disconnected(make, sent):
+    a = await make(A, limits=PeerLimits(handshake_seconds=0.05, stalled_seconds=0.05))
+    async with calling(a) as (reader, writer):
+        writer.write(sent)
+        assert await ended(reader) == b""
+
+
+async def test_the_limit_of_connections_without_a_request(make):
+    a = await make(A, limits=PeerLimits(max_pending=3))
+    async with AsyncExitStack() as stack:
+        streams = [await stack.enter_async_context(calling(a)) for _ in range(8)]
+        for reader, _ in streams[:5]:
+            assert await ended(reader) == b""
+        streams[-1][1].write(request("GET /version"))
+        assert (await ended(streams[-1][0])).startswith(b"HTTP/1.1 200")
+
+
+async def test_a_caller_that_waits_for_an_answer_does_not_fill_the_memory(make):
+    a = await make(A)
+    a.receiver.answering = asyncio.Event().wait
+    async with calling(a) as (_, writer):
+        writer.write(request("POST /leases", {"Connection": "keep-alive"}) + bytes(64 << 20))
+        await soon(lambda: any(not c._transport.is_reading() for c in a.peers._context.connections))
+        (connection,) = a.peers._context.connections
+        assert len(connection._http.trailing_data[0]) <= 1 << 20
+
+
+async def test_the_limit_of_unknown_members(make):
+    """Some are served, because their addition may not be applied here yet."""
+    a = await make(A, limits=PeerLimits(max_unknown_members=2))
+    senders = (0x21, 0x22, 0x23, 0x21)
+    found = [await by_hand(a, posted(heartbeat(each, A), sender=each)) for each in senders]
+    assert [status for status, _ in found] == [204, 204, 503, 204]
+
+
+@pytest.mark.parametrize("seed", range(3))
+async def test_a_member_survives_damaged_requests(make, seed, caplog):
+    a, rng = await make(A, limits=PeerLimits(refusal_seconds=0)), random.Random(seed)
+    whole = b"".join(Encoder().encode(snapshot(B, A)))
+    good = [
+        posted(heartbeat(B, A)),
+        request("POST /raft/snapshot", of_etcd(), len(whole).to_bytes(8) + whole + b"data"),
+        request("GET /members/hashkv", body=b'{"revision":5}'),
+        request("POST /leases/internal", body=b"\x0a\x02\x08\x07"),
+        request("HEAD /members/promote/7"),
+    ]
+    for _ in range(150):
+        data = bytearray(rng.choice(good))
+        for _ in range(rng.randrange(3)):
+            place = rng.randrange(len(data))
+            data[place : place + rng.randrange(3)] = rng.randbytes(rng.randrange(3))
+        async with calling(a) as (reader, writer):
+            writer.write(data)
+            with suppress(OSError):
+                writer.write_eof()
+            await ended(reader)
+    assert [each for each in caplog.records if each.levelname == "ERROR"] == []
+    a.receiver.messages.clear()
+    a.peers._context.limits = PeerLimits(max_unknown_members=1000)
+    await still_works(a, make)
+
+
+def http(status, cluster="c1", text=""):
+    return f"HTTP/1.1 {status} X\r\nX-Etcd-Cluster-ID: {cluster}\r\n\r\n{text}".encode()
+
+
+@pytest.mark.parametrize(
+    ("answer", "text"),
+    [
+        (b"", "no answer: closed by the other side"),
+        (bytes(100), "not HTTP/1.1"),
+        (b"HTTP/1.1 200 OK\r\n\r\n<html>", "it is no member: 200"),
+        (http(200, "bad"), "it is in cluster bad"),
+        (http(410, "bad"), "it is in cluster bad"),
+        (http(412, text="to field mismatch\n"), "it answers 412 to field mismatch"),
+    ],
+)
+async def test_another_server_at_a_members_port(make, answer, text, caplog):
+    a = await make(A)
+    async with answering(lambda _: answer) as url:
+        a.peers.set_members({B: [url]})
+        await soon(lambda: a.peers.traffic[B].connection_failures >= 6)
+        (line,) = warnings(caplog)
+    assert f"cannot connect to member b: {url}: {text}" in line
+    assert a.peers.connected_since(B) is None
+    assert a.receiver.removed_calls == 0
+
+
+async def test_a_member_of_an_earlier_version_that_is_called_is_named(make, caplog):
+    a = await make(A)
+    async with answering(lambda data: FORMER_GREETING * data.startswith(b"PINWHEEL")) as url:
+        a.peers.set_members({B: [url]})
+        await soon(lambda: "stop all members, install this version for all" in caplog.text)
+        with pytest.raises(FormerProtocol, match=f"{url}: it runs an earlier version"):
+            await fetch_cluster([url], None, 20)
+
+
+async def test_a_member_of_this_version_is_not_taken_for_an_earlier_one(make, caplog):
+    """As when a proxy has closed the first connection, just before the member started."""
+    a, b = await make(A), await make(B)
+    assert not await a.peers._context.dialer._speaks_former_protocol(b.url)
+    assert warnings(caplog) == []

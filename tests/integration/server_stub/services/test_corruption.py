@@ -1,0 +1,48 @@
+"""Corruption checks in a cluster of real processes."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from etcd_pinwheel import AlarmType, Client
+from etcd_pinwheel import Refused as RefusedCall
+from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
+from tests.support.faults.bad_disk import change_a_value
+
+PATIENCE_SECONDS = 30.0
+
+
+@pytest.mark.process
+def test_a_member_with_another_store_does_not_start() -> None:
+    with LocalCluster("--initial-corrupt-check", size=3, processes=True) as cluster:
+        with Client(cluster.endpoints) as etcd:
+            etcd.put("balance", "100")
+        member = cluster[2]
+        member.stop()
+        member.restart()
+        member.stop()
+        change_a_value(member)
+        with pytest.raises(LocalMemberError, match="the store differs from that of member"):
+            member.restart()
+
+
+@pytest.mark.process
+def test_a_running_member_with_another_store_is_named_by_an_alarm() -> None:
+    with (
+        LocalCluster("--corrupt-check-time=200ms", size=3, processes=True) as cluster,
+        Client(cluster.endpoints) as etcd,
+    ):
+        etcd.put("balance", "100")
+        member = next(each for each in cluster if each is not cluster.wait_for_leader())
+        member.stop()
+        change_a_value(member)
+        member.restart()
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while not (alarms := etcd.maintenance.alarms()):
+            assert time.monotonic() < deadline
+        wrong = member.status().member_id
+        assert [(each.type, each.member_id) for each in alarms] == [(AlarmType.CORRUPT, wrong)]
+        with pytest.raises(RefusedCall, match="corrupt"):
+            etcd.put("balance", "200")

@@ -1,0 +1,62 @@
+"""What an engineer sees in front of a failing cluster."""
+
+from __future__ import annotations
+
+import pytest
+from playwright.sync_api import expect
+
+from etcd_pinwheel import Client
+from tests.support.console.served_console import ServedConsole, new_cluster
+
+pytestmark = pytest.mark.process
+
+
+@pytest.fixture
+def console_cluster(make):
+    with new_cluster(make, processes=True) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def served(console_cluster):
+    with ServedConsole(console_cluster.endpoints, write=True) as console:
+        yield console
+
+
+def test_a_member_hangs_and_then_another_is_killed(open_page, console_cluster, axe):
+    leader = console_cluster.wait_for_leader()
+    hanging, killed = (each for each in console_cluster if each is not leader)
+    hanging.pause()
+    page = open_page()
+    title, name = page.get_by_role("heading", level=1), hanging.name
+    expect(title).to_contain_text(f"{name.capitalize()} is down; the others carry on.")
+    findings = page.locator(".findings")
+    expect(findings).to_contain_text("accepts connections, and does not answer")
+    expect(page.locator(".if").filter(has_text=leader.name)).to_contain_text("Nothing can be")
+    killed.kill()
+    expect(title).to_contain_text("Nothing can be changed.")
+    expect(title).to_contain_text("are down; 2 of 3 members are needed.")
+    assert axe(page) == []
+    page.get_by_role("button", name="中文").click()
+    expect(findings.get_by_role("heading", level=3).first).to_contain_text("已停止")
+    hanging.resume()
+    expect(title).to_contain_text(f"{killed.name} 已停止，其他成员继续工作。")
+
+
+def test_without_etcd_nothing_is_saved_and_nothing_typed_is_lost(open_page, console_cluster):
+    open_page.expects("503 (Service Unavailable)")
+    with Client(console_cluster.endpoints) as etcd:
+        etcd.put("greeting", "Hello")
+    page = open_page("keys/greeting")
+    page.get_by_role("button", name="Edit").click()
+    page.get_by_role("textbox", name="Value").fill("Welcome")
+    for member in console_cluster:
+        member.pause()
+    expect(page.get_by_text("No connection")).to_be_visible()
+    expect(page.get_by_role("button", name="Save")).to_be_disabled()
+    for member in console_cluster:
+        member.resume()
+    page.get_by_role("button", name="Save").click()
+    expect(page.get_by_text("greeting is saved.")).to_be_visible()
+    with Client(console_cluster.endpoints) as etcd:
+        assert etcd.get("greeting").text == "Welcome"

@@ -1,0 +1,59 @@
+"""``pinwheel console`` before an etcd that asks for users."""
+
+from __future__ import annotations
+
+import pytest
+from playwright.sync_api import expect
+
+from etcd_pinwheel import Client
+from tests.support.cli.running_console import console
+from tests.support.console.served_console import new_cluster
+
+pytestmark = pytest.mark.process
+
+
+@pytest.fixture
+def served(make):
+    """The command, without a user. Ann may change prices, and read texts."""
+    with new_cluster(make, "--bcrypt-cost=4", size=1) as cluster:
+        with Client(cluster.endpoints) as etcd:
+            for name in ("root", "ann"):
+                etcd.auth.add_user(name, "secret")
+                etcd.auth.add_role(name)
+                etcd.auth.grant_role(name, name)
+            etcd.auth.grant_permission("ann", "prices/", prefix=True)
+            etcd.auth.grant_permission("ann", "texts/", prefix=True, write=False)
+            for key in ("prices/boots", "salaries/ann", "texts/hello"):
+                etcd.put(key, "1")
+            etcd.auth.enable()
+        with console("--write", f"--endpoints={cluster.endpoints[0]}") as running:
+            yield running
+
+
+def log_in(page, user, password):
+    page.get_by_label("User of etcd").fill(user)
+    page.get_by_label("Password").fill(password)
+    page.get_by_role("button", name="Log in").click()
+
+
+def test_each_person_sees_and_changes_what_etcd_allows_them(open_page, served, axe):
+    open_page.expects("401 (Unauthorized)")
+    page = open_page(url=served.address)
+    log_in(page, "ann", "guess")
+    expect(page.get_by_role("alert")).to_have_text(
+        "etcd does not know this name with this password."
+    )
+    assert axe(page) == []
+    log_in(page, "ann", "secret")
+    page.get_by_role("link", name="Keys").click()
+    folders = page.get_by_role("treeitem")
+    expect(folders).to_have_text(["prices/1", "texts/1"])
+    for folder, key, buttons in (("texts/", "hello", 0), ("prices/", "boots", 1)):
+        page.get_by_role("treeitem", name=folder).click()
+        page.get_by_role("treeitem", name=key).click()
+        expect(page.get_by_role("heading", level=1)).to_have_text(folder + key)
+        expect(page.get_by_role("button", name="Edit")).to_have_count(buttons)
+    page.get_by_role("button", name="Log out ann").click()
+    log_in(page, "root", "secret")
+    expect(page.get_by_role("treeitem", name="salaries/")).to_be_visible()
+    assert "token" not in page.url

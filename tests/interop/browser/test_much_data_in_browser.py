@@ -1,0 +1,74 @@
+"""Very many keys."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from etcd_pinwheel import put
+from tests.support.console.served_console import ServedConsole, new_cluster
+
+pytestmark = pytest.mark.process
+
+MANY = 100_000
+AT_ONCE = 125
+
+
+@pytest.fixture
+def console_cluster(make):
+    """One member is as good as three for this, and a third of the work."""
+    with new_cluster(make, size=1, processes=True) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def served(console_cluster):
+    with ServedConsole(console_cluster.endpoints, write=True) as console:
+        yield console
+
+
+def fill(etcd, count):
+    for start in range(0, count, AT_ONCE):
+        puts = (put(f"carts/{n:06}", f"cart {n}") for n in range(start, start + AT_ONCE))
+        etcd.txn().then(*puts).commit()
+
+
+def test_a_hundred_thousand_keys_are_read_in_pieces(open_page, etcd):
+    fill(etcd, MANY)
+    page = open_page("keys/carts/")
+    sizes = []
+    page.on("response", lambda answer: sizes.append(int(answer.headers.get("content-length", 0))))
+    expect(page.locator(".lead")).to_contain_text("100,000 keys.")
+    rows = page.get_by_role("treeitem")
+    expect(rows.nth(1)).to_have_text("000000")
+    first_piece = int(rows.first.get_attribute("aria-setsize"))
+    assert first_piece < MANY / 100
+    page.get_by_role("tree").evaluate("tree => tree.scrollTop = tree.scrollHeight")
+    expect(rows.first).not_to_have_attribute("aria-setsize", str(first_piece))
+    assert rows.count() < 60
+
+    page.keyboard.press("/")
+    page.keyboard.type("99998")
+    # The scan can take longer than the default timeout while other tests compete for the CPU
+    expect(page.get_by_text("and the names of all 100,000 keys")).to_be_visible(timeout=60_000)
+    page.keyboard.press("Enter")
+    expect(page.get_by_label("Value", exact=True).last).to_have_text("cart 99998")
+    assert max(sizes) < 200_000
+
+
+def test_a_large_folder_is_deleted_and_brought_back_in_parts(open_page, etcd, monkeypatch):
+    monkeypatch.setattr("etcd_pinwheel.console.screens.keys.actions.PART_KEYS", 500)
+    fill(etcd, 2_500)
+    page = open_page("keys/carts/")
+    page.get_by_role("button", name="Delete all 2,500").click()
+    page.get_by_role("dialog").get_by_role("button", name="Delete").click()
+    expect(page.get_by_text(re.compile("of 2,500 keys deleted…"))).to_be_visible()
+    expect(page.get_by_text("2,500 keys deleted.")).to_be_visible()
+    assert etcd.count("carts/", prefix=True) == 0
+    page.get_by_role("button", name="Bring back 2,500 keys").click()
+    expect(page.get_by_text(re.compile("of 2,500 keys are back…"))).to_be_visible()
+    expect(page.get_by_text("2,500 keys are as they were.")).to_be_visible()
+    assert etcd.count("carts/", prefix=True) == 2_500
+    assert etcd.get("carts/002222").text == "cart 2222"

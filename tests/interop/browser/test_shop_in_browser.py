@@ -1,0 +1,179 @@
+"""The shop of ``pinwheel console --demo``, as somebody uses it who has never seen etcd."""
+
+from __future__ import annotations
+
+import re
+from contextlib import asynccontextmanager
+
+import pytest
+from playwright.sync_api import expect
+
+from etcd_pinwheel.cli.tools.console.shop.goods import ENV, PROMOTION, PROMOTION_KEYS
+from etcd_pinwheel.cli.tools.console.shop.models import MODELS
+from etcd_pinwheel.cli.tools.console.shop.shop import Shop
+from tests.support.console.served_console import ServedConsole, new_cluster
+
+pytestmark = pytest.mark.process
+
+SCREENS = {
+    "overview": ("Everything works.", "一切正常"),
+    "settings/checkout": ("Checkout uses release", "checkout 正在使用配置版本"),
+    "keys": ("Every key, at any moment.", "任意时刻"),
+    "keys/shop/banner.json?with=before": ("shop/banner.json",) * 2,
+    "keys/shop/promotions/winter/": (PROMOTION,) * 2,
+    "services/billing": ("Billing has", "billing"),
+    "changes": ("changes", "变更"),
+    "locks": ("held", "锁"),
+    "client": ("get calls", "接收请求"),
+    "users?key=shop/": ("Everybody may do everything.", "任何人"),
+}
+"""Each view, and a part of its first sentence in English and in Chinese."""
+
+TOO_WIDE = """() => [document.documentElement, ...document.querySelectorAll('main, .stage, .dock')]
+    .filter((each) => each.scrollWidth > each.clientWidth + 1).map((each) => each.className)"""
+NO_WORDS = re.compile(r"undefined|NaN|\[object|\b(overview|keys|services|locks|users)\.[a-z]")
+"""What a page shows where a sentence lacks its words or its values."""
+
+
+class ServedShop(ServedConsole):
+    """The demo on a cluster of either kind. Its members do not fail."""
+
+    def __init__(self, cluster):
+        super().__init__(cluster.endpoints, write=True, name="shop", models=MODELS)
+
+    @asynccontextmanager
+    async def beside(self, etcd):
+        async with Shop(etcd.config, pause_seconds=0) as shop:
+            await shop.has_history.wait()
+            yield
+
+
+@pytest.fixture
+def console_cluster(make):
+    with new_cluster(make) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def served(console_cluster):
+    with ServedShop(console_cluster) as shop:
+        yield shop
+
+
+@pytest.mark.parametrize(
+    ("width", "theme", "language"),
+    [
+        (1280, "light", "en"),
+        (400, "dark", "zh"),
+        (1280, "dark", "zh"),
+        (400, "light", "en"),
+        (800, "dark", "en"),
+    ],
+)
+def test_every_screen(open_page, axe, width, theme, language):
+    page = open_page(width=width, theme=theme, language=language)
+    for view, sentences in SCREENS.items():
+        page.evaluate("view => location.hash = `#/${view}`", view)
+        expect(page.get_by_role("heading", level=1)).to_contain_text(sentences[language == "zh"])
+        expect(page.locator("nav [aria-current]")).to_be_in_viewport()
+        expect(page.locator(".rail")).to_be_in_viewport()
+        assert page.evaluate(TOO_WIDE) == [], view
+        assert not NO_WORDS.search(page.inner_text("body")), view
+        assert axe(page) == [], view
+
+
+def test_every_screen_has_a_past(open_page):
+    """The line is pulled to its beginning, when the shop had nothing."""
+    page = open_page("keys")
+    expect(page.get_by_role("treeitem", name="carts/")).to_be_visible()
+    rail = page.locator(".rail").bounding_box()
+    page.mouse.move(rail["x"] + rail["width"] - 2, rail["y"] + 20)
+    page.mouse.down()
+    page.mouse.move(rail["x"] - 10, rail["y"] + 20, steps=5)
+    page.mouse.up()
+    expect(page).to_have_url(re.compile(r"\?at=1$"))
+    expect(page.get_by_role("treeitem")).to_have_count(0)
+    for screen, sentence in {
+        "Overview": "Nobody knows how the members were.",
+        "Settings": "has no release",
+        "Services": "No service",
+        "Changes": "Nothing changed",
+        "Locks": "No lock",
+    }.items():
+        page.get_by_role("link", name=screen, exact=True).click()
+        expect(page.get_by_role("heading", level=1)).to_contain_text(sentence)
+        assert not NO_WORDS.search(page.inner_text("body")), screen
+    page.get_by_role("button", name="Back to now").click()
+    expect(page.get_by_role("row").filter(has_text="stock-count")).to_be_visible()
+
+
+def test_a_newcomer_publishes_a_setting_and_brings_a_folder_back(open_page, etcd):
+    page = open_page()
+    page.get_by_role("link", name="Settings").click()
+    page.get_by_role("link", name="mail").click()
+    expect(page.get_by_role("heading", name="Mail uses release 1.")).to_be_visible()
+    page.get_by_role("button", name="Change settings").click()
+    page.get_by_label("Mails a minute", exact=True).fill("60")
+    page.get_by_label("Why?").fill("Slower still")
+    page.get_by_role("button", name="Publish").click()
+    title = page.get_by_role("heading", level=1)
+    expect(title).to_have_text(re.compile(r"Mail uses release 2\. (Both|Its one) instances? run"))
+    assert etcd.releases("mail", env=ENV).current().values["per_minute"] == 60
+
+    page.get_by_role("link", name="Keys").click()
+    for folder in ("shop/", "promotions/", "winter/ deleted"):
+        page.get_by_role("treeitem", name=folder).click()
+    expect(title).to_have_text(PROMOTION)
+    expect(page.locator(".lead")).to_contain_text(re.compile("Deleted .*, with 7 keys"))
+    page.get_by_role("button", name="Bring back 7 keys").click()
+    expect(page.get_by_text("7 keys are as they were.")).to_be_visible()
+    assert {kv.key.decode(): kv.text for kv in etcd.get_prefix(PROMOTION)} == PROMOTION_KEYS
+
+
+def tab_to(page, control):
+    """Press Tab until a control has the focus."""
+    expect(control).to_be_enabled()
+    for _ in range(80):
+        if control.evaluate("each => each === document.activeElement"):
+            return
+        page.keyboard.press("Tab")
+    raise AssertionError(f"Tab does not lead to {control}")
+
+
+def press(page, name, role="button"):
+    tab_to(page, page.get_by_role(role, name=name))
+    page.keyboard.press("Enter")
+
+
+def test_the_same_with_the_keyboard_alone(open_page, etcd):
+    page = open_page()
+    press(page, "Settings", "link")
+    press(page, "mail", "link")
+    expect(page.get_by_role("heading", name="Mail uses release 1.")).to_be_visible()
+    press(page, "Change settings")
+    tab_to(page, page.get_by_label("Mails a minute", exact=True))
+    page.keyboard.type("60")
+    tab_to(page, page.get_by_label("Why?"))
+    page.keyboard.type("Slower still")
+    press(page, "Publish")
+    expect(page.get_by_role("heading", name="Mail uses release 2.")).to_be_visible()
+    assert etcd.releases("mail", env=ENV).current().values["per_minute"] == 60
+
+    page.keyboard.press("/")
+    page.keyboard.type("promotions")
+    page.keyboard.press("Enter")
+    tab_to(page, page.get_by_role("tree"))
+    expect(page.get_by_role("treeitem", name="winter/")).to_be_visible()
+    for folder in ("spring/", "winter/"):
+        page.keyboard.press("ArrowDown")
+        expect(page.get_by_role("treeitem", name=folder, selected=True)).to_be_visible()
+    # The folder above it has such a button, too
+    expect(page.get_by_role("heading", level=1)).to_have_text(PROMOTION)
+    press(page, "Bring back 7 keys")
+    expect(page.get_by_text("7 keys are as they were.")).to_be_visible()
+    assert len(etcd.get_prefix(PROMOTION)) == len(PROMOTION_KEYS)
+
+    press(page, "Delete all 7")
+    expect(page.get_by_role("dialog")).to_be_visible()
+    page.keyboard.press("Escape")
+    expect(page.get_by_role("button", name="Delete all 7")).to_be_focused()

@@ -1,0 +1,39 @@
+"""``pinwheel console --demo`` as a newcomer has it: installed from the wheel."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.cli.running_console import console
+from tests.support.wheels import build_wheel
+
+pytestmark = pytest.mark.process
+
+MARK = "/* of the wheel */"
+
+
+@pytest.fixture
+def served(tmp_path, monkeypatch):
+    """The demo, outside the checkout. One file of its page has a mark."""
+    installed = tmp_path / "installed"
+    pip = [sys.executable, "-m", "pip", "install", "--no-deps", "--no-index", "--no-compile"]
+    subprocess.run([*pip, "-t", installed, build_wheel(tmp_path)], check=True, capture_output=True)
+    with (installed / "etcd_pinwheel" / "console" / "page" / "ui.js").open("a") as file:
+        file.write(MARK)
+    monkeypatch.chdir(tmp_path)
+    with console("--demo", PYTHONPATH=str(installed), TMPDIR=str(tmp_path)) as running:
+        yield running
+        running.process.terminate()
+        running.process.wait(20)
+
+
+def test_the_page_opens(open_page, served):
+    page = open_page(url=served.address)
+    expect(page.get_by_role("heading", level=1)).to_contain_text("Everything works.")
+    assert page.evaluate("async () => (await fetch('ui.js')).text()").endswith(MARK)
+    page.get_by_role("link", name="Settings").click()
+    expect(page.get_by_role("heading", level=1)).to_contain_text("Billing uses release 1.")

@@ -1,0 +1,17 @@
+"""All calls that depend on a leader, to a member whose two peers are down."""
+
+from __future__ import annotations
+
+from tests.support.lockstep.comparison import Delta
+from tests.support.lockstep.differences import Excuses
+from tests.support.lockstep.orphan import CALLS, PAGES, STREAMS, answers
+
+
+def test_a_member_without_a_quorum_answers_as_etcd() -> None:
+    assert answers().keys() == {*CALLS, *PAGES, *STREAMS}
+    found = [
+        Delta(f"{asked}, of a member without a quorum", etcd, ours)
+        for asked, (etcd, ours) in answers().items()
+        if etcd != ours
+    ]
+    assert not list(Excuses().unexplained("behaviour", found))

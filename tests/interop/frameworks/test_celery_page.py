@@ -1,0 +1,92 @@
+"""The page about Celery, in a worker with a pool of forked processes and a folder as its broker."""
+
+from __future__ import annotations
+
+import signal
+import subprocess
+from collections.abc import Callable, Iterator
+
+import pytest
+from celery import Celery
+
+from etcd_pinwheel import Client
+from tests.support.frameworks.pages import Page
+from tests.support.frameworks.programs import SOON, Shell
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+PAGE = Page("celery")
+WORK = '''
+def write_export(customer):
+    """Say that it has begun, and end when the test writes to the customer's pipe."""
+    from tasks import etcd
+
+    etcd.put(f"left-open/{customer}", "", lease=etcd.lease(ttl=60).open())  # until close()
+    print(f"exporting {customer}")
+    with open(customer) as pipe:
+        return pipe.read()
+'''
+
+
+@pytest.fixture
+def export(shell: Shell) -> Iterator[Callable[[str], object]]:
+    """Set the broker from outside; return what sends the page's task."""
+    queue, outbox = shell.folder / "queue", shell.folder / "outbox"
+    queue.mkdir()
+    outbox.mkdir()
+    options = {
+        **dict.fromkeys(("data_folder_in", "data_folder_out"), str(queue)),
+        "control_folder": str(shell.folder / "control"),
+        "polling_interval": 0.05,
+    }
+    (shell.folder / "outside.py").write_text(f"broker_transport_options = {options!r}\n")
+    shell.environ |= {"CELERY_BROKER_URL": "filesystem://", "CELERY_CONFIG_MODULE": "outside"}
+    with Celery(broker="filesystem://", set_as_current=False, fixups=[]) as sender:
+        sender.conf.broker_transport_options = options | {"data_folder_out": str(outbox)}
+
+        def send(customer: str) -> None:
+            # kombu creates a message file before it writes it, and an empty one crashes the worker
+            sender.send_task("tasks.export", [customer])
+            (message,) = outbox.iterdir()
+            message.rename(queue / message.name)
+
+        yield send
+
+
+@pytest.fixture
+def worker(shell: Shell, export: Callable[[str], object]) -> Iterator[subprocess.Popen[bytes]]:
+    """A worker that is in the middle of Ann's export."""
+    PAGE.write_files(shell.folder)
+    (shell.folder / "shop.py").write_text(WORK)
+    shell.run("mkfifo ann && echo 'for Bob' > bob")
+    export("ann")
+    with shell.start(PAGE.command("celery --app")) as process:
+        assert wait_until(lambda: "exporting ann" in shell.log, SOON)
+        yield process
+
+
+def test_a_task_runs_once_at_a_time_and_to_its_end(
+    shell: Shell, etcd: Client, worker: subprocess.Popen[bytes], export: Callable[[str], object]
+) -> None:
+    export("ann")
+    assert wait_until(lambda: "'already running'" in shell.log, SOON)
+    export("bob")
+    assert wait_until(lambda: "for Bob" in shell.log, SOON)
+    worker.terminate()
+    assert wait_until(lambda: "Warm shutdown" in shell.log, SOON)
+    assert etcd.count("exports/ann/", prefix=True) == 1
+    shell.run("echo 'for Ann' > ann")
+    assert worker.wait(SOON) == 0
+    assert "for Ann" in shell.log
+    assert shell.log.count("exporting ann") == 1
+    assert etcd.count("", prefix=True) == 0
+    shell.assert_no_complaints()
+
+
+def test_a_cold_shutdown_releases_the_lock(etcd: Client, worker: subprocess.Popen[bytes]) -> None:
+    assert etcd.count("exports/ann/", prefix=True) == 1
+    worker.send_signal(signal.SIGQUIT)
+    # Its end is not awaited: the pool hangs if it has killed a process that held its queue's lock.
+    # The task's other lease lives longer than this waits, so it is not gone by expiring
+    assert wait_until(lambda: etcd.count("", prefix=True) == 0, SOON / 2)

@@ -1,0 +1,357 @@
+"""What members of both kinds ask each other, and must decide alike, under a leader of either."""
+
+from __future__ import annotations
+
+import urllib.request
+from contextlib import suppress
+
+import grpc
+import pytest
+
+from etcd_pinwheel import (
+    AlarmType,
+    CallError,
+    Client,
+    Compacted,
+    FutureRevision,
+    KeyNotFound,
+    LeaseNotFound,
+    MemberNotFound,
+    PermissionDenied,
+    Refused,
+    delete,
+    get,
+    put,
+)
+from etcd_pinwheel.protos import raftpb, rpcs
+from etcd_pinwheel.protos.etcdserverpb import TxnRequest
+from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
+from etcd_pinwheel.server_stub.local.calls import Login, call
+from tests.support.certificates import sign
+from tests.support.faults.bad_disk import change_a_value
+from tests.support.mixed_clusters import (
+    QUICK,
+    ROOT,
+    SECONDS,
+    assert_alike,
+    client_of,
+    cluster_version,
+    enable_auth,
+    has_logged,
+    let_lead,
+)
+from tests.support.real_etcds import release
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
+
+
+def in_both_roles(cluster, **login):
+    """Yield a leader and a follower of the other kind, then the other way round."""
+    for leader, follower in ((cluster[0], cluster[1]), (cluster[1], cluster[0])):
+        let_lead(cluster, leader, **login)
+        yield leader, follower
+
+
+def test_leases_are_renewed_through_a_follower_and_expire(etcd):
+    with LocalCluster(*QUICK, binaries=[None, etcd]) as cluster:
+        for _, follower in in_both_roles(cluster):
+            with client_of(follower) as client:
+                short, long = client.leases.grant(2), client.leases.grant(600)
+                client.put("short", lease=short)
+                client.put("long", lease=long)
+                assert client.leases.keep_alive_once(long) == 600
+                left = client.leases.time_to_live(long, keys=True)
+                assert (left.granted_ttl, left.keys, left.ttl > 500) == (600, (b"long",), True)
+                with pytest.raises(LeaseNotFound):
+                    client.leases.keep_alive_once(12345)
+                with pytest.raises(LeaseNotFound):
+                    client.leases.time_to_live(12345)
+                assert wait_until(lambda client=client: client.get("short") is None, SECONDS)
+        assert_alike(cluster)
+
+
+def test_a_follower_passes_on_promotions_and_their_refusals(etcd):
+    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
+        with client_of(cluster[0]) as client:
+            client.auth.add_user("root", "secret")
+            client.auth.grant_role("root", "root")
+        for leader, follower in in_both_roles(cluster):
+            with client_of(follower) as client:
+                with pytest.raises(MemberNotFound):
+                    client.members.promote(12345)
+                with pytest.raises(Refused, match=r"can only promote a learner member(?! which)"):
+                    client.members.promote(leader.status().member_id)
+                learner = cluster.add_learner(start=False)
+                unstarted = next(each for each in client.members.list() if each.learner)
+                with pytest.raises(Refused, match="in sync with leader"):
+                    client.members.promote(unstarted)
+                learner.start()
+                client.auth.enable()
+            with client_of(follower, **ROOT) as root:
+                assert not any(each.learner for each in root.members.promote(unstarted))
+                root.auth.disable()
+
+
+def test_users_are_the_same_everywhere(etcd):
+    flags = (*QUICK, "--bcrypt-cost=4", "--auto-compaction-retention=1s")
+    with LocalCluster(*flags, binaries=[None, etcd]) as cluster:
+        enable_auth(cluster[1])
+        cluster.log_in(**ROOT)
+        for leader, follower in in_both_roles(cluster, **ROOT):
+            name = leader.name
+            with client_of(follower, **ROOT) as root:
+                root.auth.add_user(name, "word")
+                root.auth.add_role(name)
+                root.auth.grant_permission(name, name, prefix=True, write=True)
+                root.auth.grant_role(name, name)
+                assert name in root.auth.users(), "etcd sends this read through the log"
+            login = {"username": name, "password": "word", "balancer": "round_robin"}
+            with Client(cluster.endpoints, timeout=20, **login) as user:
+                lease = user.leases.grant(2)
+                for number in range(4):
+                    written = user.put(f"{name}/{number}", lease=lease)
+                    with pytest.raises(PermissionDenied):
+                        user.put("other")
+                with pytest.raises(PermissionDenied):
+                    user.compact(written.revision)
+            with Client(cluster.endpoints, timeout=20, **ROOT) as root:
+                for at in cluster.endpoints:  # the leader compacts and revokes, without a user
+                    assert wait_until(lambda at=at: is_past(root, at, written.revision), SECONDS)  # noqa: B023
+        assert_alike(cluster, **ROOT)
+        statuses = set()
+        for member in cluster:
+            with client_of(member, **ROOT) as root:
+                statuses.add(root.auth.status().revision)
+        assert len(statuses) == 1
+
+
+def is_past(client, endpoint, revision):
+    with suppress(CallError):
+        return client.maintenance.hash_kv(endpoint).compact_revision > revision
+    return False
+
+
+def test_a_token_of_one_kind_is_valid_at_the_other(etcd):
+    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
+        enable_auth(cluster[0])
+        for giver, taker in (cluster, reversed(cluster)):
+            login = Login(**ROOT)
+            login.renew(giver.endpoint, SECONDS)
+            with client_of(giver, token=login.token) as client:
+                client.put("by", giver.name)  # etcd may not wait for the entry of the login
+            assert wait_until(
+                lambda t=taker, g=giver, k=login: reads(t, k.token) == g.name, SECONDS
+            )
+
+
+def reads(member, token):
+    with suppress(CallError), client_of(member, token=token) as client:
+        return client.get("by").text
+
+
+def test_txns_that_etcd_mistakes_do_not_reach_the_log(etcd):
+    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
+        with client_of(cluster[0]) as client:
+            revision = [client.put("k", "v") for _ in range(4)][-1].revision
+            client.compact(revision)
+            for refusal, ops in (
+                (KeyNotFound, [delete("a", from_key=True), put("k", ignore_value=True)]),
+                (Compacted, [get("k", revision=2), put("x")]),
+                (FutureRevision, [get("k", revision=99), put("x")]),
+            ):
+                with pytest.raises(refusal):
+                    client.txn().then(*ops).commit()
+            client.txn().then(get("k", revision=revision), put("k", ignore_value=True)).commit()
+            for name in ("root", "ann"):
+                client.auth.add_user(name, "secret")
+                client.auth.add_role(name)
+                client.auth.grant_role(name, name)
+            client.auth.grant_permission("ann", "a", range_end="c", write=True)
+            client.auth.grant_permission("ann", "b", from_key=True, write=True)
+            client.auth.enable()
+        login = Login("ann", "secret")
+        login.renew(cluster[0].endpoint, SECONDS)
+        ops = [
+            {"request_delete_range": {"key": b"d", "range_end": b"a"}},
+            {"request_put": {"key": b"b"}},
+        ]
+        with pytest.raises(LocalMemberError, match="permission denied"):
+            call(cluster[0].endpoint, rpcs.KV_TXN, TxnRequest(success=ops), SECONDS, login.token)
+        assert_alike(cluster, **ROOT)
+
+
+def checking(etcd):
+    """Return the flags with which an etcd compares hashes often, and those of a bundled member."""
+    ours = (
+        "--corrupt-check-time=300ms",
+        "--feature-gates=CompactHashCheck=true",
+        "--compact-hash-check-time=300ms",
+    )
+    if "3.5" not in etcd.parent.name:
+        return ours, ours
+    former = (
+        "corrupt-check-time=300ms",
+        "compact-hash-check-enabled",
+        "compact-hash-check-time=300ms",
+    )
+    return tuple(f"--experimental-{each}" for each in former), ours
+
+
+@pytest.mark.parametrize("leader", [0, 1], ids=["ours leads", "etcd leads"])
+@pytest.mark.parametrize("check", ["periodic", "compactions"])
+def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, check):
+    cluster = LocalCluster(*QUICK, binaries=[None, etcd, None])
+    for member, flags in zip(cluster[:2], reversed(checking(etcd)), strict=True):
+        member.flags += flags[:1] if check == "periodic" else flags[1:]
+    with cluster, Client(cluster.endpoints, timeout=20) as client:
+        let_lead(cluster, cluster[leader])
+        for number in range(3):
+            client.put("balance", "100")
+            client.compact(client.put("count", str(number)).revision, physical=True)
+        passed = "finished peer corruption check" if check == "periodic" else '-hashes-checked":1'
+        assert has_logged(cluster[leader], passed)
+        assert client.maintenance.alarms() == ()
+        revision = client.put("balance", "100").revision
+        wrong = cluster[2]
+        assert wait_until(lambda: wrong.status().revision == revision, SECONDS)
+        wrong.stop()
+        change_a_value(wrong)
+        wrong.start()
+        with suppress(Refused):
+            client.compact(revision)
+            client.put("later")  # or etcd would compare what the compaction has found
+        assert wait_until(client.maintenance.alarms, SECONDS)
+        found = {(each.type, each.member_id) for each in client.maintenance.alarms()}
+        named = (wrong.status().member_id, 0)  # 0: etcd has compared before a third had its hash
+        assert found & {(AlarmType.CORRUPT, each) for each in named}
+
+
+def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
+    with LocalCluster(*QUICK[:2], "--election-timeout=500", binaries=[newest]) as cluster:
+        flags = ("--standby-failover=1s", "--learner-promote-healthy=100ms")
+        for _ in range(3):
+            cluster.promote(cluster.add_learner(*flags, binary=None))
+        etcd, leader, dead, _ = cluster
+        let_lead(cluster, leader)
+        dead_id = dead.status().member_id
+        dead.kill()
+        assert has_logged(leader, "--standby-failover is off: a member is an etcd")
+        with client_of(leader) as client:
+
+            def learners():
+                return [each.id for each in client.members.list() if each.learner]
+
+            assert not wait_until(learners, 3), "of four voters a dead one would be demoted"
+            dead.start()
+            cluster.remove(etcd)
+            standby = cluster.add_learner(*flags, binary=None)
+            dead.kill()
+            assert wait_until(lambda: learners() == [dead_id], SECONDS)
+            client.members.remove(dead_id)
+        cluster.members.remove(dead)
+        dead.close()
+        late = cluster.add_learner(binary=newest)  # it would apply the demotion in another way
+        with client_of(leader) as client:
+            client.members.promote(late.status().member_id)
+        let_lead(cluster, late)
+        assert not standby.status().is_learner
+        assert_alike(cluster)
+
+
+def test_both_kinds_go_back_to_the_former_release(newest):
+    """etcd's program is replaced, the bundled one only restarted."""
+    former = release("3.6").etcd
+    flags = (*QUICK, "--downgrade-check-time=100ms")
+    with LocalCluster(*flags, binaries=[None, newest]) as cluster:
+        ours, etcd = cluster
+        let_lead(cluster, etcd)
+        assert wait_until(lambda: cluster_version(ours) == "3.7.0", SECONDS)
+        with client_of(ours) as client:
+            client.maintenance.enable_downgrade("3.6")
+        assert wait_until(lambda: {cluster_version(each) for each in cluster} == {"3.6.0"}, SECONDS)
+        with urllib.request.urlopen(f"{ours.peer_url}/downgrade/enabled", timeout=SECONDS) as page:
+            assert page.read() == b"true"
+        assert has_logged(etcd, "The server is ready to downgrade")
+        etcd.stop()
+        etcd._command = [str(former)]
+        etcd.start()
+        ours.restart()
+        assert wait_until(
+            lambda: any("the cluster has been downgraded" in each.output for each in cluster),
+            SECONDS,
+        )
+        let_lead(cluster, ours)
+        cluster.promote(cluster.add_learner(binary=former))  # the log has the version 3.7
+        assert_alike(cluster)
+
+
+def test_members_of_both_kinds_check_each_others_certificates(newest, tmp_path):
+    authority = sign(tmp_path, "authority")
+
+    def flags(name):
+        shown = sign(tmp_path, name, authority)
+        return (
+            f"--peer-cert-file={shown.certificate_file}",
+            f"--peer-key-file={shown.key_file}",
+            f"--peer-trusted-ca-file={authority.certificate_file}",
+            "--peer-client-cert-auth",
+            "--peer-cert-allowed-cn=member",
+        )
+
+    with LocalCluster(
+        *QUICK, *flags("member"), binaries=[None, newest], peer_scheme="https"
+    ) as cluster:
+        for _, follower in in_both_roles(cluster):
+            with client_of(follower) as client:
+                assert client.leases.keep_alive_once(client.leases.grant(60)) == 60
+        let_lead(cluster, cluster[0])
+        cluster.promote(cluster.add_learner(binary=newest))
+        with pytest.raises(LocalMemberError, match="cannot fetch cluster info"):
+            cluster.add_learner(*flags("stranger"), binary=newest)
+        assert "the certificate is for a name that is not allowed" in cluster[0].output
+
+
+def test_a_name_that_is_not_utf_8_stops_a_member_only_if_etcd_stores_it():
+    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[release("3.6").etcd, None]) as cluster:
+        etcd, ours = cluster
+
+        def send(method, token=""):
+            with grpc.insecure_channel(etcd.endpoint) as channel, suppress(grpc.RpcError):
+                named = channel.unary_unary(f"/etcdserverpb.Auth/{method}")
+                named(b"\n\4j\xfcrg", SECONDS, (("token", token),) if token else ())
+
+        send("UserGet")
+        send("RoleDelete")
+        enable_auth(ours)
+        send("RoleAdd")
+        with client_of(ours, **ROOT) as root:
+            root.put("still", "alive")
+        login = Login(**ROOT)
+        login.renew(etcd.endpoint, SECONDS)
+        send("RoleAdd", login.token)
+        assert ours.wait() == 1
+        assert "a new user or role whose name is not UTF-8" in ours.output
+
+
+def test_an_unknown_request_stops_a_member_now_and_at_every_start():
+    with LocalCluster(*QUICK, size=1, processes=True) as cluster:
+        (member,) = cluster
+        status = member.status()
+        newer = raftpb.Entry(Data=b"\xba\x09\x00")
+        message = raftpb.Message(type=raftpb.MsgProp, to=status.member_id, entries=[newer])
+        headers = {
+            "X-Server-From": "1",
+            "X-Server-Version": "3.8.0",
+            "X-Etcd-Cluster-ID": f"{status.cluster_id:x}",
+        }
+        request = urllib.request.Request(
+            f"{member.peer_url}/raft", message.SerializeToString(), headers
+        )
+        urllib.request.urlopen(request, timeout=SECONDS).close()
+        assert member.wait() == 1
+        with pytest.raises(
+            LocalMemberError, match=r"fields \[151\], which this server cannot apply"
+        ):
+            member.start()
+        assert "Traceback" not in member.output

@@ -1,0 +1,232 @@
+"""The tables of the pages for users are those of the code.
+
+``python tests/project/docs/test_tables.py`` updates the flags in docs/server/flags.md.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import fields
+from pathlib import Path
+from urllib.parse import unquote
+
+import pytest
+
+import etcd_pinwheel
+from etcd_pinwheel import Config
+from etcd_pinwheel.balancers import HealthAwareOptions
+from etcd_pinwheel.client.policies.diagnosis import Cause
+from etcd_pinwheel.client.policies.error_handler import ROUND_ROBIN_TABLE, Verdict
+from etcd_pinwheel.client.policies.health_aware import HEALTH_AWARE_TABLE
+from etcd_pinwheel.client.policies.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
+from etcd_pinwheel.server_stub.config.flag import Support
+from etcd_pinwheel.server_stub.config.flags import FLAGS
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.markdown import rows_under
+from tests.support.paths import ROOT
+
+DOCS = ROOT / "docs"
+FLAG_PAGE = DOCS / "server" / "flags.md"
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
+BEGIN, END = "<!-- flags: begin -->\n", "<!-- flags: end -->"
+
+
+# The client
+
+TYPES = {
+    "tuple[Endpoint, ...]": "one or many strings, `Endpoint`s or tables",
+    "str": "string",
+    "str | BalancingPolicy": "string or `BalancingPolicy`",
+    "str | None": "string",
+    "str | Callable[[], str] | None": "string or callable",
+    "Retry": "string",
+    "float": "seconds",
+    "float | None": "seconds or None",
+    "int": "integer",
+    "PathLike | bytes | None": "PEM file or bytes",
+    "SrvResolver | None": "callable",
+    "Mapping[str, Any]": "table",
+    "Mapping[str, ChannelArgument]": "table",
+    "TransportName": "string",
+    "bool | CollectorRegistry": "boolean or `CollectorRegistry`",
+    "bool | TracerProvider": "boolean or `TracerProvider`",
+}
+
+
+def test_settings() -> None:
+    defaults = Config()
+    expected = [
+        [f"`{field.name}`", TYPES[str(field.type)], f"`{_default(defaults, field.name)}`"]
+        for field in fields(Config)
+    ]
+    told = rows_under(DOCS / "client" / "configuration.md", "Setting")
+    assert [[name, kind, default] for name, _, kind, default in told] == expected
+    assert all(meaning for _, meaning, _, _ in told)
+
+
+def _default(config: Config, name: str) -> str:
+    if name == "endpoints":
+        return ",".join(endpoint.url.removeprefix("http://") for endpoint in config.endpoints)
+    return repr(getattr(config, name))
+
+
+WORDS = {
+    Verdict.RETRY: "retried",
+    Verdict.RETURN: "raised",
+    Verdict.RETRY_ELSEWHERE: "retried elsewhere",
+    Verdict.FAIL_OVER: "retried",
+    Verdict.FAIL_OVER_AND_RETURN: "raised",
+}
+
+
+def test_verdicts() -> None:
+    expected = [
+        [f"`{cause.name.lower()}`", WORDS[repeatable], WORDS[other]]
+        for cause, (repeatable, other) in HEALTH_AWARE_TABLE.rows.items()
+    ]
+    told = rows_under(DOCS / "client" / "retries.md", "Cause")
+    assert [[cause, repeatable, other] for cause, _, repeatable, other in told] == expected
+
+
+def test_events() -> None:
+    source = (ROOT / "client" / "events.py").read_text()
+    emitted = re.findall(r'_(?:emit|report|tell|log)\(\s*"(\w+)",\s*"(\w+)"', source)
+    expected = {f"`{name}`" + " (a warning)" * (level == "warning") for level, name in emitted}
+    assert {
+        event for event, _, _ in rows_under(DOCS / "client" / "monitoring.md", "Event")
+    } == expected
+
+
+SHORT = {
+    Verdict.RETRY: "retry",
+    Verdict.RETURN: "raise",
+    Verdict.RETRY_ELSEWHERE: "retry elsewhere",
+    Verdict.FAIL_OVER: "switch, retry",
+    Verdict.FAIL_OVER_AND_RETURN: "switch, raise",
+}
+
+
+def test_verdicts_of_the_policies() -> None:
+    tables = (PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE, ROUND_ROBIN_TABLE, HEALTH_AWARE_TABLE)
+
+    def cell(row: tuple[Verdict, Verdict]) -> str:
+        return " / ".join(dict.fromkeys(SHORT[verdict] for verdict in row))
+
+    expected = [
+        [f"`{cause.name.lower()}`", *(cell(table.rows[cause]) for table in tables)]
+        for cause in Cause
+    ]
+    assert rows_under(DOCS / "load-balancing" / "index.md", "Failure") == expected
+
+
+def test_options_of_health_aware() -> None:
+    page = DOCS / "load-balancing" / "health-aware.md"
+    told = rows_under(page, "Option of `health_aware`")
+    defaults = HealthAwareOptions()
+    assert [(name, default) for name, default, _ in told] == [
+        (f"`{option.name}`", f"`{getattr(defaults, option.name)}`") for option in fields(defaults)
+    ]
+
+
+def test_every_public_name_is_on_the_page() -> None:
+    """Errors and the operations' results; what is made of them is said by their docstrings."""
+    text = (DOCS / "client" / "errors.md").read_text()
+    named = set(re.findall(r"\b[A-Z]\w+\b", text))
+    left_out = {"EtcdError", "CallError", "Header", "Alarm", "Op"}
+    missing = {
+        name
+        for name in dir(etcd_pinwheel)
+        if isinstance(made := getattr(etcd_pinwheel, name), type)
+        and made.__module__ == "etcd_pinwheel.client.errors"
+        and name not in named | left_out
+    }
+    assert not missing
+
+
+# The server
+
+
+def flag_tables() -> str:
+    """Return tables of all flags, in Markdown."""
+    return "\n".join([*_served(), "", *_others(Support.IGNORED), "", *_others(Support.REFUSED)])
+
+
+def _served() -> Iterable[str]:
+    yield "| Flag | Meaning | Default |"
+    yield "| --- | --- | --- |"
+    for flag in FLAGS.values():
+        if flag.support is Support.SUPPORTED:
+            default = flag.default or "''"
+            yield f"| `{flag.name}` | {flag.help.replace('<', '&lt;')} | `{default}` |"
+
+
+def _others(support: Support) -> Iterable[str]:
+    yield f"| {_HEADS[support]} | Why |"
+    yield "| --- | --- |"
+    flags = [flag for flag in FLAGS.values() if flag.support is support]
+    for reason in dict.fromkeys(flag.reason for flag in flags):
+        names = ", ".join(f"`{flag.name}`" for flag in flags if flag.reason == reason)
+        yield f"| {names} | {reason} |"
+
+
+_HEADS = {Support.IGNORED: "Ignored", Support.REFUSED: "Refused"}
+
+
+def test_flags() -> None:
+    _, _, rest = FLAG_PAGE.read_text().partition(BEGIN)
+    told, end, _ = rest.partition(END)
+    assert end
+    assert told.strip() == flag_tables(), "run: python tests/project/docs/test_tables.py"
+
+
+def test_no_flag_is_left_out() -> None:
+    """The tables group flags; each must still be there once."""
+    assert sorted(re.findall(r"`([a-z0-9-]+)`(?=[ ,])", _first_cells())) == sorted(FLAGS)
+
+
+def _first_cells() -> str:
+    return "\n".join(row.split("|")[1] for row in flag_tables().splitlines() if row)
+
+
+def write_flags() -> None:
+    """Put the tables into the page."""
+    before, _, rest = FLAG_PAGE.read_text().partition(BEGIN)
+    _, _, after = rest.partition(END)
+    FLAG_PAGE.write_text(f"{before}{BEGIN}\n{flag_tables()}\n\n{END}{after}")
+
+
+@pytest.mark.process
+def test_metrics() -> None:
+    from urllib.request import urlopen
+
+    with LocalMember() as member, urlopen(f"{member.client_url}/metrics") as reply:
+        exposed = set(re.findall(r"^# TYPE (etcd_\w+)", reply.read().decode(), re.M))
+    told = set(re.findall(r"`(etcd_\w+)`", (DOCS / "server" / "metrics.md").read_text()))
+    assert told == {name for name in exposed if not name.endswith("_created")}
+
+
+# All pages
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
+def test_links_lead_somewhere(page: Path) -> None:
+    text = re.sub(r"^```.*?^```$", "", page.read_text(), flags=re.M | re.S)
+    for target in re.findall(r"\]\(([^)\s]+)\)", text):
+        if target.startswith(("http:", "https:")):
+            continue
+        path, _, anchor = unquote(target).partition("#")
+        goal = page.parent / path if path else page
+        assert goal.exists(), f"{page.name}: {target}"
+        if anchor:
+            assert anchor in anchors(goal), f"{page.name}: {target}"
+
+
+def anchors(page: Path) -> set[str]:
+    """The headings of a page as GitHub links to them."""
+    titles = re.findall(r"^#+ (.+)$", page.read_text(), re.M)
+    return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
+
+
+if __name__ == "__main__":
+    write_flags()

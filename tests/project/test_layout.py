@@ -1,0 +1,66 @@
+"""The layout of the repository. ``.importlinter`` has the rules for imports between packages."""
+
+import ast
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.support.paths import ROOT
+from tests.support.wheels import SOURCE_DIRECTORIES, installed_files
+
+CODE_DIRECTORIES = sorted(
+    {*(each.split("/")[0] for each in SOURCE_DIRECTORIES), "examples", "tests"}
+)
+GENERATED_TABLE = ROOT / "protos" / "rpcs.py"
+NAMED_BY_PYTHON_ETCD3 = ROOT / "compat" / "etcd3" / "utils.py"
+TESTS = ROOT / "tests"
+TIERS = {"contract", "integration", "interop", "project", "promises", "proofs", "unit"}
+
+
+@pytest.mark.parametrize("directory", SOURCE_DIRECTORIES)
+def test_type_checkers_find_each_directory_through_a_link(directory):
+    assert (ROOT / "src" / "etcd_pinwheel" / directory).resolve() == ROOT / directory
+
+
+def test_installed_modules_use_relative_imports():
+    for path in installed_files().values():
+        if path.suffix == ".py" and not path.is_relative_to(ROOT / "src"):
+            for node in ast.walk(ast.parse(path.read_text("utf-8"))):
+                if isinstance(node, ast.Import | ast.ImportFrom):
+                    assert not re.match(r"\w+ etcd_pinwheel\b", ast.unparse(node)), path
+
+
+@pytest.mark.parametrize("directory", CODE_DIRECTORIES)
+def test_files_and_functions_stay_readable(directory):
+    for path in set((ROOT / directory).rglob("*.py")) - {GENERATED_TABLE}:
+        text = path.read_text("utf-8")
+        assert text.count("\n") <= 650, f"is {path} still one job? Split it by subject"
+        for node in ast.walk(ast.parse(text)):
+            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+                docstring = (ast.get_docstring(node) or "").count("\n")
+                length = node.end_lineno - node.lineno + 1 - docstring
+                assert length <= 80, f"{node.name} in {path} has {length} lines"
+
+
+@pytest.mark.parametrize("directory", CODE_DIRECTORIES)
+def test_modules_are_named_for_their_subject(directory):
+    for path in set((ROOT / directory).rglob("*.py")) - {NAMED_BY_PYTHON_ETCD3}:
+        assert not re.fullmatch(r"(utils?|helpers?|common|misc|managers?)\.py", path.name), path
+
+
+def test_every_test_is_in_a_tier_that_the_makefile_runs():
+    assert {path.relative_to(TESTS).parts[0] for path in TESTS.rglob("test_*.py")} == TIERS
+    assert set(re.findall(r"\btests/(\w+)", (ROOT / "Makefile").read_text())) >= TIERS
+
+
+@pytest.mark.parametrize("tier", ["unit", "integration"])
+def test_a_tier_mirrors_the_source_tree(tier):
+    folders = {path.parent.relative_to(TESTS / tier) for path in (TESTS / tier).rglob("*.py")}
+    assert [folder for folder in folders if not (ROOT / folder).is_dir()] == []
+
+
+def test_no_test_edits_the_import_path():
+    edit = re.compile(r"sys\.path(\.insert|\.append|\.extend|\[| \+=)")
+    others = set(TESTS.rglob("*.py")) - {Path(__file__)}
+    assert [path for path in others if edit.search(path.read_text("utf-8"))] == []

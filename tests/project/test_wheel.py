@@ -1,0 +1,34 @@
+"""The wheel has every file of the package and nothing else, or the build fails."""
+
+import shutil
+import subprocess
+import tomllib
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from tests.support.wheels import ROOT, build, build_wheel, copy_source, installed_files
+
+
+def test_pyproject_lists_every_package():
+    listed = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["packages"]
+    modules = (Path("etcd_pinwheel", name) for name in installed_files() if name.endswith(".py"))
+    assert listed == sorted({".".join(module.parent.parts) for module in modules})
+
+
+def test_the_wheel_has_all_of_the_package_and_nothing_else(tmp_path):
+    with zipfile.ZipFile(build_wheel(tmp_path)) as wheel:
+        names = {name for name in wheel.namelist() if ".dist-info/" not in name}
+    assert names == {f"etcd_pinwheel/{name}" for name in installed_files()}
+    assert {"etcd_pinwheel/py.typed", "etcd_pinwheel/protos/descriptors.binpb"} <= names
+    assert not [name for name in names if Path(name).name.startswith(("test_", "conftest"))]
+
+
+@pytest.mark.parametrize("missing", ["balancers", "client/transport", "protos/__init__.py"])
+def test_the_build_fails_if_a_package_is_missing(tmp_path, missing):
+    path = copy_source(tmp_path / "source") / missing
+    shutil.rmtree(path) if path.is_dir() else path.unlink()
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        build(tmp_path / "source", tmp_path)
+    assert any("error" in line and missing in line for line in failure.value.stdout.splitlines())

@@ -1,0 +1,17 @@
+"""A short run of the capacity benchmark."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from benchmarks.capacity import __main__ as capacity
+
+
+@pytest.mark.process
+@pytest.mark.skipif(shutil.which("strace") is None, reason="needs strace")
+def test_a_small_run(capsys: pytest.CaptureFixture[str]) -> None:
+    assert capacity.main(["--rounds", "1", "--seconds", "0.05"]) == 0
+    told = capsys.readouterr().out
+    assert all(str(load) in told for load in capacity.LOADS)

@@ -1,0 +1,132 @@
+"""``pinwheel bench failover`` with real clusters, signals and custom policies."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import psutil
+import pytest
+
+from tests.support.real_etcds import ETCD
+
+pytestmark = pytest.mark.process
+
+PINWHEEL = Path(sys.executable).with_name("pinwheel")
+POLICIES = """
+from dataclasses import replace
+from etcd_pinwheel.balancers import RoundRobin
+from etcd_pinwheel.client.balancing import BUILT_IN
+
+class Chatty(RoundRobin):
+    def pick(self, *arguments):
+        print("picking")
+        return super().pick(*arguments)
+
+class Buggy(RoundRobin):
+    def pick(self, *arguments):
+        raise ZeroDivisionError("a bug in the policy")
+
+chatty = replace(BUILT_IN["round_robin"], balancer=lambda random, _: Chatty(random))
+buggy = replace(BUILT_IN["round_robin"], balancer=lambda random, _: Buggy(random))
+"""
+
+
+@contextmanager
+def bench(place, *options, **variables):
+    """Start the benchmark like a terminal's foreground job, with its own temporary directory."""
+    (place / "tmp").mkdir()
+    with subprocess.Popen(
+        [PINWHEEL, "bench", "failover", "--output=out", *options],
+        cwd=place,
+        env={**os.environ, "TMPDIR": str(place / "tmp"), **variables},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        process_group=0,
+    ) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def wait_for(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
+def statuses(processes):
+    found = set()
+    for process in processes:
+        with suppress(psutil.NoSuchProcess):
+            found.add(process.status())
+    return found - {psutil.STATUS_ZOMBIE}
+
+
+def children_during_a_hang(process):
+    parent = psutil.Process(process.pid)
+    wait_for(lambda: psutil.STATUS_STOPPED in statuses(parent.children()))
+    return parent.children(recursive=True)
+
+
+def test_a_custom_policy_runs_next_to_a_built_in_one_and_a_broken_one(tmp_path):
+    (tmp_path / "mine.py").write_text(POLICIES)
+    (tmp_path / "random.py").write_text("raise SystemExit('the working directory was imported')")
+    policies = ("--balancer=mine:chatty", "--balancer=pinned_multi", "--balancer=mine:buggy")
+    for_production = {"ETCD_PINWHEEL_USERNAME": "app", "ETCD_PINWHEEL_CONFIG": "absent.toml"}
+    with bench(tmp_path, "--fault=kill-follower", *policies, **for_production) as process:
+        output = " ".join(process.communicate()[0].split())
+    assert process.returncode == 1
+    assert "could not measure mine:buggy" in output
+    assert "ZeroDivisionError: a bug in the policy" in output
+    raw = json.loads((tmp_path / "out" / "results.json").read_text())
+    assert [run["policy"] for run in raw["runs"]] == ["mine:chatty", "pinned_multi"]
+    for run in raw["runs"]:
+        assert run["operations"]["put"]["calls"] == run["operations"]["get"]["calls"] == 200
+        assert run["audit"]["lost"] == run["audit"]["twice"] == 0
+        assert run["events"]["seen"] >= run["audit"]["acknowledged"] > 0
+        before = [counts for at, counts in run["sockets"] if at <= run["struck"]]
+        assert sum(before[-1].values()) == 3
+    assert list(raw["runs"][1]["answered"]["before"]) == [raw["runs"][1]["victim"]]
+    assert not list((tmp_path / "tmp").iterdir())
+
+
+def test_ctrl_c_reports_the_finished_run_and_leaves_nothing_behind(tmp_path):
+    options = ("--fault=learner", "--fault=hang", "--balancer=round_robin", f"--etcd={ETCD}")
+    with bench(tmp_path, *options) as process:
+        children = children_during_a_hang(process)
+        os.killpg(process.pid, signal.SIGINT)
+        output = process.communicate()[0]
+    assert process.returncode == -signal.SIGINT
+    assert not statuses(children)
+    assert not list((tmp_path / "tmp").iterdir())
+    assert "Interrupted. 1 of 2 runs finished." in output
+    assert "Traceback" not in output
+    raw = json.loads((tmp_path / "out" / "results.json").read_text())
+    assert (raw["server"][:7], [run["fault"] for run in raw["runs"]]) == ("etcd 3.", ["learner"])
+
+
+def test_no_process_survives_if_the_benchmark_is_killed(tmp_path):
+    with bench(tmp_path, "--fault=hang", "--balancer=round_robin") as process:
+        children = children_during_a_hang(process)
+    assert len(children) >= 4
+    wait_for(lambda: not statuses(children))
+
+
+def test_a_server_that_does_not_start_is_an_error(tmp_path):
+    etcd = tmp_path / "etcd"
+    etcd.write_text(
+        '#!/bin/sh\n[ "$1" = --version ] && exec echo "etcd Version: 3.7.0"\necho disk full; exit 1'
+    )
+    etcd.chmod(0o755)
+    with bench(tmp_path, "--etcd=./etcd") as process:
+        output = " ".join(process.communicate()[0].split())
+    assert process.returncode == 1
+    assert output.count("could not measure") == output.count("disk full") == 3

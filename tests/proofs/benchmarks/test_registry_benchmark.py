@@ -1,0 +1,16 @@
+"""A short run of the service discovery benchmark."""
+
+from __future__ import annotations
+
+import sys
+
+import pytest
+
+from benchmarks.registry.__main__ import SERVICES, measure
+
+
+@pytest.mark.process
+def test_a_small_run() -> None:
+    found = measure([sys.executable, "-m", "benchmarks.registry.ours"], 4 * SERVICES)
+    assert all(outcome.seconds for outcome in found.values())
+    assert all(outcome.most_empty == 0 for outcome in found.values())

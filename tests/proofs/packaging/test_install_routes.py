@@ -1,0 +1,130 @@
+"""Every way to install gives the same files, and all three main uses work outside the checkout."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.wheels import build, copy_source, installed_files
+
+pytestmark = pytest.mark.timeout(900)
+
+UV = str(Path(sys.executable).with_name("uv"))
+PROGRAM = """
+from etcd_pinwheel import Client
+from etcd_pinwheel.server_stub.local import LocalMember
+
+with LocalMember() as member, Client(member.endpoint, config="etcd.toml") as etcd:
+    etcd.put("color", "blue")
+    print(etcd.config.balancer, etcd.get("color").text)
+"""
+
+
+def run(*command, cwd, env=None):
+    done = subprocess.run(command, cwd=cwd, env=env, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def repository(place):
+    source = copy_source(place / "repository")
+    git = ("git", "-c", "user.name=test", "-c", "user.email=test@example.org")
+    for step in (("init",), ("add", "--all"), ("commit", "--no-gpg-sign", "--message=all")):
+        run(*git, *step, cwd=source)
+    return source
+
+
+def wheel(place):
+    return f"{build(copy_source(place / 'source'), place)}[bench]"
+
+
+def sdist(place):
+    return f"{build(copy_source(place / 'source'), place, 'sdist')}[bench]"
+
+
+def git_url(place):
+    return f"etcd-pinwheel[bench] @ git+{repository(place).as_uri()}"
+
+
+def zip_archive(place):
+    archive = place / "main.zip"
+    options = ("--prefix=etcd-pinwheel-main/", f"--output={archive}")
+    run("git", "archive", *options, "HEAD", cwd=repository(place))
+    return f"{archive}[bench]"
+
+
+def clone_without_symlinks(place):
+    run("git", "clone", "-c", "core.symlinks=false", repository(place), "a clone", cwd=place)
+    assert (place / "a clone" / "src" / "etcd_pinwheel" / "client").is_file()
+    return f"{place / 'a clone'}[bench]"
+
+
+class Environment:
+    """An activated virtual environment, and an empty directory to work in."""
+
+    def __init__(self, place):
+        self.home, self.directory = place / "venv", place / "work"
+        self.directory.mkdir()
+        run(UV, "venv", "--seed", "--python", sys.executable, self.home, cwd=place)
+        path = f"{self.home / 'bin'}:{os.environ['PATH']}:{Path(UV).parent}"
+        self.variables = {**os.environ, "VIRTUAL_ENV": str(self.home), "PATH": path}
+        self.variables.pop("PYTHONPATH", None)
+        self.variables["PIP_NO_COMPILE"] = "0"  # pip's spelling of --no-compile
+
+    def run(self, *command):
+        return run(*command, cwd=self.directory, env=self.variables)
+
+    def assert_has_all_files(self):
+        (package,) = self.home.glob("lib/*/site-packages/etcd_pinwheel")
+        files = {str(path.relative_to(package)): path for path in package.rglob("*")}
+        files = {name: path for name, path in files.items() if path.is_file()}
+        expected = installed_files()
+        assert {name for name in files if "__pycache__" not in name} == expected.keys()
+        for name, source in expected.items():
+            assert files[name].read_bytes() == source.read_bytes(), name
+
+    def assert_hint_installs(self, extra, module, installer):
+        is_missing = f"import importlib.util as u; assert not u.find_spec({module!r})"
+        hint = f"from etcd_pinwheel.extras import install; print(install({extra!r}))"
+        command = self.run("python", "-c", f"{is_missing}; {hint}")
+        assert command.startswith(installer)
+        self.run("sh", "-c", command)
+        self.run("python", "-c", f"import {module}")
+
+
+@pytest.mark.parametrize(
+    ("route", "first", "second"),
+    [
+        (wheel, "uv pip", "pip"),
+        (sdist, "uv pip", "pip"),
+        (git_url, "uv pip", "pip"),
+        (zip_archive, "pip", "uv pip"),
+        (clone_without_symlinks, "pip", "uv pip"),
+    ],
+)
+def test_all_three_uses_work(route, first, second, tmp_path):
+    """Both installers install the package. The one that goes second is used for the rest."""
+    requirement, environment = route(tmp_path), Environment(tmp_path)
+
+    # uv always installs the dependencies, because it is much faster at that.
+    options = ["--no-deps"] if first == "pip" else []
+    environment.run(*first.split(), "install", *options, requirement)
+    environment.assert_has_all_files()
+    environment.run("uv", "pip", "uninstall", "etcd-pinwheel")
+    environment.run(*second.split(), "install", requirement)
+    environment.assert_has_all_files()
+    environment.assert_hint_installs("srv", "dns", f"{second} install ")
+
+    (environment.directory / "etcd.toml").write_text('balancer = "round_robin"\ntimeout = 10\n')
+    assert environment.run("python", "-c", PROGRAM) == "round_robin blue\n"
+
+    options = ("--config=etcd.toml", "--balancer=round_robin", "--fault=kill-follower")
+    output = environment.run("pinwheel", "bench", "failover", *options)
+    assert "round_robin *" in output
+    (results,) = environment.directory.glob("results/failover-*")
+    assert ">round_robin *<" in (results / "failover.svg").read_text()
+    (measured,) = json.loads((results / "results.json").read_text())["runs"]
+    assert measured["audit"]["acknowledged"] > 0

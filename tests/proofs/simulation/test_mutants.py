@@ -1,0 +1,34 @@
+"""The simulator detects known bugs, planted one at a time."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.simulation.mutant_seeds import Detection, detections, documented, table
+from tests.support.simulation.mutants import MUTANTS, mutated
+from tests.support.simulation.run import run
+
+DETECTIONS = detections()
+FIND = "; to look for other seeds: python -m tests.support.simulation --find"
+
+
+@pytest.mark.parametrize(("name", "detection"), DETECTIONS.items(), ids=DETECTIONS)
+def test_a_planted_bug_is_detected(name: str, detection: Detection) -> None:
+    with mutated(name):
+        outcome = run(detection.seed)
+    assert outcome.rule == detection.rule, f"{outcome}{FIND}"
+
+
+def test_every_planted_bug_has_a_seed() -> None:
+    assert list(DETECTIONS) == list(MUTANTS), FIND
+    assert len(MUTANTS) >= 20
+
+
+@pytest.mark.parametrize("seed", sorted({detection.seed for detection in DETECTIONS.values()}))
+def test_without_the_bug_the_seed_passes(seed: int) -> None:
+    outcome = run(seed)
+    assert not outcome.failed, str(outcome)
+
+
+def test_the_document_is_up_to_date() -> None:
+    assert documented() == table(), FIND

@@ -1,8 +1,0 @@
-"""Makes the package ``inprocess`` importable for all tests of the server."""
-
-from __future__ import annotations
-
-import sys
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).parent))  # for `inprocess`

@@ -1,0 +1,55 @@
+"""A way to a member that forgets connections, as NAT does, or leads there from another address."""
+
+from __future__ import annotations
+
+import socket
+from contextlib import suppress
+from typing import Self
+
+from tests.support.tcp_server import TcpServer
+
+
+class Forwarder(TcpServer):
+    """Forwards connections to ``target``, a host:port; a context manager.
+
+    ``listener``: where they come from, instead of a host and port.
+    """
+
+    def __init__(
+        self,
+        target: str,
+        host: str = "127.0.0.1",
+        port: int = 0,
+        *,
+        listener: socket.socket | None = None,
+    ) -> None:
+        self._target = target
+        self._connections: list[socket.socket] = []
+        self._forgotten: set[socket.socket] = set()
+        self.accepted = 0
+        super().__init__(self._serve, listener or socket.create_server((host, port)))
+        self.endpoint = f"{host}:{self.port}" if listener is None else ""
+
+    def forget(self) -> None:
+        """Silently drop all further data on the existing connections."""
+        self._forgotten.update(self._connections)
+
+    def _serve(self, client: socket.socket) -> None:
+        self.accepted += 1
+        server = self.connect(self._target)
+        self._connections += client, server
+        self.relay(client, server, self._forward)
+
+    def _forward(self, source: socket.socket, target: socket.socket) -> None:
+        with suppress(OSError):
+            while data := source.recv(65536):
+                if source not in self._forgotten:
+                    target.sendall(data)
+        if source not in self._forgotten:
+            target.shutdown(socket.SHUT_RDWR)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

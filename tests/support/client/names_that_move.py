@@ -1,0 +1,75 @@
+"""A program for a mount namespace of its own, in which /etc/hosts is the test's.
+
+Its arguments: the face, and the addresses of two members. What it prints is what the test expects.
+"""
+
+from __future__ import annotations
+
+import sys
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+from etcd_pinwheel import AsyncClient, Client
+from tests.support.client.blocking import Blocked, LoopThread
+
+from .forwarder import Forwarder
+
+NAME = "etcd.test"
+SOON = 20.0
+
+
+def point_to(*addresses: str) -> None:
+    lines = ["127.0.0.1 localhost", *(f"{address} {NAME}" for address in addresses), ""]
+    Path("/etc/hosts").write_text("\n".join(lines))
+
+
+def move(connect: Any, first: str, second: str) -> None:
+    """Replace the member behind a name by another one, at another address."""
+    point_to("127.0.0.1")
+    with Forwarder(first, "127.0.0.1") as way:
+        port = int(way.endpoint.rpartition(":")[2])
+        client = connect(f"{NAME}:{port}")
+        before = client.maintenance.status(f"{NAME}:{port}").header.member_id
+    point_to("127.0.0.2")
+    with Forwarder(second, "127.0.0.2", port):
+        client.get("k")  # a read, which is repeated if the old connection takes it along
+        after = client.maintenance.status(f"{NAME}:{port}").header.member_id
+        client.put("k", "v")
+    print("moved", before != after)
+
+
+def share(connect: Any, first: str, second: str) -> None:
+    """Have a name lead to two members, as that of a headless service does."""
+    point_to("127.0.0.1", "127.0.0.2")
+    with Forwarder(first, "127.0.0.1") as one:
+        port = int(one.endpoint.rpartition(":")[2])
+        with Forwarder(second, "127.0.0.2", port) as other:
+            client = connect(f"{NAME}:{port}")
+            asked = {
+                client.maintenance.status(f"{NAME}:{port}").header.member_id for _ in range(10)
+            }
+            client.put("k", "v")
+            print("members", len(asked), "connections", one.accepted + other.accepted)
+            first_way = one if one.accepted else other
+            first_way.__exit__()
+            client.get("k")  # a read, which is repeated if the closed connection takes it along
+            print("and then the other", bool(one.accepted and other.accepted))
+
+
+def main(face: str, first: str, second: str) -> None:
+    with ExitStack() as stack:
+        thread = LoopThread()
+        stack.callback(thread.close)
+
+        def connect(endpoint: str) -> Any:
+            if face == "sync":
+                return stack.enter_context(Client(endpoint, timeout=SOON))
+            return stack.enter_context(Blocked(AsyncClient(endpoint, timeout=SOON), thread))
+
+        move(connect, first, second)
+        share(connect, first, second)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,50 @@
+"""Drive a scripted call with telemetry enabled."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from random import Random
+from typing import Any
+
+from etcd_pinwheel.client.calls.observed_call import ObservedCall
+from etcd_pinwheel.client.connections.credentials import Credentials
+from etcd_pinwheel.client.flow import Send
+from etcd_pinwheel.client.policies.backoff import Backoff, QuorumBackoff
+from etcd_pinwheel.client.policies.error_handler import ROUND_ROBIN_TABLE
+from etcd_pinwheel.client.telemetry.observer import Observer
+from etcd_pinwheel.client.telemetry.record import CallRecord, code_of
+from etcd_pinwheel.protos.errors import Code
+from tests.support.client.call_stage import Stage
+
+
+class Records(Observer):
+    """Keeps the calls that it is told of, each with its code."""
+
+    def __init__(self) -> None:
+        self.calls: list[tuple[CallRecord, Code]] = []
+
+    def call_ended(self, record: CallRecord, error: BaseException | None) -> None:
+        self.calls.append((record, code_of(error)))
+
+
+class ObservedStage(Stage):
+    """A client's inside with an observer; each request takes a second."""
+
+    def __init__(self, *urls: str, credentials: Credentials | None = None, **ready: Any) -> None:
+        super().__init__(*urls, **ready)
+        self.call = ObservedCall(
+            self.connections,
+            ROUND_ROBIN_TABLE,
+            QuorumBackoff(Backoff(Random(1))),
+            timeout_seconds=5.0,
+            credentials=credentials,
+            clock=lambda: self.now,
+        )
+        self.records = self.call.observer = Records()
+
+    def play(self, flow: Any, outcomes: Callable[[int, Send], Any]) -> Any:
+        def after_a_second(count: int, step: Send) -> Any:
+            self.now += 1.0
+            return outcomes(count, step)
+
+        return super().play(flow, after_a_second)

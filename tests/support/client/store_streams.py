@@ -1,0 +1,216 @@
+"""A client's streams over a fake store: the test decides when a request or an event arrives."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any
+
+from google.protobuf.message import Message
+
+from etcd_pinwheel.client.aio.drivers.streams import AsyncPump, AsyncStreams
+from etcd_pinwheel.client.errors import EtcdError
+from etcd_pinwheel.client.flow import Sleep
+from etcd_pinwheel.client.streams.stream import CancelStream
+from etcd_pinwheel.protos.etcdserverpb import (
+    LeaseKeepAliveRequest,
+    LeaseKeepAliveResponse,
+    WatchCreateRequest,
+    WatchResponse,
+)
+from etcd_pinwheel.protos.mvccpb import Event
+
+from .fake_store import Store, StoreCall
+from .virtual_loop import VirtualLoop
+
+TTL = 1000
+
+
+@dataclass(eq=False)
+class Request:
+    """A request that waits for the test to answer it."""
+
+    message: Message
+    answer: asyncio.Future[Message]
+    task: Any
+    """What has sent it."""
+
+
+@dataclass(eq=False)
+class ServedWatch:
+    """A watch, as the server knows it."""
+
+    id: int
+    start: bytes
+    end: bytes
+    next_revision: int
+    deletions_only: bool
+
+    def next_events(self, store: Store) -> list[tuple[int, Event]]:
+        """Return the events of the next revision that it wants."""
+        news = [(at, event) for at, event in store.history if self._wants(at, event)]
+        return [(at, event) for at, event in news if at == news[0][0]]
+
+    def _wants(self, at: int, event: Event) -> bool:
+        wanted = at >= self.next_revision and self.start <= event.kv.key < self.end
+        return wanted and not (self.deletions_only and event.type == Event.PUT)
+
+
+class StorePump(AsyncPump[Any, Any]):
+    """Answers a machine as the server does; it sends events when the test delivers them."""
+
+    def __init__(self, runtime: Any, call: Any, rpc: Any, machine: Any, store: Store) -> None:
+        super().__init__(runtime, call, rpc, machine, ())
+        self._store = store
+        self._loop = runtime.loop
+        self.watches: dict[int, ServedWatch] = {}
+        self.created: list[bytes] = []
+        """The key of each watch so far."""
+
+    def report(self, event: Callable[[float], Any]) -> None:
+        self._loop.call_soon(self.update, event)
+
+    def _open(self) -> None:
+        self.report(self._machine.opened)
+
+    def _cancel(self, how: CancelStream) -> None:
+        self.watches.clear()
+
+    def _wake_at(self, moment: float | None) -> None:
+        """Leases do not end by time here."""
+
+    def _send(self, message: Any) -> None:
+        if isinstance(message, LeaseKeepAliveRequest):
+            answer = LeaseKeepAliveResponse(ID=message.ID, TTL=TTL)
+            self.report(partial(self._machine.received, answer))
+        elif message.HasField("create_request"):
+            self._create(message.create_request)
+        elif message.HasField("cancel_request"):
+            self.end(self.watches[message.cancel_request.watch_id])
+
+    def _create(self, request: WatchCreateRequest) -> None:
+        watch = ServedWatch(
+            len(self.created),
+            request.key,
+            request.range_end or request.key + b"\0",
+            request.start_revision or self._store.revision + 1,
+            bool(request.filters),
+        )
+        self.created.append(watch.start)
+        self.watches[watch.id] = watch
+        self.respond(WatchResponse(watch_id=watch.id, created=True))
+
+    def end(self, watch: ServedWatch, compacted: int = 0) -> None:
+        """End a watch, because of a compaction if there was one."""
+        del self.watches[watch.id]
+        self.respond(WatchResponse(watch_id=watch.id, canceled=True, compact_revision=compacted))
+
+    def deliver(self, watch: ServedWatch) -> bool:
+        """Send the next revision that a watch wants; return False if there is none yet."""
+        if not (events := watch.next_events(self._store)):
+            return False
+        watch.next_revision = events[0][0] + 1
+        self.respond(WatchResponse(watch_id=watch.id, events=[event for _, event in events]))
+        return True
+
+    def respond(self, response: WatchResponse) -> None:
+        response.header.CopyFrom(self._store.header())
+        self.report(partial(self._machine.received, response))
+
+
+@dataclass(eq=False)
+class StoreRuntime:
+    """Runs flows whose requests wait for the test."""
+
+    store: Store
+    loop: VirtualLoop
+    requests: list[Request] = field(default_factory=list)
+    background: set[asyncio.Task[None]] = field(default_factory=set)
+    closed: Exception | None = None
+
+    @property
+    def is_at_work(self) -> bool:
+        """Whether something is done in the background."""
+        return bool(self.background)
+
+    def begin(self) -> None:
+        if self.closed:
+            raise self.closed
+
+    def has_outlived_loop(self) -> bool:
+        return False
+
+    def in_background(self, work: Coroutine[Any, Any, None]) -> None:
+        task = self.loop.create_task(work)
+        self.background.add(task)
+        task.add_done_callback(self.background.discard)
+
+    async def run(self, flow: Any) -> Any:
+        try:
+            step = next(flow)
+            while True:
+                try:
+                    reply = await self._answer(step)
+                except BaseException as error:
+                    step = flow.throw(error)
+                else:
+                    step = flow.send(reply)
+        except StopIteration as stop:
+            return stop.value
+
+    async def _answer(self, step: Any) -> Any:
+        if isinstance(step, Sleep):
+            await asyncio.sleep(step.seconds)
+            return None
+        request = Request(step, self.loop.create_future(), asyncio.current_task())
+        self.requests.append(request)
+        try:
+            return await request.answer
+        finally:
+            if request in self.requests:
+                self.requests.remove(request)
+
+
+class StoreStreams(AsyncStreams):
+    """The streams of a client whose server is a fake store."""
+
+    runtime: StoreRuntime  # type: ignore[assignment]
+
+    def __init__(self, store: Store, loop: VirtualLoop) -> None:
+        runtime: Any = StoreRuntime(store, loop)
+        call: Any = StoreCall()
+        super().__init__(runtime, call)
+
+    def _pump(self, rpc: Any, machine: Any, metadata: Any) -> StorePump:
+        return StorePump(self.runtime, self.call, rpc, machine, self.runtime.store)
+
+    @property
+    def watches(self) -> StorePump:
+        """What serves its watches."""
+        pump = self.for_watches(require_leader=True)[1]
+        assert isinstance(pump, StorePump)
+        return pump
+
+    # What the test lets happen
+
+    def answer(self, request: Request, *, lost: EtcdError | None = None) -> None:
+        """Carry out a request; ``lost``: the connection breaks before its answer."""
+        self.runtime.requests.remove(request)
+        try:
+            answer = self.runtime.store.answer(request.message)
+        except EtcdError as refused:
+            request.answer.set_exception(refused)
+        else:
+            if lost:
+                request.answer.set_exception(lost)
+            else:
+                request.answer.set_result(answer)
+        self.runtime.loop.settle()
+
+    def fail(self, request: Request, error: EtcdError) -> None:
+        """Let a request fail that was not carried out."""
+        self.runtime.requests.remove(request)
+        request.answer.set_exception(error)
+        self.runtime.loop.settle()

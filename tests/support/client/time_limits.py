@@ -1,0 +1,40 @@
+"""A signal handler that raises an exception, as time limits do."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Callable, Iterator
+from typing import Any, NoReturn
+
+import pytest
+
+from etcd_pinwheel.client.sync.drivers.interrupts import (
+    rest,
+)
+
+SOON = 30.0
+
+
+def alarm() -> None:
+    signal.raise_signal(signal.SIGALRM)
+
+
+class TimeLimit(Exception):
+    """What a handler raises."""
+
+
+@pytest.fixture
+def on_alarm() -> Iterator[Callable[[Callable[[], Any]], None]]:
+    """Sets what the program does at SIGALRM."""
+    before = signal.getsignal(signal.SIGALRM)
+
+    def handle(action: Callable[[], Any]) -> None:
+        signal.signal(signal.SIGALRM, lambda number, frame: action())
+
+    yield handle
+    signal.signal(signal.SIGALRM, before)
+    rest()
+
+
+def reach_limit() -> NoReturn:
+    raise TimeLimit

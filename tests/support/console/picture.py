@@ -1,0 +1,26 @@
+"""Takes the picture of the console that the manual shows, from ``pinwheel console --demo``."""
+
+from __future__ import annotations
+
+import shutil
+
+from playwright.sync_api import sync_playwright
+
+from tests.support.cli.running_console import console
+from tests.support.paths import ROOT
+
+PICTURE = ROOT / "docs" / "tools" / "console.png"
+SETTLE_MS = 40_000
+"""Until the shop has a past to show."""
+
+if __name__ == "__main__":
+    with console("--demo") as running, sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        page = browser.new_page(viewport={"width": 1280, "height": 900}, locale="en-GB")
+        page.goto(running.address)
+        page.get_by_role("link", name="Settings").click()
+        page.get_by_role("link", name="checkout").click()
+        page.wait_for_timeout(SETTLE_MS)
+        page.screenshot(path=PICTURE)
+        running.process.terminate()
+        running.process.wait()

@@ -1,0 +1,86 @@
+"""A console that runs in a thread, for tests that ask it as a browser does."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import socket
+import threading
+from contextlib import nullcontext
+from http.client import HTTPConnection
+
+import uvicorn
+
+from etcd_pinwheel.client.aio.client import AsyncClient
+from etcd_pinwheel.console import console
+from etcd_pinwheel.server_stub.local import LocalCluster
+from tests.support.real_etcds import ETCD
+
+
+def new_cluster(make, *flags, **options):
+    """Return a cluster of ``ours`` or of ``etcd``; ``options`` are those of LocalCluster."""
+    binary = ETCD if make == "etcd" else None
+    return LocalCluster("--unsafe-no-fsync", *flags, binary=binary, **options)
+
+
+class ServedConsole:
+    """A context manager that serves the console of a cluster on a free port."""
+
+    def __init__(self, endpoints, *, port=0, client=None, **options):
+        """``port``: 0: a free one. ``client``: its settings. ``options``: those of ``console``."""
+        self._endpoints = endpoints
+        self._client = client or {}
+        self._options = options
+        self._socket = socket.create_server(("127.0.0.1", port))
+        self.port = self._socket.getsockname()[1]
+        self._server = None
+        self._made = threading.Event()
+        self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()), name="console")
+
+    @property
+    def url(self):
+        return f"http://127.0.0.1:{self.port}/"
+
+    def application(self, etcd):
+        """Return what is served."""
+        return console(etcd, **self._options)
+
+    def beside(self, etcd):
+        """Return what runs while it is served."""
+        return nullcontext()
+
+    async def _serve(self):
+        try:
+            async with AsyncClient(self._endpoints, **self._client) as etcd, self.beside(etcd):
+                options = {"log_level": "critical", "timeout_graceful_shutdown": 1}
+                self._server = uvicorn.Server(uvicorn.Config(self.application(etcd), **options))
+                self._made.set()
+                await self._server.serve(sockets=[self._socket])
+        finally:
+            self._made.set()
+            self._socket.close()
+
+    def __enter__(self):
+        self._thread.start()
+        self._made.wait()
+        assert self._server is not None, "the console was not made"
+        return self
+
+    def __exit__(self, *exc):
+        self._server.should_exit = True
+        self._thread.join()
+
+    def ask(self, path, body=None, headers=None):
+        """Send a request; return its status and its JSON."""
+        connection = HTTPConnection("127.0.0.1", self.port, timeout=30)
+        try:
+            if body is None:
+                connection.request("GET", f"/{path}", headers=headers or {})
+            else:
+                connection.request("POST", f"/{path}", json.dumps(body), headers or {})
+            answer = connection.getresponse()
+            text = answer.read()
+        finally:
+            connection.close()
+        is_json = "json" in (answer.getheader("content-type") or "")
+        return answer.status, json.loads(text) if is_json else text

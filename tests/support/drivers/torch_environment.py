@@ -1,0 +1,69 @@
+"""PyTorch for the processor, in an environment of its own under ``.venvs/``.
+
+It is conda-forge's build, since the package index's wheel for Linux needs CUDA's libraries. Run
+this module to create it ahead of the tests.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import shutil
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+
+from benchmarks.peers import ENVIRONMENTS, install, reason
+from tests.support.paths import ROOT
+
+HOME = ENVIRONMENTS / "torch"
+PACKAGES = ("pytorch=2.13=cpu_generic*", f"python={sysconfig.get_python_version()}")
+"""With our release of Python, so that it can import what is installed for the tests."""
+REQUIREMENTS = ["python-etcd==0.4.5"]
+"""What torch's own back ends for etcd need."""
+
+
+class TorchUnavailable(Exception):
+    """The environment could not be created; the text says why."""
+
+
+def programs() -> Path:
+    """Return the folder of ``torchrun`` and ``python``, which is created if necessary."""
+    ENVIRONMENTS.mkdir(exist_ok=True)
+    contents, made_from = "\n".join([*PACKAGES, *REQUIREMENTS]), HOME / "made-from.txt"
+    with (ENVIRONMENTS / "torch.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # other workers may want it at the same time
+        if not made_from.exists() or made_from.read_text() != contents:
+            _create()
+            made_from.write_text(contents)
+    return HOME / "bin"
+
+
+def _create() -> None:
+    if shutil.which("micromamba") is None:
+        raise TorchUnavailable("torch is installed with micromamba, which is not on the PATH")
+    shutil.rmtree(HOME, ignore_errors=True)
+    create = ["micromamba", "create", "--yes", "--quiet", f"--prefix={HOME}"]
+    channel = ["--override-channels", "--channel=conda-forge"]
+    try:
+        command = [*create, *channel, *PACKAGES]
+        subprocess.run(command, check=True, capture_output=True, text=True, timeout=300)
+        install(HOME / "bin" / "python", REQUIREMENTS)
+    except (subprocess.SubprocessError, OSError) as error:
+        raise TorchUnavailable(f"torch could not be installed: {reason(error)}") from error
+
+
+def variables() -> dict[str, str]:
+    """Return an environment in which torch finds this package, and stays on the loopback."""
+    ours = ROOT / "src", sysconfig.get_path("purelib")
+    return os.environ | {
+        "PATH": os.pathsep.join([str(programs()), os.environ["PATH"]]),
+        "PYTHONPATH": os.pathsep.join(map(str, ours)),
+        "PET_LOCAL_ADDR": "127.0.0.1",
+        "GLOO_SOCKET_IFNAME": "lo0" if sys.platform == "darwin" else "lo",
+    }
+
+
+if __name__ == "__main__":
+    print(programs())

@@ -1,0 +1,207 @@
+"""Three members as processes, and faults of one of them during a client's calls."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from etcd_pinwheel import Client, EtcdError
+from etcd_pinwheel.client.endpoint_view import EndpointView, LinkState
+from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
+from tests.support.real_etcds import ETCD
+
+FLAGS: Final = ("--unsafe-no-fsync", "--heartbeat-interval=50", "--election-timeout=500")
+SOON: Final = 25.0
+"""Far longer than any expected event takes, even on a busy machine."""
+POLICIES: Final = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
+PINNED: Final = POLICIES[:2]
+
+
+def new_cluster(make: str = "ours") -> LocalCluster:
+    """Return three members, ours or real etcds, which can be cut off from each other."""
+    if make == "etcd":
+        # Pre-vote is off by default in 3.4, where a member that resumes then forces an election
+        return LocalCluster(*FLAGS, "--pre-vote=true", partitions=True, binary=ETCD)
+    return LocalCluster(*FLAGS, partitions=True, processes=True)
+
+
+def restore_cluster(cluster: LocalCluster) -> None:
+    """Undo all faults of a test."""
+    cluster.heal()
+    for member in cluster:
+        member.resume()
+    cluster.start()
+    settle(cluster)
+
+
+def settle(cluster: LocalCluster, without: AnyMember | None = None) -> int:
+    """Wait until all members, or all except one, follow the same leader; return its term.
+
+    A majority may follow a new leader before the last member knows it. That one refuses or loses
+    writes.
+    """
+    asked = {each.name for each in cluster if each is not without}
+    found: list[int] = []
+
+    def all_follow() -> bool:
+        statuses = [each for name, each in cluster.statuses().items() if name in asked]
+        views = {(each.leader_id, each.term) for each in statuses}
+        if len(statuses) != len(asked) or len(views) != 1:
+            return False
+        ((leader_id, term),) = views
+        found[:] = [term]
+        return leader_id in {each.member_id for each in statuses}
+
+    eventually(all_follow, "all follow one leader", cluster.statuses)
+    return found[0]
+
+
+def eventually(true: Callable[[], bool], what: str, seen: Callable[[], object] = str) -> None:
+    """Wait until `true` returns True; on a timeout, fail with `seen`."""
+    latest = time.monotonic() + SOON
+    while not true():
+        assert time.monotonic() < latest, f"not in {SOON} s: {what}; {seen()}"
+        time.sleep(0.02)
+
+
+@dataclass
+class Stage:
+    """A cluster, and the endpoints for its clients."""
+
+    cluster: LocalCluster
+    proxies: dict[str, FaultProxy] = field(default_factory=dict)
+    """By the members' names; empty if clients connect directly."""
+
+    @property
+    def endpoints(self) -> list[str]:
+        return [self.endpoint_of(member) for member in self.cluster]
+
+    def endpoint_of(self, member: AnyMember) -> str:
+        proxy = self.proxies.get(member.name)
+        return proxy.endpoint if proxy else member.endpoint
+
+    def url_of(self, member: AnyMember) -> str:
+        return f"http://{self.endpoint_of(member)}"
+
+    def member_at(self, url: str) -> AnyMember:
+        (member,) = [each for each in self.cluster if self.url_of(each) == url]
+        return member
+
+    def others(self, member: AnyMember) -> list[AnyMember]:
+        return [each for each in self.cluster if each is not member]
+
+    def lead(self, member: AnyMember) -> None:
+        """Make a member the leader."""
+        target = self.cluster.statuses()[member.name].member_id
+
+        def led() -> bool:
+            leader = self.cluster.wait_for_leader()
+            if leader is not member:
+                with Client([leader.endpoint]) as client:
+                    try:
+                        client.maintenance.move_leader(target, timeout=SOON)
+                    except EtcdError:  # it lagged, or the leader had just changed
+                        return False
+            return leader is member
+
+        eventually(led, f"{member.name} leads")
+        settle(self.cluster)
+
+    def writer(self, struck: AnyMember | None = None) -> Client:
+        """Return a client of all members except `struck`, without proxies."""
+        return Client([each.endpoint for each in self.cluster if each is not struck], timeout=SOON)
+
+
+@contextmanager
+def behind_proxies(cluster: LocalCluster) -> Iterator[Stage]:
+    """Put a proxy between the clients and each member."""
+    with ExitStack() as stack:
+        yield Stage(
+            cluster,
+            {each.name: stack.enter_context(FaultProxy(each.endpoint)) for each in cluster},
+        )
+
+
+@dataclass(frozen=True)
+class Fault:
+    """A fault of one member, and its end."""
+
+    name: str
+    strike: Callable[[Stage, AnyMember], object]
+    undo: Callable[[Stage, AnyMember], object]
+    of_leader: bool = False
+    proxied: bool = False
+    drops: bool = False
+    """Whether it ends the member's connections."""
+
+
+def _start(_: Stage, member: AnyMember) -> None:
+    member.start()
+
+
+KILLED = Fault("killed", lambda _, member: member.kill(), _start, drops=True)
+LEADER_KILLED = Fault(
+    "leader killed", lambda _, member: member.kill(), _start, of_leader=True, drops=True
+)
+STOPPED = Fault("stopped", lambda _, member: member.stop(), _start, drops=True)
+HUNG = Fault("hung", lambda _, member: member.pause(), lambda _, member: member.resume())
+BLACK_HOLE = Fault(
+    "black hole",
+    lambda stage, member: stage.proxies[member.name].stall(),
+    lambda stage, member: stage.proxies[member.name].heal(),
+    proxied=True,
+)
+CUT_OFF = Fault(
+    "cut off from its peers",
+    lambda stage, member: stage.cluster.isolate(member),
+    lambda stage, _: stage.cluster.heal(),
+)
+
+
+def settings_of(policy: str, **more: Any) -> dict[str, Any]:
+    """Return a policy's settings, without pings, so that the policy itself must detect faults."""
+    settings: dict[str, Any] = {
+        "balancer": policy,
+        "keepalive_time": None,
+        "reconnect_backoff_max": 0.5,
+    }
+    if policy == "health_aware":
+        settings["balancer_options"] = {"probe_interval": 1.0}
+    return settings | more
+
+
+def warm(client: Any, policy: str) -> None:
+    """Use a client, and wait until it has the connections that its policy wants."""
+    client.put("warm", "", timeout=SOON)
+    count = 1 if policy == "pinned_single" else len(client.endpoints)
+
+    def views() -> Collection[EndpointView]:
+        """Return the current views: a mapping from ``endpoints`` does not change later."""
+        return client.endpoints.values()  # type: ignore[no-any-return]
+
+    eventually(
+        lambda: sum(view.state is LinkState.READY for view in views()) == count,
+        "connected",
+        lambda: client.endpoints,
+    )
+    if policy == "health_aware":
+        eventually(
+            lambda: all(view.standing.eligible for view in views()),
+            "eligible",
+            lambda: client.endpoints,
+        )
+
+
+def pin_of(client: Any) -> str:
+    """Return the pinned endpoint."""
+    (pin,) = [url for url, view in client.endpoints.items() if view.standing.pinned]
+    return str(pin)
+
+
+def stream_of(client: Any) -> str:
+    """Return the endpoint that serves a stream; empty if there is none."""
+    urls = [str(url) for url, view in client.endpoints.items() if view.streams]
+    return urls[0] if len(urls) == 1 else ""

@@ -1,0 +1,35 @@
+"""The files and commands that the pages of ``docs/integrations`` show."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from tests.support.examples import INTEGRATION_DOCS
+from tests.support.promises.programs import commands_of
+
+BLOCK = re.compile(r"^```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+FILE_NAME = re.compile(r"# (\S+)\n")
+
+
+class Page:
+    """A page, by its path from ``docs/integrations`` without the suffix."""
+
+    def __init__(self, name: str) -> None:
+        self._text = (INTEGRATION_DOCS / "integrations" / f"{name}.md").read_text()
+        self.blocks: list[str] = BLOCK.findall(self._text)
+        self.files = {name[1]: code for code in self.blocks if (name := FILE_NAME.match(code))}
+
+    def write_files(self, folder: Path) -> None:
+        """Put the blocks that name a file in place; one that exists gets the block at its end."""
+        for name, code in self.files.items():
+            with (folder / name).open("a") as file:
+                file.write(code)
+
+    def command(self, part: str) -> str:
+        """Return the one command, indented or within a sentence, that has these words."""
+        indented, inline = commands_of(self._text)
+        (found,) = [each for each in indented if part in each] or [
+            each for each in inline if part in each
+        ]
+        return str(found)

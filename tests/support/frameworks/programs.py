@@ -1,0 +1,123 @@
+"""Runs a page's commands as a user's shell would."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import signal
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from etcd_pinwheel.server_stub.local.ports import ReservedPorts
+from tests.support.waiting import wait_until
+
+SOON = 60.0
+_DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def get(address: str, path: str = "/", timeout: float = SOON) -> tuple[int, str]:
+    """Return the status and the text of a page; the status is 0 without an answer."""
+    try:
+        with _DIRECT.open(f"http://{address}{path}", timeout=timeout) as answer:
+            return answer.status, answer.read().decode()
+    except urllib.error.HTTPError as refusal:
+        with refusal:
+            return refusal.code, refusal.read().decode()
+    except OSError:
+        return 0, ""
+
+
+class Shell:
+    """A folder, with the tests' programs in the ``PATH`` and the address of etcd in a variable."""
+
+    def __init__(self, folder: Path, endpoint: str) -> None:
+        self.folder = folder
+        self.environ = {
+            **os.environ,
+            "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
+            "HOME": str(folder),  # for what gunicorn and IPython keep there
+            "ETCD_PINWHEEL_ENDPOINTS": endpoint,
+            "ETCD_PINWHEEL_TRANSPORT": "http2",  # the default; grpcio has other rules for forks
+            "PYTHONUNBUFFERED": "1",
+            "PYTHONWARNINGS": "always::ResourceWarning:etcd_pinwheel",
+        }
+
+    @property
+    def log(self) -> str:
+        """What the started programs have written."""
+        return (self.folder / "log").read_text()
+
+    def run(self, command: str, **environ: str) -> str:
+        """Run a command that has to succeed without a complaint; return what it prints."""
+        ran = subprocess.run(
+            ["sh", "-c", command],
+            cwd=self.folder,
+            env=self.environ | environ,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=SOON,
+            check=False,
+        )
+        assert (ran.stderr, ran.returncode) == ("", 0)
+        return ran.stdout
+
+    @contextmanager
+    def start(self, command: str) -> Iterator[subprocess.Popen[bytes]]:
+        """Start a program in a process group of its own, of which nothing is left afterwards."""
+        with (
+            (self.folder / "log").open("a") as log,
+            subprocess.Popen(
+                shlex.split(command),
+                cwd=self.folder,
+                env=self.environ,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            ) as process,
+        ):
+            try:
+                yield process
+            finally:
+                with suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+                print(self.log)  # shown if the test fails
+
+    @contextmanager
+    def serve(self, command: str) -> Iterator[tuple[subprocess.Popen[bytes], str]]:
+        """Start a web server on a free port in place of 8000; yield it and its address."""
+        ports = ReservedPorts(1)
+        address = f"127.0.0.1:{ports.numbers[0]}"
+        try:
+            with self.start(command.replace("8000", str(ports.numbers[0]))) as process:
+                assert wait_until(lambda: get(address, "/missing")[0] != 0, SOON)
+                yield process, address
+        finally:
+            ports.release()
+
+    def save_until(self, name: str, old: str, new: str, reloaded: Callable[[], bool]) -> None:
+        """Change a file, and save it until a reloader has seen that: it may not be looking yet."""
+        file = self.folder / name
+        changed = file.read_text().replace(old, new)
+        for _ in range(20):
+            file.write_text(changed)
+            if wait_until(reloaded, SOON / 20):
+                return
+        raise AssertionError(f"{name} was not reloaded")
+
+    def assert_no_complaints(self) -> None:
+        """No program has logged an exception or a warning of Python's."""
+        assert "Traceback" not in self.log
+        assert "Warning: " not in self.log.replace("SecurityWarning: ", "")  # Celery's, for root
+
+
+def stop(process: subprocess.Popen[bytes], number: int = signal.SIGTERM) -> int:
+    """Send a signal, and return the exit code."""
+    process.send_signal(number)
+    return process.wait(SOON)

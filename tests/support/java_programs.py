@@ -1,0 +1,67 @@
+"""A Java program of the examples that calls etcd over gRPC, built with what Debian has."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from .paths import ROOT
+
+JARS = Path("/usr/share/java")
+GRPC = ("api", "context", "core", "netty", "protobuf-lite", "stub")
+NETTY = (
+    "buffer",
+    "codec",
+    "codec-http",
+    "codec-http2",
+    "common",
+    "handler",
+    "resolver",
+    "transport",
+)
+NEEDED = [
+    JARS / f"{name}.jar"
+    for name in (
+        *(f"grpc-{part}" for part in GRPC),
+        *(f"netty-{part}" for part in NETTY),
+        "netty-transport-native-unix-common",
+        "guava",
+        "perfmark-api",
+        "protobuf",
+    )
+]
+PROTOS = ("authpb", "etcdserverpb", "membershippb", "mvccpb")
+ANNOTATION = (
+    "package javax.annotation; public @interface Generated { String value(); String comments(); }"
+)
+"""What the plugin's classes name, and the JDK has no longer."""
+
+
+def built_over_grpc(source: Path, folder: Path) -> list[str]:
+    """Build a program with the classes for etcd's services, and return what starts it."""
+    plugin = shutil.which("grpc_java_plugin")
+    if plugin is None or not all(jar.exists() for jar in NEEDED):
+        libraries = "libgrpc-java, libperfmark-java, libprotobuf-java"
+        pytest.skip(f"needs {libraries}, protobuf-compiler-grpc-java-plugin")
+    made = folder / "made"
+    annotation = made / "javax" / "annotation" / "Generated.java"
+    annotation.parent.mkdir(parents=True)
+    annotation.write_text(ANNOTATION)
+    protos = [ROOT / "src" / "etcd_pinwheel" / "protos" / f"{name}.proto" for name in PROTOS]
+    options = (
+        f"--plugin=protoc-gen-grpc-java={plugin}",
+        f"--java_out=lite:{made}",  # which compiles in a third of the time
+        f"--grpc-java_out=lite:{made}",
+    )
+    subprocess.run(["protoc", f"-I{ROOT / 'src'}", *options, *protos], check=True, timeout=30)
+    path = ":".join(map(str, NEEDED))
+    classes = folder / "classes"
+    subprocess.run(
+        ["javac", "-proc:none", "-cp", path, "-d", classes, source, *made.rglob("*.java")],
+        check=True,
+        timeout=100,
+    )
+    return ["java", "-cp", f"{classes}:{path}", source.stem]

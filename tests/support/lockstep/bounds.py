@@ -1,0 +1,11 @@
+"""Hypothesis settings for random programs that run against real servers."""
+
+from __future__ import annotations
+
+from hypothesis import HealthCheck, settings
+
+bounded = settings(
+    deadline=None,
+    print_blob=True,
+    suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
+)

@@ -1,0 +1,84 @@
+"""The two processes of a pair: a real etcd and our server, with the same flags."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.real_etcds import CURRENT
+
+from .pair import Pair
+from .remote import Remote
+
+BINARIES = CURRENT.folder
+
+ETCD = BINARIES / "etcd"
+
+SUBJECT = ETCD if os.environ.get("DIFFERENTIAL_SUBJECT") == "etcd" else None
+"""The server under test: ours. With DIFFERENTIAL_SUBJECT=etcd it is a second etcd. Then every
+difference is a bug of the harness, except that the tests of known differences fail."""
+
+ADVERTISED = (
+    # The same for both, whatever ports they listen on. So ids and member lists must be equal
+    # without masks. Nothing listens on the client port.
+    "--initial-advertise-peer-urls=http://127.0.0.1:2380",
+    "--initial-cluster=twin=http://127.0.0.1:2380",
+    "--advertise-client-urls=http://127.0.0.1:1",
+    "--unsafe-no-fsync",
+)
+
+
+PROGRESS = "watch-progress-notify-interval=200ms"
+PROGRESS_BY_THE_CLOCK = {
+    "etcd_flags": ["--" + PROGRESS if CURRENT.is_since("3.6") else "--experimental-" + PROGRESS],
+    "our_flags": ["--" + PROGRESS],
+}
+"""Flags for progress notifications five times a second."""
+
+
+class Servers:
+    """Both processes and their channels; ``flags`` are for both.
+
+    ``subject``: the server to compare with etcd; ``ETCD``: another etcd, to compare clients.
+    """
+
+    def __init__(
+        self,
+        *flags: str,
+        etcd_flags: Sequence[str] = (),
+        our_flags: Sequence[str] = (),
+        subject: Path | None = SUBJECT,
+    ) -> None:
+        if subject is not None:
+            our_flags = etcd_flags
+        self.etcd = LocalMember(*ADVERTISED, *flags, *etcd_flags, binary=ETCD, name="twin")
+        self.ours = LocalMember(*ADVERTISED, *flags, *our_flags, binary=subject, name="twin")
+        try:
+            self.etcd.start()
+            self.ours.start()
+        except BaseException:
+            self.etcd.close()
+            self.ours.close()
+            raise
+        self.pair = Pair(Remote("etcd", self.etcd.endpoint), Remote("ours", self.ours.endpoint))
+
+    @property
+    def alive(self) -> bool:
+        return self.etcd.is_alive and self.ours.is_alive
+
+    def kill_and_restart(self) -> None:
+        """Kill both at once, and start them again."""
+        members = (self.etcd, self.ours)
+        for member in members:
+            member.kill()
+        for member in members:
+            member.launch()
+        for member in members:
+            member.wait_until_ready()
+
+    def close(self) -> None:
+        self.pair.close()
+        self.etcd.close()
+        self.ours.close()

@@ -1,0 +1,64 @@
+"""What tests do with clusters that have members of both kinds."""
+
+from __future__ import annotations
+
+import json
+import urllib.request
+from contextlib import suppress
+
+from etcd_pinwheel import CallError, Client
+from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
+
+from .waiting import wait_until
+
+SECONDS = 60
+ROOT = {"username": "root", "password": "secret"}
+QUICK = ("--strict-reconfig-check=false", "--heartbeat-interval=50", "--election-timeout=1000")
+"""Members can be changed at once, not only after five seconds."""
+
+
+def client_of(member: AnyMember, **settings) -> Client:
+    return Client(member.endpoint, timeout=20, **settings)
+
+
+def enable_auth(member: AnyMember) -> None:
+    """Add the user ``ROOT``, and ask for users from now on."""
+    with client_of(member) as client:
+        client.auth.add_user("root", ROOT["password"])
+        client.auth.grant_role("root", "root")
+        client.auth.enable()
+
+
+def let_lead(cluster: LocalCluster, member: AnyMember, **login: str) -> None:
+    def leads() -> bool:
+        leader = cluster.wait_for_leader()
+        if leader is not member:
+            with suppress(CallError), client_of(leader, **login) as client:
+                client.maintenance.move_leader(cluster.statuses()[member.name].member_id)
+        return leader is member
+
+    assert wait_until(leads, SECONDS)
+
+
+def assert_alike(cluster: LocalCluster, **login: str) -> None:
+    """Wait until all members are at one revision and compaction; their hashes must be equal."""
+    found = []
+    with Client(cluster.endpoints, timeout=20, **login) as client:
+
+        def are_level() -> bool:
+            with suppress(CallError):
+                found[:] = [client.maintenance.hash_kv(each) for each in cluster.endpoints]
+                return len({(each.header.revision, each.compact_revision) for each in found}) == 1
+            return False
+
+        assert wait_until(are_level, SECONDS), found
+    assert len({each.hash for each in found}) == 1, found
+
+
+def cluster_version(member: AnyMember) -> str:
+    with urllib.request.urlopen(f"{member.client_url}/version", timeout=SECONDS) as page:
+        return json.load(page)["etcdcluster"]
+
+
+def has_logged(member: AnyMember, text: str) -> bool:
+    return wait_until(lambda: text in member.output, SECONDS)

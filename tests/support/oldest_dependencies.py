@@ -1,0 +1,94 @@
+"""Test the client, the CLI and the server with the lower bounds in pyproject.toml.
+
+Each run gets a temporary environment. The other tiers use the newest dependencies.
+"""
+
+import os
+import subprocess
+import sys
+import tempfile
+import tomllib
+from pathlib import Path
+
+from .paths import ROOT
+
+EXTRAS = ("cli", "console", "metrics", "server", "settings", "srv", "tracing")
+CLIENT_TOOLS = (
+    "dynaconf",
+    "eventlet",
+    "gevent",
+    "gunicorn",
+    "opentelemetry-instrumentation-grpc",
+    "pydantic-settings",
+)
+"""The part of the interop group that tests/integration/client needs."""
+
+OLDEST = (
+    "tests/contract",
+    "tests/integration/cli",
+    "tests/integration/client",
+    "tests/unit",
+    # These long scenarios test the policies, and tests/contract has a failover for each
+    "--ignore-glob=*/test_faults_*.py",
+    "--ignore=tests/integration/client/connections/test_health_aware_live.py",
+)
+NEWEST_PROTOBUF = ("tests/contract", "tests/unit/client/transport", "tests/unit/protos")
+"""The tests in which grpcio meets protobuf. `make test` runs all others with this protobuf."""
+
+
+def uv(*arguments):
+    command = [sys.executable, "-m", "uv", "--quiet", *arguments]
+    return subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def lower_bounds():
+    """Return a pin for the oldest allowed version of each dependency."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
+    groups = [project["dependencies"], *(project["optional-dependencies"][each] for each in EXTRAS)]
+    bounds = dict(each.split(",")[0].split(">=") for group in groups for each in group)
+    if sys.version_info >= (3, 13):  # older releases have no wheel
+        bounds["grpcio"] = "1.66.2"
+    return [f"{name}=={version}" for name, version in bounds.items()]
+
+
+def install_oldest(python, scratch):
+    tools = (ROOT / "constraints.txt").read_text().splitlines()
+    # The pinned versions of these tools require newer libraries than the lower bounds
+    too_new = ("h2", "opentelemetry", "pydantic-settings")
+    pins = lower_bounds() + [pin for pin in tools if not pin.startswith(too_new)]
+    constraints = scratch / "constraints.txt"
+    constraints.write_text("\n".join(pins))
+    packages = ("--editable", f".[{','.join(EXTRAS)}]", "--group=test", *CLIENT_TOOLS)
+    uv("pip", "install", "--python", python, "--constraint", constraints, *packages)
+
+
+def passes(python, paths):
+    command = [python, "-m", "pytest", "--numprocesses=6", "--dist=worksteal"]
+    # The client's own HTTP/2 transport does not use grpcio, so these runs select grpcio
+    environment = {**os.environ, "ETCD_PINWHEEL_TRANSPORT": "grpcio"}
+    options = ["-q", "--variant=ours,sync,grpcio", *paths]
+    return subprocess.run([*command, *options], cwd=ROOT, env=environment).returncode == 0
+
+
+def show_versions(title, python):
+    pins = uv("pip", "freeze", "--python", python).split()
+    print(f"== {title}:", *(pin for pin in pins if pin.startswith(("grpcio=", "protobuf="))))
+    sys.stdout.flush()
+
+
+def main():
+    with tempfile.TemporaryDirectory() as directory:
+        scratch = Path(directory)
+        python = scratch / "venv" / "bin" / "python"
+        uv("venv", "--python", sys.executable, scratch / "venv")
+        install_oldest(python, scratch)
+        show_versions("oldest dependencies", python)
+        results = [passes(python, OLDEST)]
+        uv("pip", "install", "--python", python, "--upgrade-package=protobuf", "protobuf<8")
+        show_versions("oldest grpcio, newest protobuf", python)
+        results.append(passes(python, NEWEST_PROTOBUF))
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

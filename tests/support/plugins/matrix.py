@@ -1,0 +1,94 @@
+"""Choose the parameter combinations of tests that start processes.
+
+Many of these tests are parametrized over servers, client APIs, transports and balancers. The full
+product takes hours, so by default a test runs a subset in which every value occurs at least once.
+The subset depends only on the test's parameters, never on its name or location.
+"""
+
+from collections import Counter, defaultdict
+
+import pytest
+
+AXES = {"_asyncio_loop_factory", "face", "make", "new_loop", "policy", "tracing", "transport"}
+"""The parameters that many tests share. The first is pytest-asyncio's name for the event loop."""
+
+
+def pytest_addoption(parser):
+    group = parser.getgroup("etcd-pinwheel")
+    group.addoption(
+        "--all-combinations",
+        action="store_true",
+        help="run process tests with every server, client API, transport and balancer",
+    )
+    group.addoption(
+        "--variant",
+        type=lambda text: text.split(","),
+        default=[],
+        metavar="VALUES",
+        help="run process tests in only one combination, such as etcd,async,grpcio",
+    )
+
+
+@pytest.hookimpl(trylast=True)  # choose among the cases that -m and -k have left
+def pytest_collection_modifyitems(config, items):
+    names_cases = any("[" in argument for argument in config.args)
+    if names_cases or config.getoption("all_combinations"):
+        return
+    tests = defaultdict(list)
+    for item in items:
+        if hasattr(item, "callspec") and item.get_closest_marker("process"):
+            tests[item.parent, item.originalname].append(item)
+    variant = config.getoption("variant")
+    unused = {case for cases in tests.values() for case in set(cases) - choose(cases, variant)}
+    config.hook.pytest_deselected(items=[item for item in items if item in unused])
+    items[:] = [item for item in items if item not in unused]
+
+
+def choose(cases, variant):
+    """Return the cases of one test that run."""
+    if not variant:
+        return cover(cases, columns_of(cases[0]))
+    closest_first = sorted(cases, key=lambda case: -matches(case, variant))
+    own_columns = {names for names in columns_of(cases[0]) if not AXES.issuperset(names)}
+    return cover(closest_first, own_columns)
+
+
+def matches(case, variant):
+    """Count the values of ``variant`` that a case has."""
+    return sum(value in variant for name, value in case.callspec.params.items() if name in AXES)
+
+
+def columns_of(case):
+    """Return the parameter names, grouping those that one ``parametrize`` table defines."""
+    columns = {name: (name,) for name in case.callspec.params}
+    for mark in case.iter_markers("parametrize"):
+        given = mark.args[0]
+        names = tuple(map(str.strip, given.split(",") if isinstance(given, str) else given))
+        columns |= dict.fromkeys(names, names)
+    return set(columns.values())
+
+
+def cover(cases, columns):
+    """Return the first case, and as few others as it takes to use every value of each column."""
+    seen = defaultdict(list)
+
+    def number(names, case):
+        row = [case.callspec.params[name] for name in names]  # not always hashable
+        if row not in seen[names]:
+            seen[names].append(row)
+        return names, seen[names].index(row)
+
+    values = {case: {number(names, case) for names in columns} for case in cases}
+    chosen, uses = set(), Counter()
+    missing = set().union(*values.values())
+
+    def merit(case):
+        """Prefer new values, and then rare ones, which spreads a long table over both servers."""
+        return len(values[case] & missing), -sum(uses[value] for value in values[case])
+
+    while missing or not chosen:
+        best = max(cases, key=merit)
+        chosen.add(best)
+        uses.update(values[best])
+        missing -= values[best]
+    return chosen

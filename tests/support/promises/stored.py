@@ -1,0 +1,46 @@
+"""What earlier releases have stored, and members that run on it."""
+
+from __future__ import annotations
+
+import tarfile
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from etcd_pinwheel.server_stub.local import InProcessMember, LocalMember
+from etcd_pinwheel.server_stub.local.loop_thread import LoopThread
+from tests.support.paths import PROMISES
+
+
+def unpack(archive: str, place: Path) -> Path:
+    with tarfile.open(PROMISES / archive) as packed:
+        packed.extractall(place, filter="data")
+    return place
+
+
+@contextmanager
+def members_on(
+    directory: Path, peer_urls: Mapping[str, str | None], *flags: str, processes: bool = False
+) -> Iterator[list[str]]:
+    """Run the members whose data is in a directory, and kill them at the end.
+
+    With ``processes``, each member is a separate process, and the kill is a real SIGKILL.
+    """
+    with ExitStack() as running:
+        loop = LoopThread("members")
+        running.callback(loop.close)
+        members = []
+        for name, peer_url in peer_urls.items():
+            own = [f"--data-dir={directory / name}", *flags]
+            if peer_url:
+                own.append(f"--listen-peer-urls={peer_url}")
+            members.append(
+                LocalMember(*own, name=name)
+                if processes
+                else InProcessMember(loop, *own, name=name)
+            )
+            running.callback(members[-1].close)
+            members[-1].launch()
+        for member in members:
+            member.wait_until_ready()
+        yield [member.endpoint for member in members]

@@ -1,0 +1,92 @@
+"""An echo server, etcd's program and clusters, for the tests of local members."""
+
+from __future__ import annotations
+
+import socket
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+
+from etcd_pinwheel.server_stub.local import LocalCluster
+from tests.support.real_etcds import ETCD
+from tests.support.tcp_server import TcpServer
+
+from .driving import Start, assert_nothing_is_left
+
+
+@pytest.fixture(scope="session")
+def etcd_binary() -> Path:
+    """The program of a real etcd."""
+    return ETCD
+
+
+class Echo(TcpServer):
+    """A threaded server that sends back what it receives; ``received`` has all of it."""
+
+    def __init__(self) -> None:
+        self.received = b""
+        self._connections: list[socket.socket] = []
+        super().__init__(self._echo)
+
+    def say(self, data: bytes) -> None:
+        """Send this over all connections."""
+        for each in self._connections:
+            each.sendall(data)
+
+    def _echo(self, connection: socket.socket) -> None:
+        self._connections.append(connection)
+        while data := connection.recv(1 << 16):
+            self.received += data
+            connection.sendall(data)
+        connection.shutdown(socket.SHUT_WR)
+
+
+@pytest.fixture
+def echo() -> Iterator[Echo]:
+    """A server that sends back what it receives."""
+    server = Echo()
+    yield server
+    server.close()
+
+
+@pytest.fixture(autouse=True)
+def _no_process_is_left() -> Iterator[None]:
+    """Fail if a test leaves a process; servers of the session's other tests are allowed."""
+    before = set(psutil.Process().children())
+    yield
+    assert set(psutil.Process().children()) <= before
+
+
+@pytest.fixture(
+    params=[
+        "one process",
+        "processes",  # many other tests have these
+        pytest.param("etcd", marks=pytest.mark.real_etcd),
+    ]
+)
+def kind(request: pytest.FixtureRequest) -> str:
+    """How the cluster's members run: in this process, as processes, or as a real etcd."""
+    return str(request.param)
+
+
+@pytest.fixture
+def start(kind: str, etcd_binary: Path) -> Iterator[Start]:
+    """Start a cluster for one test; fail if it leaves anything behind."""
+    threads = set(threading.enumerate())
+    started: list[LocalCluster] = []
+
+    def start(*flags: str, **options: Any) -> LocalCluster:
+        binary = etcd_binary if kind == "etcd" else None
+        cluster = LocalCluster(*flags, binary=binary, processes=kind == "processes", **options)
+        started.append(cluster)
+        return cluster.start()
+
+    yield start
+    for cluster in started:
+        cluster.close()
+        assert_nothing_is_left(cluster)
+    assert set(threading.enumerate()) <= threads

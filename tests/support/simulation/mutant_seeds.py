@@ -1,0 +1,97 @@
+"""The seeds that detect each planted bug: how to find and store them.
+
+The tests use ``mutant_seeds.json``, which also generates docs/development/simulation.md's table.
+"""
+
+from __future__ import annotations
+
+import json
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from tests.support.paths import ROOT
+
+from .mutants import MUTANTS, mutated
+from .run import run
+
+SEEDS_PATH = Path(__file__).with_name("mutant_seeds.json")
+DOCUMENT = ROOT / "docs" / "development" / "simulation.md"
+_BEGIN, _END = "<!-- mutants: begin -->\n", "<!-- mutants: end -->\n"
+
+
+@dataclass(frozen=True, slots=True)
+class Detection:
+    """A seed whose run breaks a rule when the bug is planted."""
+
+    seed: int
+    rule: str
+
+
+def detections() -> dict[str, Detection]:
+    """Return the stored detections, by the name of the mutant."""
+    return {name: Detection(**each) for name, each in json.loads(SEEDS_PATH.read_text()).items()}
+
+
+def find_seed(name: str, seeds: int) -> Detection | None:
+    """Return the first of `seeds` seeds that detects a mutant."""
+    with mutated(name):
+        for seed in range(seeds):
+            outcome = run(seed)
+            if outcome.failed:
+                return Detection(seed, outcome.rule)
+    return None
+
+
+def still_detects(name: str, detection: Detection) -> bool:
+    """Return whether a stored detection still works."""
+    with mutated(name):
+        return run(detection.seed).rule == detection.rule
+
+
+def find(names: list[str], seeds: int, processes: int) -> list[str]:
+    """Find seeds for `names`, or for all undetected mutants; return those without a seed."""
+    known = detections() if SEEDS_PATH.exists() else {}
+    wanted = names or [
+        name for name in MUTANTS if name not in known or not still_detects(name, known[name])
+    ]
+    missed = []
+    with ProcessPoolExecutor(processes) as pool:
+        for name, detection in zip(
+            wanted, pool.map(find_seed, wanted, [seeds] * len(wanted)), strict=True
+        ):
+            known.pop(name, None)
+            if detection is None:
+                missed.append(name)
+            else:
+                known[name] = detection
+            print(f"{name}: {detection or f'not in {seeds} seeds'}", flush=True)
+    lines = {name: asdict(known[name]) for name in MUTANTS if name in known}
+    SEEDS_PATH.write_text(json.dumps(lines, indent=2) + "\n")
+    write_document()
+    return missed
+
+
+def write_document() -> None:
+    """Write the table of mutants to the document."""
+    text = DOCUMENT.read_text()
+    before, rest = text.split(_BEGIN)
+    _, after = rest.split(_END)
+    DOCUMENT.write_text(before + _BEGIN + table() + _END + after)
+
+
+def documented() -> str:
+    """Return the table in the document."""
+    return DOCUMENT.read_text().split(_BEGIN)[1].split(_END)[0]
+
+
+def table() -> str:
+    """Return the table of mutants and their detections, in Markdown."""
+    lines = ["| Planted bug | What is wrong, and who had it | Rule that catches it | Seed |"]
+    lines.append("| --- | --- | --- | --- |")
+    for name, detection in detections().items():
+        detail = " ".join(MUTANTS[name].detail.split())
+        lines.append(
+            f"| {name.replace('_', ' ')} | {detail} | {detection.rule} | {detection.seed} |"
+        )
+    return "\n".join(lines) + "\n"

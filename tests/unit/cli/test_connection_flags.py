@@ -1,0 +1,130 @@
+"""The flags about the connection, in Go's spelling, as the client's settings."""
+
+import click
+import pytest
+
+from etcd_pinwheel import Config, SrvRecord
+from etcd_pinwheel.cli.connection import settings_of, with_secure_discovery, with_tls
+from etcd_pinwheel.cli.flags import DURATION, Verb, Verbs, as_click_writes
+from etcd_pinwheel.client.endpoints import Endpoint, Tls
+
+FILES = {"cacert": "ca.pem", "cert": "c.pem", "key": "c.key"}
+TLS = Tls("ca.pem", "c.pem", "c.key")
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [("5s", 5), ("1m30s", 90), ("500ms", 0.5), (".5h", 1800), ("0", 0), ("5μs", 5e-6)],
+)
+def test_durations(text, seconds):
+    assert DURATION.convert(text, None, None) == seconds
+
+
+@pytest.mark.parametrize("text", ["5", "s", "5 s", "-5s", "5x", ""])
+def test_what_is_no_duration(text):
+    with pytest.raises(click.BadParameter, match="1m30s"):
+        DURATION.convert(text, None, None)
+
+
+OPTIONS = [
+    click.Option(["--prefix"], is_flag=True),
+    click.Option(["-w", "--write-out"]),
+]
+
+
+@pytest.mark.parametrize(
+    ("words", "written", "denied"),
+    [
+        ("--prefix=true a", "--prefix a", []),
+        ("--prefix=0 a", "a", ["prefix"]),
+        ("-w=json a", "-w json a", []),
+        ("--write-out=json a=b", "--write-out=json a=b", []),
+        ("-- --prefix=0", "-- --prefix=0", []),
+    ],
+)
+def test_flags_in_the_spelling_of_go(words, written, denied):
+    assert as_click_writes(words.split(), OPTIONS) == (written.split(), denied)
+
+
+def test_flags_after_a_command_are_its_own():
+    words = ["--write-out", "get", "--prefix=0", "serve", "--prefix=0"]
+    written = ["--write-out", "get", "serve", "--prefix=0"]
+    assert as_click_writes(words, OPTIONS, stops_at_command=True) == (written, ["prefix"])
+
+
+def test_a_flag_is_true_or_false():
+    with pytest.raises(click.BadParameter, match="perhaps"):
+        as_click_writes(["--prefix=perhaps"], OPTIONS)
+
+
+@pytest.mark.parametrize(
+    ("flags", "endpoints"),
+    [
+        ({}, [Endpoint("a:1"), Endpoint("http://b:1"), Endpoint("https://c:1")]),
+        (FILES, [Endpoint("a:1", TLS), Endpoint("http://b:1"), Endpoint("https://c:1", TLS)]),
+    ],
+)
+def test_the_scheme_of_an_endpoint_decides_about_tls(flags, endpoints):
+    given = {"endpoints": "a:1, http://b:1,https://c:1,a:1,", **flags}
+    assert settings_of(given) == {"endpoints": endpoints}
+
+
+@pytest.mark.parametrize(
+    ("flags", "is_secured"),
+    [
+        ({}, False),
+        ({"insecure_transport": True, "insecure_skip_tls_verify": False}, False),
+        ({"insecure_transport": False}, True),
+        ({"insecure_skip_tls_verify": True}, True),
+    ],
+)
+def test_a_flag_asks_for_tls_wherever_the_addresses_are_from(flags, is_secured):
+    assert with_tls(Config(), flags).endpoints[0].secure is is_secured
+    written = Config.from_environment({"ETCD_PINWHEEL_ENDPOINTS": "a:1,http://b:1,https://c:1"})
+    found = [each.secure for each in with_tls(written, flags).endpoints]
+    assert found == [is_secured, False, True]
+
+
+def test_certificates_for_endpoints_from_elsewhere():
+    assert settings_of(FILES) == {"ca": "ca.pem", "cert": "c.pem", "key": "c.key"}
+
+
+def test_addresses_from_dns_may_have_to_be_secure():
+    found = Config(discovery_srv="example.com", srv_resolver=lambda name: [SrvRecord(name, 2379)])
+    resolve = with_secure_discovery(found).srv_resolver
+    assert [*resolve("_etcd-client._tcp.example.com")] == []
+    (record,) = resolve("_etcd-client-ssl._tcp.example.com")
+    assert record.port == 2379
+    assert with_secure_discovery(Config()) == Config()
+
+
+@pytest.mark.parametrize(("seconds", "used"), [(2.0, 10.0), (30.0, 30.0), (0.0, None)])
+def test_pings_are_as_rare_as_those_of_grpc(seconds, used):
+    assert settings_of({"keepalive_time": seconds}) == {"keepalive_time": used}
+
+
+def test_endpoints_may_be_given_one_by_one(pinwheel, etcd_member):
+    same = (etcd_member.endpoint, etcd_member.endpoint.replace("127.0.0.1", "localhost"))
+    status = pinwheel("endpoint", "status", "--endpoints", same[0], "--endpoints", same[1])
+    assert [line.split(",")[0] for line in status.out.splitlines()] == [*same]
+
+
+@pytest.mark.parametrize(
+    ("words", "left"),
+    [
+        ("get", {"auth_jwt_token", "endpoints", "password"}),
+        ("--user=a get", {"user", "password", "endpoints"}),
+        ("get --user=a", {"user", "password", "endpoints"}),
+        ("get --user=", {"user", "auth_jwt_token", "password", "endpoints"}),
+        ("get --password=a", {"password", "endpoints"}),
+        ("--auth-jwt-token=a get --user=a", {"auth_jwt_token", "user", "password", "endpoints"}),
+        ("get --discovery-srv=a", {"discovery_srv", "auth_jwt_token", "password"}),
+    ],
+)
+def test_a_typed_flag_comes_before_the_variable_of_another_one(words, left, monkeypatch):
+    for name in ("AUTH_JWT_TOKEN", "ENDPOINTS", "PASSWORD"):
+        monkeypatch.setenv(f"ETCDCTL_{name}", "from a variable")
+    found = {}
+    command = Verbs(commands={"get": Verb("get", callback=lambda: None)})
+    command.main(words.split(), obj=found, standalone_mode=False)
+    assert found.keys() == left

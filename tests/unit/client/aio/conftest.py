@@ -1,0 +1,21 @@
+"""What the tests of locks and elections need."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+
+import pytest
+
+from etcd_pinwheel.client.aio import claim, claim_key, election, lock, watch
+from tests.support.client.virtual_loop import seed_jitter
+
+
+@pytest.fixture(scope="module")
+def virtual_time() -> Iterator[None]:
+    """Let locks and elections go by the event loop's time, which may be virtual."""
+    with pytest.MonkeyPatch.context() as patch:
+        for module in (claim, claim_key, election, lock, watch):
+            patch.setattr(module, "monotonic", lambda: asyncio.get_running_loop().time())
+        seed_jitter(patch)
+        yield

@@ -1,0 +1,187 @@
+"""Many clients change one key: does each have its turn? On a simulated clock, without sockets."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import selectors
+from collections.abc import Awaitable, Callable
+from random import Random
+from typing import Any, Final
+
+import pytest
+
+from etcd_pinwheel import RangeResult, Txn, TxnResult, WaitTimedOut, mod_revision, put
+from etcd_pinwheel.client.aio.recipes import transaction
+from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, RangeRequest
+from etcd_pinwheel.server_stub.apply.ranges import read_range
+from tests.support.client.unreliable_store import UnreliableStore
+
+READ_SECONDS: Final = 0.00015
+COMMIT_SECONDS: Final = 0.0003
+"""How long the server is busy with a request."""
+WAY_SECONDS: Final = 0.0005
+"""How long a request or an answer is on its way, the client's own work included."""
+
+
+class _Clock(selectors.SelectSelector):
+    """Waits for nothing: time passes at once."""
+
+    now = 0.0
+
+    def select(self, timeout: float | None = None) -> list[Any]:
+        assert timeout is not None, "nobody will ever go on"
+        self.now += timeout
+        return []
+
+
+class SimulatedLoop(asyncio.SelectorEventLoop):
+    def __init__(self) -> None:
+        self._clock = _Clock()
+        super().__init__(self._clock)
+
+    def time(self) -> float:
+        return self._clock.now
+
+
+class Server:
+    """A store that serves one request at a time, in the order in which they arrive."""
+
+    def __init__(self, seed: int) -> None:
+        self.store = UnreliableStore()
+        self.random = Random(seed)
+        self._free_at = 0.0
+
+    async def serve(self, way_seconds: float, seconds: float, serve: Callable[[], Any]) -> Any:
+        await self._pass(way_seconds)
+        now = asyncio.get_running_loop().time()
+        self._free_at = max(self._free_at, now) + seconds
+        await asyncio.sleep(self._free_at - now)
+        answer = serve()
+        await self._pass(way_seconds)
+        return answer
+
+    async def _pass(self, seconds: float) -> None:
+        await asyncio.sleep(seconds * self.random.uniform(0.7, 1.3))
+
+
+class KV:
+    """What a transaction needs of a client; it is its own ``_call``."""
+
+    def __init__(self, server: Server, way_seconds: float = WAY_SECONDS) -> None:
+        self._call = self
+        self._server = server
+        self._way_seconds = way_seconds
+
+    def now(self) -> float:
+        return asyncio.get_running_loop().time()
+
+    def deadline(self, timeout: float | None) -> float:
+        return self.now() + (5.0 if timeout is None else timeout)
+
+    def left(self, deadline: float) -> float:
+        return deadline - self.now()
+
+    async def range(self, key: bytes, *, revision: int = 0, **_: Any) -> RangeResult:
+        request = RangeRequest(key=key, revision=revision)
+        reply = await self._server.serve(
+            self._way_seconds, READ_SECONDS, lambda: read_range(self._server.store.store, request)
+        )
+        return RangeResult.of(reply)
+
+    async def commit(self, txn: Txn, **_: Any) -> TxnResult:
+        request = InternalRaftRequest(txn=txn.to_request())
+        reply = await self._server.serve(
+            self._way_seconds, COMMIT_SECONDS, lambda: self._server.store.apply(request)
+        )
+        return TxnResult.of(reply)
+
+
+Add = Callable[[KV], Awaitable[object]]
+
+
+async def add(kv: Any) -> None:
+    await transaction.AsyncSharedCounter(kv, "n").add()
+
+
+async def add_by_hand(kv: KV) -> None:
+    """Read, compare, try again at once: nobody waits, and nobody gives up."""
+    while True:
+        found = await kv.range(b"n")
+        old, changed_at = (int(found[0].value), found[0].mod_revision) if found.kvs else (0, 0)
+        txn = Txn().when(mod_revision("n") == changed_at).then(put("n", str(old + 1)))
+        if await kv.commit(txn):
+            return
+
+
+def additions(how: Add, clients: int, seed: int, seconds: float = 1.0) -> list[int]:
+    """Let clients add as often as they can; return how often each did."""
+    server = Server(seed)
+    transaction._random = Random(seed)
+    done = [0] * clients
+
+    async def work(number: int) -> None:
+        kv = KV(server)
+        while kv.now() < seconds:
+            await how(kv)
+            done[number] += 1
+
+    async def work_together() -> None:
+        await asyncio.gather(*map(work, range(clients)))
+
+    with asyncio.Runner(loop_factory=SimulatedLoop) as runner:
+        runner.run(work_together())
+    counted = server.store.get(b"n")
+    assert counted is not None
+    assert int(counted.value) == sum(done), "none is lost"
+    return done
+
+
+@pytest.fixture(autouse=True)
+def randomness(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(transaction, "_random", transaction._random)
+
+
+@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("clients", [4, 8])
+def test_each_has_its_turn_as_fast_as_by_hand(clients: int, seed: int) -> None:
+    ours, by_hand = additions(add, clients, seed), additions(add_by_hand, clients, seed)
+    assert min(ours) > max(ours) / 3
+    assert sum(ours) > 0.9 * sum(by_hand)
+
+
+def test_a_run_has_what_was_there_just_before(monkeypatch: pytest.MonkeyPatch) -> None:
+    """After a pause it reads again. Without one, the failed commit has read just now."""
+    server = Server(0)
+    kv: Any = KV(server)
+    pauses = iter([0.0, 1.0, 0.0, 1.0])
+    ages: list[float] = []
+
+    async def write() -> None:
+        while True:
+            await KV(server).commit(Txn().then(put("clock", str(kv.now()))))
+
+    def change(old: bytes | None) -> str:
+        ages.append(kv.now() - float(old or 0))
+        return "late"
+
+    async def update() -> None:
+        writer = asyncio.ensure_future(write())
+        await asyncio.sleep(1.0)
+        with pytest.raises(WaitTimedOut, match="5 runs ended too late"):
+            await transaction.update(kv, "clock", change, None, "safe", None)
+        writer.cancel()
+
+    monkeypatch.setattr(transaction, "pause_seconds", lambda *_: next(pauses, math.inf))
+    with asyncio.Runner(loop_factory=SimulatedLoop) as runner:
+        runner.run(update())
+    assert len(ages) == 5
+    assert max(ages) < 10 * WAY_SECONDS
+
+
+def test_pauses_do_not_grow_with_the_number_of_runs() -> None:
+    """They depend on how long a run takes, and half of the runs follow at once."""
+    random = Random(0)
+    pauses = [transaction.pause_seconds(random, 0.01) for _ in range(1000)]
+    assert 400 < pauses.count(0.0) < 600
+    assert 0.03 < max(pauses) <= 0.04

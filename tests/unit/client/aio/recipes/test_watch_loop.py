@@ -1,0 +1,149 @@
+"""The loop behind settings, live views, mirrors and presences; its clients never connect."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import ClientClosed, EtcdError
+from etcd_pinwheel.client.sync.drivers.background import Background
+from etcd_pinwheel.client.sync.drivers.waiting import sleep
+from etcd_pinwheel.client.sync.recipes import watch_loop
+from etcd_pinwheel.client.sync.recipes.watch_loop import WatchLoop
+from tests.support.waiting import wait_until
+
+SOON = 30.0
+NOW = 0.0
+
+
+class Streams:
+    """A client's streams, of which a loop needs the threads."""
+
+    is_forked = False
+
+    def start(self, work: Callable[[], None]) -> Background:
+        return Background(work, set())
+
+
+@pytest.fixture
+def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """How long a loop has slept, each time; it goes on at once."""
+    taken: list[float] = []
+    monkeypatch.setattr(watch_loop, "sleep", taken.append)
+    return taken
+
+
+def following(steps: Iterator[Any], told: list[str] | None = None) -> WatchLoop:
+    """A loop that does a step each time: raises an error, or calls a function."""
+
+    def follow() -> None:
+        step = next(steps, loop.end)
+        if isinstance(step, Exception):
+            raise step
+        step()
+
+    troubles = [] if told is None else told
+    loop = WatchLoop(Streams(), follow, 0.1, lambda error: troubles.append(str(error)))
+    return loop
+
+
+def test_pauses_grow_until_it_goes_well(pauses: list[float]) -> None:
+    told: list[str] = []
+    failures = [EtcdError(str(number)) for number in range(10)]
+    loop = following(iter([*failures, lambda: loop.pauses.reset(), EtcdError("again")]), told)
+    loop.run()
+    assert told == [*map(str, range(10)), "again"]
+    *growing, after_success, at_end = pauses
+    longest = [min(0.1 * 2**number, 10) for number in range(10)]
+    assert all(most / 2 <= each <= most for each, most in zip(growing, longest, strict=True))
+    assert after_success <= 0.1
+    assert at_end == 0
+
+
+def test_it_ends_with_its_client(pauses: list[float]) -> None:
+    told: list[str] = []
+    loop = following(iter([ClientClosed()]), told)
+    loop.run()
+    assert loop.is_over
+    assert loop.error is None
+    assert told == pauses == []
+
+
+def test_a_mistake_does_not_look_like_an_end() -> None:
+    loop = following(iter([ZeroDivisionError("a bug")]))
+    with pytest.raises(ZeroDivisionError):
+        loop.run()
+    assert loop.is_over
+    assert isinstance(loop.error, ZeroDivisionError)
+    loop.end()
+    assert loop.error is not None, "the first reason stays"
+
+
+def test_what_wakes_it_is_not_missed() -> None:
+    loop = following(iter([]))
+    loop.wake()
+    loop.wake()
+    loop.woken(SOON)
+    assert not loop._is_woken, "both at once"
+
+
+@pytest.mark.parametrize(("seen", "deadline", "last"), [([0, "", "x"], SOON, "x"), ([0], NOW, 0)])
+def test_calls_wait_until_they_see_something(
+    seen: list[Any], deadline: float, last: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(watch_loop, "monotonic", lambda: NOW)
+    loop = following(iter([]))
+    monkeypatch.setattr(loop.news, "wait", lambda seconds: None)
+    looks = iter(seen)
+    assert loop.until(lambda: next(looks), deadline) == last
+    loop.end()
+    assert loop.until(lambda: "", SOON) == ""
+
+
+def test_its_watches_end_with_it() -> None:
+    stopped: list[str] = []
+    loop = following(iter([]))
+    loop.watches += [SimpleNamespace(stop=lambda name=name: stopped.append(name)) for name in "ab"]
+    loop.run()
+    assert stopped == ["a", "b"]
+    assert loop.watches == []
+
+
+def test_closing_interrupts_no_clean_up() -> None:
+    """Even if it comes while the loop does not wait, and so cannot be interrupted there."""
+    begun, goes_on, is_clean = threading.Event(), threading.Event(), threading.Event()
+    loop = following(iter([lambda: (begun.set(), goes_on.wait(SOON))]))
+
+    def work() -> None:
+        try:
+            loop.run()
+        finally:
+            sleep(0)  # as when a lease is revoked
+            is_clean.set()
+
+    loop.start(work)
+    assert begun.wait(SOON)
+    closing = threading.Thread(target=loop.close)
+    closing.start()
+    assert wait_until(lambda: loop.is_over, SOON)
+    goes_on.set()
+    closing.join(SOON)
+    assert is_clean.is_set()
+
+
+def test_work_is_interrupted_before_it_is_over(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Or else it might begin to clean up, and be interrupted in that."""
+    loop = following(iter([]))
+    seen: list[tuple[str, bool]] = []
+    worker = SimpleNamespace(
+        interrupt=lambda: seen.append(("interrupted", loop.is_over)),
+        stop=lambda: seen.append(("awaited", loop.is_over)),
+    )
+    monkeypatch.setattr(Streams, "start", lambda self, work: worker)
+    loop.start(loop.run)
+    loop.close()
+    assert seen == [("interrupted", False), ("awaited", True)]

@@ -1,0 +1,245 @@
+"""The queue of a lock: which claim holds, what each waits for, and that writes are idempotent."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcd_pinwheel import (
+    ClientClosed,
+    Compacted,
+    ConnectionLost,
+    InvalidArgument,
+    KeyValue,
+    NoLeader,
+    NotSent,
+    PermissionDenied,
+    ReplyTooLarge,
+    TimedOut,
+)
+from etcd_pinwheel.client.aio.claim_key import ClaimKey
+from etcd_pinwheel.client.aio.key_deletion import KeyDeletion
+from etcd_pinwheel.client.aio.lock import read_holder
+from etcd_pinwheel.client.lock_queue import (
+    Joined,
+    Position,
+    change,
+    changed,
+    holder_among,
+    leave,
+    prefix_of,
+)
+from etcd_pinwheel.client.operations.txn import Txn
+from etcd_pinwheel.client.policies.error_handler import Kind
+from etcd_pinwheel.client.policies.retries import is_temporary
+from etcd_pinwheel.client.results import TxnResult
+from etcd_pinwheel.protos.errors import Code
+from tests.support.client.candidates import JOB, QUEUE, Candidate, settle
+from tests.support.client.fake_store import Store
+
+pytestmark = pytest.mark.usefixtures("virtual_time")
+
+
+def kv(key: bytes, created: int) -> KeyValue:
+    return KeyValue(key, b"", created, created, 1, 1)
+
+
+def test_the_oldest_claim_holds() -> None:
+    assert holder_among([]) is None
+    a, b, c = kv(b"job/a", 7), kv(b"job/b", 5), kv(b"job/c", 5)
+    assert holder_among([a, c, b]) is b
+
+
+def test_keys_and_prefixes() -> None:
+    assert prefix_of("job") == b"job/"
+    assert prefix_of("job/") == b"job//", "as in clientv3"
+    assert QUEUE.key_of(0x694D9F) == b"job/694d9f"
+    with pytest.raises(InvalidArgument, match="a name is needed"):
+        prefix_of("")
+
+
+@pytest.mark.parametrize(
+    ("kind", "temporary"),
+    [
+        (NotSent, True),
+        (TimedOut, True),
+        (ConnectionLost, True),
+        (NoLeader, True),
+        (ReplyTooLarge, False),
+        (PermissionDenied, False),
+        (Compacted, False),
+    ],
+)
+def test_temporary_errors(kind: Any, temporary: bool) -> None:
+    assert is_temporary(kind("...", code=Code.UNKNOWN)) is temporary
+
+
+def commit(store: Store, txn: Txn) -> TxnResult:
+    return TxnResult.of(store.txn(txn.to_request()))
+
+
+def join(store: Store, lease: int, value: bytes = b"v") -> Joined:
+    return Joined.of(commit(store, QUEUE.join(lease, value)))
+
+
+def look(store: Store, own: KeyValue) -> Position:
+    return Position.of(commit(store, QUEUE.look(own)), own)
+
+
+def test_joining_and_reading_the_position() -> None:
+    store = Store()
+    store.put(b"job/unrelated", b"")
+    store.delete(b"job/unrelated")
+    claims = [join(store, lease) for lease in (3, 2, 1)]
+    assert [claim.holds for claim in claims] == [True, False, False]
+    positions = [look(store, claim.own) for claim in claims]
+    assert [position.own for position in positions] == [claim.own for claim in claims]
+    assert {position.holder for position in positions} == {claims[0].own}
+    ahead = [[kv.key for kv in position.ahead] for position in positions]
+    assert ahead == [[], [b"job/3"], [b"job/2"]], "each waits for the one just before it"
+    store.revoke(2)
+    assert look(store, claims[2].own).ahead[0].key == b"job/3"
+    assert look(store, claims[1].own).own is None
+
+
+def test_the_holder_is_the_oldest_claim() -> None:
+    store, found = Store(), []
+    candidate = Candidate(store, 1, own_lease=True)
+
+    async def read() -> None:
+        found.append(await read_holder(candidate.streams, JOB, None))
+
+    for lease in (2, 1):
+        candidate.run(read())
+        candidate.advance()
+        join(store, lease)
+    candidate.run(read())
+    candidate.advance()
+    assert found == [None, *[KeyValue.of(store.keys[QUEUE.key_of(2)])] * 2]
+
+
+def test_a_key_created_again_is_another_claim() -> None:
+    store = Store()
+    first = join(store, 1).own
+    join(store, 2)
+    store.delete(first.key)
+    assert not join(store, 1).holds
+    assert look(store, first).own is None
+    assert changed(commit(store, change(first, 1, b"w")), first) is None
+    commit(store, leave(first.key, 1, first.create_revision))
+    assert first.key in store.keys, "only the claim with this fence is deleted"
+    commit(store, leave(first.key, 1, None))
+    assert first.key not in store.keys
+
+
+def test_joining_is_idempotent() -> None:
+    store = Store()
+    assert join(store, 1).own == join(store, 1).own
+
+
+def leader(store: Store) -> Candidate:
+    candidate = Candidate(store, 1, own_lease=False)
+    candidate.start()
+    settle([candidate])
+    return candidate
+
+
+def test_a_claim_that_is_found_gets_the_new_value() -> None:
+    store = Store()
+    first = join(store, 1, b"old").own
+    claim = leader(store).claim
+    assert claim.fence == first.create_revision
+    assert store.keys[first.key].value == b"v"
+
+
+def test_the_same_value_is_written_again() -> None:
+    """Observers are to see that it was proclaimed."""
+    store = Store()
+    candidate = leader(store)
+    candidate.run(candidate.claim.proclaim(b"v"))
+    settle([candidate])
+    assert store.keys[candidate.key_name].version == 2
+
+
+def test_all_writes_are_sent_as_repeatable() -> None:
+    store = Store()
+    candidate = leader(store)
+    candidate.run(candidate.claim.proclaim(b"w"))
+    settle([candidate])
+    candidate.release()
+    settle([candidate])
+    call: Any = candidate.streams.call
+    assert call.kinds[-3:] == [Kind.REPEATABLE] * 3
+
+
+def repeatedly(candidate: Candidate, counts: list[int], late: list[Any]) -> None:
+    """Answer its requests over a network that repeats them, and delivers some after later ones."""
+    store = candidate.store
+    while request := candidate.request:
+        for _ in range(counts.pop() if counts else 0):
+            store.answer(request.message)
+        late.append(request.message)
+        candidate.advance()
+        if counts and counts[-1] % 2:
+            store.answer(late[counts[-1] % len(late)])
+
+
+@given(
+    st.lists(st.sampled_from([b"a", b"b", b"c"]), min_size=1, max_size=8),
+    st.lists(st.integers(0, 5), max_size=30),
+)
+def test_each_value_is_written_once_whatever_is_repeated(
+    values: list[bytes], counts: list[int]
+) -> None:
+    store = Store()
+    candidate, late = Candidate(store, 1, own_lease=False), []
+    key = ClaimKey(candidate.streams, QUEUE, candidate.given)  # type: ignore[arg-type]
+    candidate.run(key.reserve())
+    candidate.run(key.create(b"first"))
+    repeatedly(candidate, counts, late)
+    told = [b"first"]
+    for value in values:
+        candidate.run(key.set_value(value))
+        repeatedly(candidate, counts, late)
+        assert key.current == KeyValue.of(store.keys[key.name])
+        told.append(value)
+    assert [event.kv.value for _, event in store.history] == told
+    candidate.run(key.delete(None))
+    repeatedly(candidate, counts, [])
+    assert store.keys == {}
+
+
+def test_the_key_is_read_again_until_that_succeeds() -> None:
+    store = Store()
+    candidate = leader(store)
+    candidate.waits = True
+    candidate.compact()
+    assert candidate.work(NotSent("...", code=Code.UNAVAILABLE)) == 2
+    assert candidate.own_watches, "it goes on from there"
+    assert not candidate.claim.lost
+
+
+@pytest.mark.parametrize("how", ["refused", "gone", "stopped", "closed"])
+def test_a_key_that_cannot_be_watched_is_reported(how: str) -> None:
+    store = Store()
+    candidate, told = Candidate(store, 1, own_lease=False), []
+    candidate.waits = True
+    own = join(store, 1).own
+    deletion = KeyDeletion(candidate.streams, own, told.append)
+    candidate.loop.call_soon(deletion.start, store.revision)
+    candidate.loop.settle()
+    if how == "gone":
+        store.delete(own.key)
+    elif how == "closed":
+        candidate.streams.runtime.closed = ClientClosed("...")
+    candidate.compact()
+    if how == "stopped":
+        candidate.loop.call_soon(deletion.stop)
+        candidate.loop.settle()
+    refused = PermissionDenied("...", code=Code.PERMISSION_DENIED)
+    candidate.work(*[refused] * (how == "refused"))
+    expected = {"stopped": [], "closed": [ClientClosed]}.get(how, [Compacted])
+    assert [type(each) for each in told] == expected

@@ -1,0 +1,140 @@
+"""Endpoints without a scheme: TLS settings are never without effect, and no password is read."""
+
+from __future__ import annotations
+
+import copy
+import warnings
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import (
+    AsyncClient,
+    Client,
+    Config,
+    ConfigError,
+    Endpoint,
+    InsecurePasswordWarning,
+    Tls,
+)
+from etcd_pinwheel.client.config import settle
+from etcd_pinwheel.client.endpoints import find_url
+
+BARE, PLAIN, SECURE = "10.0.0.1:2379", "http://10.0.0.1:2379", "https://10.0.0.1:2379"
+NAME = {"server_name": "etcd.example"}
+FACES = pytest.mark.parametrize("face", [Client, AsyncClient])
+
+
+def urls(config: Config) -> list[str]:
+    return [endpoint.url for endpoint in config.endpoints]
+
+
+def test_with_tls_settings_it_speaks_tls(tmp_path: Path) -> None:
+    """Wherever the two come from."""
+    file = tmp_path / "etcd.toml"
+    file.write_text(f'endpoints = ["{BARE}"]\nserver_name = "etcd.example"')
+    settings: Mapping[str, Any] = {"endpoints": BARE, **NAME}
+    variables = {"ETCD_PINWHEEL_ENDPOINTS": BARE, "ETCD_PINWHEEL_SERVER_NAME": "etcd.example"}
+    for config in [
+        settle(arguments=settings),
+        settle(settings),
+        settle(environ=variables),
+        settle(file=file),
+        settle(arguments={"endpoints": BARE}, environ={"ETCD_PINWHEEL_CA": "ca.pem"}),
+        settle(Config(endpoints=(Endpoint(BARE),)), arguments=NAME),
+        settle(Config(endpoints=(copy.copy(Endpoint(BARE)),)), arguments=NAME),
+        settle({"endpoints": [{"url": BARE, **NAME}]}),
+        settle({"endpoints": [Endpoint(BARE, Tls(**NAME))]}),
+    ]:
+        assert urls(config) == [SECURE]
+        assert config.tls_of(config.endpoints[0])
+    assert urls(Config(**NAME)) == ["https://127.0.0.1:2379"]
+
+
+def test_without_them_it_does_not() -> None:
+    for config in [settle({"endpoints": BARE}), settle({"endpoints": BARE, "ca": ""})]:
+        assert urls(config) == [PLAIN]
+
+
+def test_a_unix_socket_may_do_without() -> None:
+    config = settle({"endpoints": "unix:///run/etcd.sock", **NAME})
+    assert config.tls_of(config.endpoints[0]) is None
+
+
+@FACES
+def test_so_it_is_with_endpoints_that_come_later(face: Any) -> None:
+    client = face(SECURE, **NAME)
+    client.set_endpoints(["10.0.0.2", "https://10.0.0.3"])
+    assert "https://10.0.0.2:2379, https://10.0.0.3:2379" in repr(client)
+    with pytest.raises(ConfigError, match=r"endpoints\[0\]: http://10\.0\.0\.1:2379 speaks no TLS"):
+        client.set_endpoints(PLAIN)
+    assert "10.0.0.2" in repr(client)
+
+
+def test_a_call_may_name_it_as_it_was_written() -> None:
+    assert find_url(BARE, [PLAIN]) == PLAIN
+    assert find_url(BARE, [SECURE]) == SECURE
+    assert find_url(BARE, [PLAIN, SECURE]) == PLAIN
+    assert find_url(PLAIN, [SECURE]) == PLAIN  # which is not among them
+    assert find_url("unix:etcd.sock", []) == "unix://etcd.sock"
+
+
+def warned(make: Callable[[], Any]) -> list[warnings.WarningMessage]:
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        make()
+    return caught
+
+
+USER = {"username": "alice", "password": "secret"}
+
+
+@FACES
+def test_a_password_in_the_open_is_warned_of_once(face: Any, logged: list[dict[str, Any]]) -> None:
+    def use() -> None:
+        client = face(["127.0.0.1", "10.0.0.1", "https://10.0.0.2"], **USER)
+        client.set_endpoints("http://10.0.0.3")
+
+    (warning,) = warned(use)
+    assert warning.category is InsecurePasswordWarning
+    assert warning.filename == __file__
+    assert str(warning.message).endswith("to http://10.0.0.1:2379: use https:// or etcds://")
+    (told,) = (line for line in logged if line["event"] == "password_in_the_open")
+    assert told["endpoints"] == ["http://10.0.0.1:2379"]
+
+
+@FACES
+def test_so_is_a_ready_token(face: Any) -> None:
+    (warning,) = warned(lambda: face("10.0.0.1", token="a.b.c"))
+    assert str(warning.message).startswith("the token travels unencrypted to http://10.0.0.1")
+
+
+@FACES
+def test_so_it_is_when_the_endpoints_come_later(face: Any) -> None:
+    client = face("127.0.0.1", **USER)
+    (warning,) = warned(lambda: client.set_endpoints("etcd.example"))
+    assert warning.filename == __file__
+    refusing = face("127.0.0.1", **USER)
+    for _ in range(2):  # warnings are errors here
+        with pytest.raises(InsecurePasswordWarning):
+            refusing.set_endpoints("etcd.example")
+    assert "127.0.0.1" in repr(refusing)
+
+
+@FACES
+def test_so_it_is_before_a_member_is_asked_that_is_no_endpoint_yet(face: Any) -> None:
+    """Discovery does that, with the token."""
+    endpoint_set = face("127.0.0.1", **USER)._runtime.endpoint_set
+    (warning,) = warned(lambda: endpoint_set.setup(Endpoint("http://10.0.0.1")))
+    assert warning.category is InsecurePasswordWarning
+    assert not warned(lambda: endpoint_set.setup(Endpoint("http://10.0.0.1")))
+
+
+@FACES
+def test_there_is_none_where_nobody_can_read_it(face: Any) -> None:
+    here = ["127.0.0.1", "127.1.2.3", "localhost", "[::1]", "0.0.0.0", "unix:///run/etcd.sock"]
+    assert not warned(lambda: face([*here, "https://10.0.0.1"], **USER))
+    assert not warned(lambda: face("10.0.0.1"))
+    assert not warned(lambda: face("10.0.0.1", **NAME, **USER))

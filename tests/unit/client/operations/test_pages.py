@@ -1,0 +1,87 @@
+"""Large ranges are read page by page, also from members that lag."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import FutureRevision
+from etcd_pinwheel.client.flow import CallFailed, Send
+from etcd_pinwheel.client.operations import kv
+from etcd_pinwheel.protos import errors as table
+from etcd_pinwheel.protos.etcdserverpb import RangeRequest, RangeResponse, ResponseHeader
+from etcd_pinwheel.protos.mvccpb import KeyValue
+from tests.support.client.scene import A, B, C, Scene
+
+REVISION = 7
+KEYS = (b"p/0", b"p/1", b"p/2")
+BEHIND = CallFailed(table.FUTURE_REVISION.wire_code, table.FUTURE_REVISION.text)
+
+
+def page(request: RangeRequest) -> RangeResponse:
+    keys = [key for key in KEYS if key >= request.key]
+    return RangeResponse(
+        header=ResponseHeader(revision=REVISION),
+        kvs=[KeyValue(key=key) for key in keys[: request.limit]],
+        more=len(keys) > request.limit,
+    )
+
+
+def read(scene: Scene, behind: Sequence[int], **options: Any) -> list[list[bytes]]:
+    """Read all pages; the calls with these numbers go to members that lag, and are refused."""
+
+    def answer(step: Send) -> Any:
+        return BEHIND if len(scene.sent) - 1 in behind else page(step.request)
+
+    pages = kv.pages(scene.call, "p/", prefix=True, page_size=1, **options)
+    seen, result = [], None
+    try:
+        while True:
+            result = scene.play(pages.send(result), answer)
+            seen.append([each.key for each in result])
+    except StopIteration:
+        return seen
+
+
+def asked(scene: Scene) -> list[tuple[int, bool]]:
+    """Return the revision, and whether any member may answer."""
+    return [(step.request.revision, step.request.serializable) for step in scene.sent]
+
+
+def test_a_page_from_a_member_that_lags_is_read_again_with_a_quorum() -> None:
+    scene = Scene("round_robin", A, B, C)
+    assert read(scene, [1], serializable=True) == [[key] for key in KEYS]
+    assert asked(scene) == [(0, True), (REVISION, True), (REVISION, False), (REVISION, True)]
+
+
+def test_so_is_a_page_of_the_first_pages_revision() -> None:
+    scene = Scene("round_robin", A, B, C)
+    assert read(scene, [2], serializable=True, revision=5) == [[key] for key in KEYS]
+    assert asked(scene) == [(5, True), (5, True), (5, True), (5, False)]
+
+
+def test_both_reads_of_a_page_share_its_timeout() -> None:
+    scene = Scene("round_robin", A, B, C)
+    scene.attempt_seconds = 0.5
+    read(scene, [1], serializable=True, timeout=2.0)
+    assert [step.timeout_seconds for step in scene.sent] == [2.0, 2.0, 1.5, 2.0]
+
+
+@pytest.mark.parametrize(
+    ("behind", "options"),
+    [
+        ([0], {"serializable": True, "revision": 9}),  # perhaps no member has reached it
+        ([0], {"revision": 9}),
+        ([1], {}),
+        ([1, 2], {"serializable": True}),
+    ],
+)
+def test_a_future_revision_raises_on_the_first_page(
+    behind: list[int], options: dict[str, Any]
+) -> None:
+    scene = Scene("round_robin", A, B, C)
+    with pytest.raises(FutureRevision):
+        read(scene, behind, **options)
+    assert len(scene.sent) == behind[-1] + 1

@@ -1,0 +1,127 @@
+"""What a stream's attempt reports to the balancer."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from random import Random
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel.balancers.api import Failure, Health, Need
+from etcd_pinwheel.balancers.health_aware import HealthAware
+from etcd_pinwheel.client.connections.link import Link
+from etcd_pinwheel.client.connections.pool import Connections
+from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.endpoints import Endpoint
+from etcd_pinwheel.client.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, Flow
+from etcd_pinwheel.client.streams.attempt import StreamAttempt
+from etcd_pinwheel.client.streams.stream import CancelStream
+from etcd_pinwheel.client.telemetry.observer import Observer
+from etcd_pinwheel.protos.rpcs import WATCH_WATCH
+from tests.support.client.scripted import A, B, Runtime, Scripted
+
+
+class Attempt(StreamAttempt):
+    """An attempt without a stream."""
+
+    now = 0.0
+
+    def __init__(self, connections: Connections) -> None:
+        call: Any = SimpleNamespace(
+            connections=connections, judge_stream=self._judge, observer=Observer()
+        )
+        super().__init__(call, WATCH_WATCH, lambda: self.now)
+        link = connections.pick(Need.QUORUM, 0.0)
+        assert link is not None
+        self.link: Link = link
+        self.attach(link, self.move)
+
+    def cancel(self) -> None:
+        pass
+
+    def _judge(self, *_: object) -> tuple[Failure, Exception]:
+        return Failure.TIMED_OUT, TimeoutError()
+
+
+class Probing(Runtime):
+    """A runtime whose probes are answered by the test."""
+
+    probed: Callable[[Any], None]
+
+    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
+        self.probed = then
+
+
+def connected_to(balancer: Any, runtime: Runtime | None = None) -> Connections:
+    connections = Connections(balancer, runtime or Runtime(), lambda: 0.0)
+    connections.set_endpoints([Endpoint("a"), Endpoint("b")])
+    for url in (A, B):
+        connections.link_changed(connections.link(url), LinkState.READY, "")
+    return connections
+
+
+@pytest.fixture
+def balancer() -> Scripted:
+    return Scripted()
+
+
+@pytest.fixture
+def attempt(balancer: Scripted) -> Attempt:
+    return Attempt(connected_to(balancer))
+
+
+def test_only_the_first_answer_is_reported(balancer: Scripted, attempt: Attempt) -> None:
+    attempt.answered()
+    attempt.answered()
+    attempt.move()
+    attempt.finish(None)
+    assert balancer.paid == [(A, None)]
+
+
+def test_a_move_before_an_answer_is_reported_as_cancelled(
+    balancer: Scripted, attempt: Attempt
+) -> None:
+    attempt.move()
+    assert attempt.finish(None) is None
+    assert balancer.paid == [(A, Failure.CANCELLED)]
+
+
+def test_an_unwanted_stream_is_reported_as_cancelled(balancer: Scripted, attempt: Attempt) -> None:
+    attempt.drop(CancelStream())
+    assert attempt.finish(None) is None
+    assert balancer.paid == [(A, Failure.CANCELLED)]
+
+
+def test_an_unanswered_stream_is_reported_as_timed_out(
+    balancer: Scripted, attempt: Attempt
+) -> None:
+    attempt.drop(CancelStream(unanswered=True))
+    attempt.finish(None)
+    assert balancer.paid == [(A, Failure.TIMED_OUT)]
+
+
+def test_moving_the_stream_of_a_hanging_member_is_no_success() -> None:
+    """Its stream, unanswered for 1.3 seconds, moves when the probe fails."""
+    balancer = HealthAware(Random(1))
+    runtime = Probing()
+    connections = connected_to(balancer, runtime)
+    attempt = Attempt(connections)
+    url = attempt.link.url
+    attempt.now = 1.3
+    connections.failed_over(attempt.link, Failure.TIMED_OUT)
+    assert not attempt.moved
+    runtime.probed(Health(serving=False, answered=False, reason="no answer"))
+    assert attempt.moved
+    attempt.finish(None)
+    standing = balancer.standings(1.3)[url]
+    assert standing.latency_seconds is None
+    assert not standing.eligible
+
+
+def test_the_failure_says_whether_the_stream_was_open() -> None:
+    attempt = Attempt(connected_to(Scripted()))
+    assert attempt.closed_failure.text == LINK_CLOSED
+    attempt.stream = object()
+    assert attempt.closed_failure.text == CLOSED_UNDER_STREAM

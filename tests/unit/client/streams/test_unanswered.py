@@ -1,0 +1,156 @@
+"""The error of a request on a stream that was not answered in time."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from random import Random
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel.client.errors import (
+    CallError,
+    ConnectionLost,
+    NoLeader,
+    NotSent,
+    OutcomeUnknown,
+    TimedOut,
+    Unauthenticated,
+)
+from etcd_pinwheel.client.flow import CLOSED_UNDER_STREAM
+from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal
+from etcd_pinwheel.client.streams.shared_streams import Streams
+from etcd_pinwheel.client.streams.stream import StreamMachine
+from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.client.streams.watcher import Watcher
+from etcd_pinwheel.protos.errors import Code
+from etcd_pinwheel.protos.etcdserverpb import WatchCreateRequest, WatchResponse
+from etcd_pinwheel.protos.rpcs import LEASE_LEASE_KEEP_ALIVE
+from tests.support.client.scene import A, Scene
+
+RESET = ConnectionError("reset")
+NOT_WRITTEN = OutcomeUnknown("Internal error from Core", code=Code.INTERNAL)
+
+
+def error_of(machine: StreamMachine[Any, Any], asked: Renewal | Watcher) -> CallError:
+    """Return the error after 2.5 seconds of waiting."""
+    nobody: Any = None
+    streams = Streams[Any](nobody, Scene("round_robin", A).call)
+    return streams.unanswered_error(machine, LEASE_LEASE_KEEP_ALIVE, 2.5, asked.attempts)
+
+
+def renewal() -> tuple[KeepAliveMachine, Renewal]:
+    machine, renewal = KeepAliveMachine(Random(1)), Renewal(5, None, once=True)
+    machine.add(renewal, 0.0)
+    return machine, renewal
+
+
+def creation() -> tuple[WatchMachine, Watcher]:
+    machine = WatchMachine(Random(1), has_password=True)
+    watcher = Watcher(WatchCreateRequest(key=b"k"), buffer_events=1)
+    machine.add(watcher, 0.0)
+    return machine, watcher
+
+
+QUESTIONS: Sequence[Any] = [renewal, creation]
+
+
+@pytest.mark.parametrize("ask", QUESTIONS)
+def test_without_a_stream_nothing_was_sent(ask: Any) -> None:
+    machine, asked = ask()
+    machine.broke(RESET, 0.0)
+    error = error_of(machine, asked)
+    assert isinstance(error, NotSent)
+    assert error.attempts == 0
+    assert error.__cause__ is RESET
+
+
+@pytest.mark.parametrize("ask", QUESTIONS)
+def test_a_sent_request_stays_sent_after_its_stream_broke(ask: Any) -> None:
+    machine, asked = ask()
+    machine.opened(0.0)
+    assert isinstance(error_of(machine, asked), TimedOut)
+    machine.broke(RESET, 0.0)
+    error = error_of(machine, asked)
+    assert isinstance(error, TimedOut)
+    assert error.attempts == 1
+    assert error.__cause__ is RESET
+
+
+@pytest.mark.parametrize("ask", QUESTIONS)
+@pytest.mark.parametrize(
+    "refusal",
+    [
+        Unauthenticated("etcdserver: invalid auth token", code=Code.UNAUTHENTICATED),
+        NotSent("GOAWAY received; Error code: 0", code=Code.UNAVAILABLE),
+        NOT_WRITTEN,
+    ],
+)
+def test_a_stream_that_was_refused_has_done_nothing(ask: Any, refusal: Exception) -> None:
+    """grpc.aio reports the last one if the refusal arrives just before the first message."""
+    machine, asked = ask()
+    machine.opened(0.0)
+    machine.broke(refusal, 0.0)
+    assert isinstance(error_of(machine, asked), NotSent)
+
+
+@pytest.mark.parametrize("ask", QUESTIONS)
+@pytest.mark.parametrize(
+    "end",
+    [
+        NoLeader("etcdserver: no leader", code=Code.UNAVAILABLE),
+        ConnectionLost(CLOSED_UNDER_STREAM, code=Code.UNAVAILABLE),
+    ],
+)
+def test_a_stream_that_ended_otherwise_may_have_done_something(ask: Any, end: CallError) -> None:
+    machine, asked = ask()
+    machine.opened(0.0)
+    machine.broke(end, 0.0)
+    error = error_of(machine, asked)
+    assert isinstance(error, TimedOut)
+    assert error.text == f"not answered within 2.5 s; it ended last with: {end.text}"
+
+
+def test_a_failed_write_does_not_make_earlier_renewals_unsent() -> None:
+    machine, first = renewal()
+    machine.opened(0.0)
+    machine.add(Renewal(6, None, once=True), 0.1)
+    machine.broke(NOT_WRITTEN, 0.2)
+    assert isinstance(error_of(machine, first), TimedOut)
+
+
+def test_renewals_of_an_earlier_stream_do_not_count_for_a_later_one() -> None:
+    machine, first = renewal()
+    machine.opened(0.0)
+    machine.broke(RESET, 0.0)
+    machine.remove(first, LossReason.CLOSED, 0.0)
+    later = Renewal(6, None, once=True)
+    machine.add(later, 0.0)
+    machine.woken(10.0)
+    machine.opened(10.0)
+    machine.broke(NOT_WRITTEN, 10.0)
+    assert isinstance(error_of(machine, later), NotSent)
+
+
+def test_a_failed_write_does_not_make_earlier_creations_unsent() -> None:
+    machine, first = creation()
+    machine.opened(0.0)
+    machine.received(WatchResponse(created=True, watch_id=0), 0.1)
+    second = Watcher(WatchCreateRequest(key=b"l"), buffer_events=1)
+    machine.add(second, 0.2)
+    machine.broke(NOT_WRITTEN, 0.3)
+    assert first.attempts == 1
+    assert isinstance(error_of(machine, second), TimedOut)
+
+
+@pytest.mark.parametrize("ask", QUESTIONS)
+def test_requests_of_an_earlier_stream_may_have_been_carried_out(ask: Any) -> None:
+    machine, asked = ask()
+    machine.opened(0.0)
+    machine.broke(RESET, 0.0)
+    machine.woken(10.0)
+    machine.opened(10.0)
+    machine.broke(NotSent("closed", code=Code.UNAVAILABLE), 10.0)
+    error = error_of(machine, asked)
+    assert isinstance(error, TimedOut)
+    assert error.attempts == 1

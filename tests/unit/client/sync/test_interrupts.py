@@ -1,0 +1,362 @@
+"""Signal handlers that interrupt the main thread: one call ends, and no lock stays taken."""
+
+from __future__ import annotations
+
+import signal
+import threading
+import time
+from collections.abc import Iterator
+from contextvars import ContextVar
+from functools import partial
+from types import SimpleNamespace
+from typing import Any, NoReturn
+
+import pytest
+
+from etcd_pinwheel.client.sync.drivers.interrupts import (
+    ShieldedGenerator,
+    rest,
+    shielded,
+    undone_by,
+    wait,
+)
+from etcd_pinwheel.client.sync.drivers.jobs import Interrupted
+from etcd_pinwheel.client.sync.drivers.waiting import Condition, Event, call, sleep
+from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
+
+interrupt = partial(signal.raise_signal, signal.SIGINT)
+
+
+@pytest.fixture
+def only_ctrl_c() -> Iterator[None]:
+    """A program that has said nothing about signals; pytest-timeout has, about SIGALRM."""
+    before = [signal.signal(signal.SIGINT, signal.default_int_handler)]
+    before.append(signal.signal(signal.SIGALRM, signal.SIG_DFL))
+    yield
+    assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    signal.signal(signal.SIGINT, before[0])
+    signal.signal(signal.SIGALRM, before[1])
+
+
+# Where there is only Python's own Ctrl-C
+
+
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_ctrl_c_ends_a_wait_at_once() -> None:
+    reached: list[str] = []
+
+    def work() -> None:
+        wait(None, interrupt)
+        reached.append("behind")
+
+    with pytest.raises(KeyboardInterrupt):
+        shielded(work)()
+    assert reached == []
+
+
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_ctrl_c_outside_of_a_wait_comes_when_nothing_is_half_done() -> None:
+    told: list[str] = []
+
+    def work() -> str:
+        interrupt()
+        told.append("done")
+        return "an answer"
+
+    def program() -> None:
+        told.append(shielded(work)())
+        threading.Event().wait(SOON)
+
+    with pytest.raises(KeyboardInterrupt):
+        program()
+    assert told == ["done", "an answer"]
+
+
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_ctrl_c_that_was_put_off_ends_the_next_wait() -> None:
+    def work() -> None:
+        interrupt()
+        sleep(SOON)
+
+    started = time.monotonic()
+    with pytest.raises(KeyboardInterrupt):
+        shielded(work)()
+    assert time.monotonic() - started < SOON
+
+
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_ctrl_c_does_not_strike_where_a_lock_changes_hands() -> None:
+    """The lock of grpc's conditions, say, that a call takes while it waits for its answer."""
+    told: list[str] = []
+    given_back = {"__enter__": interrupt, "__exit__": lambda *error: told.append("given back")}
+    methods = dict.fromkeys(("acquire", "release", "locked"), interrupt)
+    lock: Any = SimpleNamespace(**methods, **given_back)
+
+    def call() -> None:
+        with threading.Condition(lock):
+            told.append("taken")
+        threading.Event().wait()
+
+    with pytest.raises(KeyboardInterrupt):
+        shielded(wait)(None, call)
+    assert told == ["taken", "given back"]
+
+
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_one_shield_within_another_is_one() -> None:
+    def work() -> None:
+        call(shielded(interrupt))
+        assert signal.getsignal(signal.SIGINT) is not signal.default_int_handler
+        sleep(SOON)
+
+    with pytest.raises(KeyboardInterrupt):
+        shielded(work)()
+
+
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_other_threads_keep_the_handler_as_it_is() -> None:
+    found: list[object] = []
+    look = shielded(lambda: found.append(signal.getsignal(signal.SIGINT)))
+    thread = threading.Thread(target=look)
+    thread.start()
+    thread.join()
+    assert found == [signal.default_int_handler]
+
+
+# Where the program has handlers of its own
+
+SPAN: ContextVar[str] = ContextVar("span")
+
+
+def test_another_thread_does_the_work_in_the_same_context(on_alarm: Any) -> None:
+    on_alarm(reach_limit)
+    SPAN.set("a request")
+
+    def work(more: str) -> tuple[str, bool]:
+        return SPAN.get() + more, threading.current_thread() is threading.main_thread()
+
+    assert shielded(work)(" is traced") == ("a request is traced", False)
+    with pytest.raises(ZeroDivisionError):
+        shielded(lambda: 1 / 0)()
+
+
+def test_a_handler_that_raises_ends_the_wait_and_has_it_cleaned_up(on_alarm: Any) -> None:
+    on_alarm(reach_limit)
+    told: list[str] = []
+
+    def work() -> None:
+        try:
+            signal.pthread_kill(main, signal.SIGALRM)
+            sleep(SOON)
+        except Interrupted:
+            sleep(0.001)
+            told.append("cleaned up")
+            raise
+
+    main = threading.get_ident()
+    with pytest.raises(TimeLimit):
+        shielded(work)()
+    assert told == ["cleaned up"]
+
+
+def test_a_handler_that_raises_does_not_wait_for_what_cannot_be_ended(on_alarm: Any) -> None:
+    on_alarm(reach_limit)
+    answer, told, main = threading.Event(), threading.Event(), threading.get_ident()
+
+    def work() -> None:
+        try:
+            wait(None, call)
+        except Interrupted:
+            told.set()
+
+    def call() -> None:
+        signal.pthread_kill(main, signal.SIGALRM)
+        answer.wait(SOON)
+
+    with pytest.raises(TimeLimit):
+        shielded(work)()
+    assert not told.is_set()
+    answer.set()
+    assert told.wait(SOON)
+
+
+def test_a_second_signal_does_not_wait_for_the_cleaning_up_after_the_first(on_alarm: Any) -> None:
+    on_alarm(reach_limit)
+    main, at_last = threading.get_ident(), threading.Event()
+
+    def work() -> None:
+        signal.pthread_kill(main, signal.SIGALRM)
+        try:
+            sleep(SOON)
+        finally:
+            signal.pthread_kill(main, signal.SIGALRM)
+            at_last.wait(SOON)
+
+    with pytest.raises(TimeLimit):
+        shielded(work)()
+    assert not at_last.is_set()
+    at_last.set()
+
+
+def test_a_handler_may_ask_for_something_itself(on_alarm: Any) -> None:
+    """Though the lock that it needs is taken by what it has interrupted."""
+    lock, news, answers = threading.Lock(), Event(), []
+
+    def answer() -> None:
+        with lock:
+            answers.append("from the handler")
+        news.set()
+
+    on_alarm(shielded(answer))
+    main = threading.get_ident()
+
+    def work() -> bool:
+        with lock:
+            signal.pthread_kill(main, signal.SIGALRM)
+            time.sleep(0.01)  # the handler waits for the lock, most likely
+        return news.wait(SOON)
+
+    assert shielded(work)()
+    assert answers == ["from the handler"]
+
+
+def test_what_nobody_has_received_is_taken_back(on_alarm: Any) -> None:
+    on_alarm(reach_limit)
+
+    waiting = [1, 2]
+
+    class Queue:
+        @undone_by(lambda queue, item: waiting.insert(0, item))
+        def get(self) -> int:
+            item = waiting.pop(0)
+            alarm()  # seen by the main thread when it wakes up, and the item is ready for it
+            return item
+
+    with pytest.raises(TimeLimit):
+        Queue().get()
+    assert waiting == [1, 2]
+
+
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_what_ctrl_c_keeps_from_its_caller_is_taken_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    waiting, set_handler = [1, 2], signal.signal
+
+    class Queue:
+        @undone_by(lambda queue, item: waiting.insert(0, item))
+        def get(self) -> int:
+            return waiting.pop(0)
+
+    def set_and_interrupt(number: int, handler: Any) -> None:
+        set_handler(number, handler)
+        if handler is signal.default_int_handler and waiting == [2]:
+            interrupt()
+
+    monkeypatch.setattr(
+        "etcd_pinwheel.client.sync.drivers.interrupts._set_handler", set_and_interrupt
+    )
+    with pytest.raises(KeyboardInterrupt):
+        Queue().get()
+    assert waiting == [1, 2]
+
+
+def test_a_generator_runs_shielded(on_alarm: Any) -> None:
+    on_alarm(reach_limit)
+    told: list[str] = []
+
+    def steps() -> Iterator[Any]:
+        try:
+            yield threading.current_thread() is threading.main_thread()
+            yield 2
+        finally:
+            told.append("closed")
+
+    generator = ShieldedGenerator(steps())  # type: ignore[arg-type]
+    assert next(generator) is False
+    generator.close()
+    assert told == ["closed"]
+    assert list(generator) == []
+
+
+def test_a_generator_goes_on_behind_no_item_that_is_missing(on_alarm: Any) -> None:
+    on_alarm(reach_limit)
+
+    def steps() -> Iterator[int]:
+        yield 1
+        alarm()
+        yield 2
+        yield 3
+
+    generator = ShieldedGenerator(steps())  # type: ignore[arg-type]
+    assert next(generator) == 1
+    with pytest.raises(TimeLimit):
+        next(generator)
+    assert list(generator) == []
+
+
+def test_without_a_thread_the_main_one_does_it(
+    on_alarm: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As in a function that atexit calls, from Python 3.12 on."""
+    on_alarm(reach_limit)
+
+    def no_thread(*_: Any) -> NoReturn:
+        raise RuntimeError("can't create new thread at interpreter shutdown")
+
+    rest()
+    with monkeypatch.context() as patch:
+        patch.setattr("etcd_pinwheel.client.sync.drivers.jobs.start_new_thread", no_thread)
+        assert shielded(threading.current_thread)() is threading.main_thread()
+    shielded(lambda: None)()
+    with monkeypatch.context() as patch:
+        patch.setattr(threading.Thread, "start", no_thread)
+        assert [shielded(lambda: 1)() for _ in range(3)] == [1, 1, 1]
+
+
+def test_no_thread_is_left(on_alarm: Any) -> None:
+    rest()
+    before = set(threading.enumerate())
+    on_alarm(shielded(lambda: None))
+    for _ in range(3):
+        shielded(alarm)()
+    assert set(threading.enumerate()) - before
+    rest()
+    assert set(threading.enumerate()) <= before
+
+
+# What waits
+
+
+def test_all_who_wait_for_a_condition_are_told() -> None:
+    lock, told = threading.Lock(), threading.Semaphore(0)
+    changed = Condition(lock)
+    waiting: list[int] = []
+
+    def listen() -> None:
+        with changed:
+            waiting.append(1)
+            assert changed.wait(SOON)
+        told.release()
+
+    threads = [threading.Thread(target=listen) for _ in range(3)]
+    for thread in threads:
+        thread.start()
+    while True:
+        with changed:
+            if len(waiting) == len(threads):
+                changed.notify_all()
+                break
+    for thread in threads:
+        thread.join()
+        assert told.acquire(timeout=SOON)
+    with changed:
+        assert not changed.wait(0)
+    assert not lock.locked()
+
+
+def test_an_event_stays_set() -> None:
+    event = Event()
+    assert not event.wait(0)
+    assert not event.is_set()
+    event.set()
+    assert event.wait(float("inf"))
+    assert event.is_set()

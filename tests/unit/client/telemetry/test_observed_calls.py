@@ -1,0 +1,139 @@
+"""What is recorded of a call, with a fake runtime and clock."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from prometheus_client import CollectorRegistry
+
+from etcd_pinwheel import Client, ClientClosed, NotSent, TimedOut
+from etcd_pinwheel.client.calls.caller import Caller
+from etcd_pinwheel.client.calls.observed_call import ObservedCall
+from etcd_pinwheel.client.connections.credentials import Credentials
+from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.flow import CallFailed, Send
+from etcd_pinwheel.client.telemetry.observer import Observer
+from etcd_pinwheel.client.telemetry.record import Attempt, CallRecord, Pause, code_of
+from etcd_pinwheel.protos.errors import Code
+from etcd_pinwheel.protos.etcdserverpb import AuthenticateResponse, RangeRequest, RangeResponse
+from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE
+from tests.support.client.call_stage import BROKEN, CUT_SHORT, NOT_SENT, OK, A, B, failing
+from tests.support.client.observed_stage import ObservedStage
+
+
+def told(record: CallRecord) -> list[tuple[Any, ...]]:
+    """The steps of a call, without their times."""
+    return [
+        (step.endpoint, step.code.name) if isinstance(step, Attempt) else (step.reason,)
+        for step in record.steps
+    ]
+
+
+def test_an_answer_at_once_is_one_attempt() -> None:
+    stage = ObservedStage(A)
+    assert stage.play(stage.get(), lambda *_: OK) is OK
+    ((record, code),) = stage.records.calls
+    assert code is Code.OK
+    assert record.rpc is KV_RANGE
+    assert record.steps == [Attempt(1000.0, 1.0, A, Code.OK)]
+    assert (record.started, record.ended) == (1000.0, 1001.0)
+
+
+def test_a_retried_call_has_all_attempts_and_pauses() -> None:
+    stage = ObservedStage(A, B)
+    assert stage.play(stage.get(), failing(2, BROKEN, OK)) is OK
+    ((record, _),) = stage.records.calls
+    first, second = stage.sent[:2]
+    assert {first, second} == {A, B}
+    assert told(record) == [
+        (first, "UNAVAILABLE"),
+        (second, "UNAVAILABLE"),
+        ("back-off",),
+        (first, "OK"),
+    ]
+    assert record.attempts[0].text == BROKEN.text
+    assert sum(step.seconds for step in record.steps) == pytest.approx(stage.now - 1000.0)
+
+
+def test_one_wait_is_one_pause_however_often_the_call_looks_up() -> None:
+    stage = ObservedStage(A, ready=[])
+    flow = stage.get()
+    next(flow)
+    stage.now += 0.5
+    flow.send(None)
+    stage.say(A, LinkState.READY)
+    stage.now += 0.25
+    assert type(flow.send(None)) is Send
+    with pytest.raises(StopIteration):
+        flow.send(OK)
+    ((record, _),) = stage.records.calls
+    assert record.steps[0] == Pause(1000.0, 0.75, "wait for a member")
+    assert len(record.steps) == 2
+
+
+@pytest.mark.parametrize(
+    ("failure", "error", "code"),
+    [(NOT_SENT, NotSent, Code.UNAVAILABLE), (CUT_SHORT, TimedOut, Code.DEADLINE_EXCEEDED)],
+)
+def test_a_failed_call_has_the_code_of_its_error(
+    failure: CallFailed, error: type[Exception], code: Code
+) -> None:
+    stage = ObservedStage(A)
+    with pytest.raises(error):
+        stage.play(stage.get(), lambda *_: failure)
+    assert [code for _, code in stage.records.calls] == [code]
+
+
+def test_a_cancelled_call_is_recorded() -> None:
+    stage = ObservedStage(A)
+    flow = stage.get()
+    next(flow)
+    flow.close()
+    ((record, code),) = stage.records.calls
+    assert code is Code.CANCELLED
+    assert told(record) == [(A, "CANCELLED")]
+
+
+def test_a_call_that_closing_the_client_ends_is_cancelled() -> None:
+    assert code_of(ClientClosed("the client is closed")) is Code.CANCELLED
+
+
+def test_a_login_is_a_call_of_its_own_and_a_pause_of_the_one_that_needs_it() -> None:
+    stage = ObservedStage(A, credentials=Credentials("alice", "secret"))
+    token = AuthenticateResponse(token="t1")
+    stage.play(stage.get(), lambda _, step: token if step.rpc is AUTH_AUTHENTICATE else OK)
+    (login, _), (read, _) = stage.records.calls
+    assert (login.rpc, told(login)) == (AUTH_AUTHENTICATE, [(A, "OK")])
+    assert (read.rpc, told(read)) == (KV_RANGE, [("wait for a token",), (A, "OK")])
+
+
+def test_a_call_to_one_endpoint_is_recorded() -> None:
+    stage = ObservedStage(A, B)
+    stage.play(stage.call.at(B, KV_RANGE, RangeRequest()), lambda *_: OK)
+    assert [told(record) for record, _ in stage.records.calls] == [[(B, "OK")]]
+
+
+def test_calls_in_a_namespace_are_recorded() -> None:
+    stage = ObservedStage(A)
+    stage.play(stage.call.within(b"a/")(KV_RANGE, RangeRequest(key=b"k")), lambda *_: OK)
+    assert len(stage.records.calls) == 1
+
+
+def test_a_client_that_is_not_measured_has_calls_of_the_usual_kind() -> None:
+    """So that it pays nothing: nothing on the path of a call asks whether it is measured."""
+    with Client("127.0.0.1:1") as client:
+        assert type(client._call) is Caller
+        assert type(client._call.observer) is Observer
+    with Client("127.0.0.1:1", metrics=CollectorRegistry()) as client:
+        assert type(client._call) is ObservedCall
+
+
+def test_a_call_survives_its_measurement() -> None:
+    class Broken(Observer):
+        def call_ended(self, record: CallRecord, error: BaseException | None) -> None:
+            raise RuntimeError("full")
+
+    stage = ObservedStage(A)
+    stage.call.observer = Broken()
+    assert stage.play(stage.get(), lambda *_: RangeResponse(count=3)).count == 3

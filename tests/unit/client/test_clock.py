@@ -1,0 +1,72 @@
+"""Which clock leases are counted down by, on each platform."""
+
+from __future__ import annotations
+
+import sys
+import time
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import AsyncClient, Client
+from etcd_pinwheel.client.clock import clock_that_counts_sleep, sleepless_clock
+from etcd_pinwheel.client.streams import lease
+from etcd_pinwheel.client.streams.keep_alive import Renewal
+from etcd_pinwheel.client.sync.drivers.streams import SyncStreams
+from etcd_pinwheel.client.sync.lease import LeaseLoss
+from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse
+from tests.support.client.scene import A, Scene
+from tests.support.plugins.skips import not_applicable
+
+
+def platform_clocks(*names: str) -> Any:
+    """Stands for ``time`` where there are these clocks."""
+    return SimpleNamespace(
+        monotonic=lambda: "monotonic", clock_gettime=lambda name: name, **{n: n for n in names}
+    )
+
+
+@pytest.mark.parametrize(
+    ("platform", "clocks", "chosen"),
+    [
+        ("linux", ["CLOCK_MONOTONIC", "CLOCK_MONOTONIC_RAW", "CLOCK_BOOTTIME"], "CLOCK_BOOTTIME"),
+        ("darwin", ["CLOCK_MONOTONIC", "CLOCK_MONOTONIC_RAW"], "CLOCK_MONOTONIC_RAW"),
+        ("win32", [], "monotonic"),
+        ("freebsd14", ["CLOCK_MONOTONIC"], "CLOCK_MONOTONIC"),
+    ],
+)
+def test_the_clock_counts_sleep_where_there_is_one(
+    platform: str, clocks: list[str], chosen: str
+) -> None:
+    assert sleepless_clock(platform, platform_clocks(*clocks))() == chosen
+
+
+@not_applicable(sys.platform != "linux", "of Linux")
+def test_it_is_the_clock_of_linux_that_counts_sleep() -> None:
+    before = time.clock_gettime(time.CLOCK_BOOTTIME)
+    assert before <= clock_that_counts_sleep() <= time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+@pytest.mark.parametrize("face", [Client, AsyncClient])
+def test_all_that_counts_leases_down_goes_by_it(face: type[Client | AsyncClient]) -> None:
+    streams = face()._streams
+    _, pump = streams.for_leases()
+    assert pump._clock is clock_that_counts_sleep
+    assert LeaseLoss(Renewal(1, None), lambda: None)._clock is clock_that_counts_sleep
+    if isinstance(streams, SyncStreams):
+        assert streams._timers._clock is clock_that_counts_sleep
+
+
+@pytest.mark.parametrize(
+    ("make", "answer"),
+    [
+        (lease.lease, LeaseGrantResponse(ID=1, TTL=10)),
+        (lease.keep_alive, LeaseTimeToLiveResponse(ID=1, TTL=10, grantedTTL=10)),
+    ],
+)
+def test_a_lease_counts_from_when_it_was_asked_for_by_that_clock(make: Any, answer: Any) -> None:
+    scene = Scene("round_robin", A)
+    before = clock_that_counts_sleep()
+    _, renewal = scene.play(make(scene.call, 1)(), lambda _: answer)
+    assert before + 10 <= renewal.deadline <= clock_that_counts_sleep() + 10

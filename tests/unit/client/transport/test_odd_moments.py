@@ -1,0 +1,152 @@
+"""Things that happen at the least convenient moment for a connection."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import time
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import AsyncClient, NotSent
+from etcd_pinwheel.client.aio.drivers.transports import connecting
+from etcd_pinwheel.client.config import Config
+from etcd_pinwheel.client.endpoints import Endpoint
+from etcd_pinwheel.client.sync.drivers.transports.http2 import Http2Stream, _Stream
+from etcd_pinwheel.client.transport.http2.calls import UnaryCall
+from etcd_pinwheel.client.transport.http2.response_head import parse
+from etcd_pinwheel.client.transport.http2.session import Session
+from etcd_pinwheel.client.transport.http2.setup import connection_setup
+from etcd_pinwheel.protos import rpcs
+from etcd_pinwheel.protos.etcdserverpb import SnapshotResponse
+from etcd_pinwheel.protos.http2 import frames
+from etcd_pinwheel.protos.http2.client import ClientSide
+from etcd_pinwheel.protos.http2.delivery import Delivery
+
+
+def ready() -> ClientSide[Any]:
+    http2 = ClientSide(parse, time.monotonic, lambda goaway: None)
+    http2.receive(frames.settings({}))
+    http2.take()
+    return http2
+
+
+class Recorded(UnaryCall):
+    def on_end(self) -> None:
+        pass
+
+
+def test_a_call_may_be_written_after_its_time_was_up() -> None:
+    """So it does not count as never sent, and is not repeated."""
+    http2 = ready()
+    call = Recorded(http2, b"head", 1000, b"a put")
+    http2.start(call)
+    call.expire()
+    assert call.failed is not None
+    assert call.failed.delivery is Delivery.UNKNOWN
+    assert b"a put" in http2.take()
+
+
+def test_settings_may_come_together_with_the_answer_of_a_proxy() -> None:
+    setup = connection_setup(Config(proxy="http://proxy:3128"), Endpoint("etcd:2379"))
+    session = Session(setup, time.monotonic, lambda goaway: None)
+    opening = session.opening()
+    assert next(opening).startswith(b"CONNECT etcd:2379")
+    with pytest.raises(StopIteration):
+        opening.send(b"HTTP/1.1 200 OK\r\n\r\n" + frames.settings({}))
+    assert session.http2.is_ready
+
+
+async def test_a_connection_that_is_lost_at_once_is_made_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """With two addresses, the loss comes before anybody waits for it."""
+    accepted = []
+
+    async def settings_and_end(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        accepted.append(writer)
+        writer.write(frames.settings({}))
+        writer.close()
+
+    def twice(host: str, port: int) -> list[Any]:
+        return [(socket.AF_INET, (host, port))] * 2
+
+    monkeypatch.setattr(connecting, "numeric_addresses", twice)
+    server = await asyncio.start_server(settings_and_end, "127.0.0.1", 0)
+    port = server.sockets[0].getsockname()[1]
+    async with (
+        server,
+        AsyncClient([f"127.0.0.1:{port}"], transport="http2", balancer="round_robin") as client,
+    ):
+        with pytest.raises(NotSent):
+            await client.put("k", "v", timeout=2.0)
+    assert len(accepted) > 3
+
+
+async def test_a_connection_is_closed_if_connecting_is_cancelled_at_its_end(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    closed, gives_up, goes_on = [], asyncio.Event(), asyncio.Event()
+
+    class Winner:
+        def close(self) -> None:
+            closed.append(self)
+
+    async def connect_to(address: str, _: Any) -> Winner:
+        if address == "second":
+            return Winner()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            gives_up.set()
+            await goes_on.wait()
+        raise AssertionError
+
+    async def both(_: Any) -> list[str]:
+        return ["first", "second"]
+
+    monkeypatch.setattr(connecting, "NEXT_SECONDS", 0.0)
+    monkeypatch.setattr(connecting, "_addresses", both)
+    monkeypatch.setattr(connecting, "_connect_to", connect_to)
+    setup = connection_setup(Config(), Endpoint("etcd:2379"))
+    connected = asyncio.create_task(connecting.connect(setup))
+    await gives_up.wait()
+    connected.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await connected
+    assert len(closed) == 1
+    goes_on.set()
+
+
+def test_a_stream_gives_all_messages_that_came_before_its_end() -> None:
+    """The last ones may be read by another thread, just after this one has looked."""
+
+    class Shared:
+        """Lets another thread read right after the first look."""
+
+        def __init__(self, read: Callable[[], None]) -> None:
+            self._read = [read]
+
+        def start(self, call: Any) -> None:
+            pass
+
+        def send(self, action: Callable[[], None]) -> None:
+            action()
+            while self._read:
+                self._read.pop()()
+
+        def await_settled(self, call: Any, deadline: float) -> bool:
+            return True
+
+    http2 = ready()
+    call = _Stream(http2, b"head", 1000)
+    http2.start(call)
+
+    def read() -> None:
+        call.on_message(SnapshotResponse(blob=b"last").SerializeToString())
+        call._finish(None)
+
+    stream: Any = Http2Stream(Shared(read), call, rpcs.MAINTENANCE_SNAPSHOT)  # type: ignore[arg-type]
+    assert [each.blob for each in stream] == [b"last"]

@@ -1,0 +1,84 @@
+"""What ``compat.etcd3`` does that python-etcd3 does not, and that its own tests cannot see."""
+
+from __future__ import annotations
+
+import queue
+import sys
+from ipaddress import ip_address
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import NotSent, TimedOut
+from etcd_pinwheel.compat import etcd3
+from etcd_pinwheel.compat.etcd3 import calls
+from etcd_pinwheel.compat.etcd3.endpoints import addresses
+
+
+def test_install_does_not_replace_python_etcd3(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "etcd3", queue)
+    with pytest.raises(RuntimeError, match="imported already"):
+        etcd3.install()
+
+
+@pytest.mark.parametrize(
+    ("host", "found"),
+    [
+        ("etcd", [("etcd", 1)]),
+        ("a, b:2,", [("a", 1), ("b", "2")]),
+        (["a:2", "b"], [("a", "2"), ("b", 1)]),
+        ("ipv4:10.0.0.1:2,10.0.0.2", [("10.0.0.1", "2"), ("10.0.0.2", 1)]),
+        (ip_address("::1"), [("[::1]", 1)]),
+        ("dns:///etcd", [("etcd", 1)]),
+        ("::1,[::2],[::3]:2", [("[::1]", 1), ("[::2]", 1), ("[::3]", "2")]),
+        ("unix:socket", [("unix:socket", 1)]),
+    ],
+)
+def test_hosts(host: Any, found: Any) -> None:
+    assert addresses(host, 1) == found
+
+
+@pytest.mark.parametrize("wrong", [{"host": ""}, {"port": "http"}, {"host": "http://etcd"}])
+def test_a_wrong_address_is_refused(wrong: Any) -> None:
+    with pytest.raises(ValueError, match=r"endpoint|url"):
+        etcd3.client(**wrong)
+
+
+def test_variables_tune_the_client_but_give_it_no_user(monkeypatch: pytest.MonkeyPatch) -> None:
+    variables = {"BALANCER": "round_robin", "ENDPOINTS": "other:1", "CA": "ca.pem", "TOKEN": "t"}
+    for name, value in variables.items():
+        monkeypatch.setenv(f"ETCD_PINWHEEL_{name}", value)
+    config = etcd3.client(connect_timeout=1).pinwheel.config
+    assert (config.balancer, config.connect_timeout) == ("round_robin", 1)
+    assert (config.endpoints[0].url, config.ca, config.token) == (
+        "http://localhost:2379",
+        None,
+        None,
+    )
+
+
+def test_only_options_that_need_grpcio_are_passed_on() -> None:
+    options = [("grpc.max_receive_message_length", -1), ("grpc.keepalive_time_ms", 9000)]
+    assert etcd3.client(grpc_options=options[:1]).pinwheel.config.grpc_options == {}
+    assert etcd3.client(grpc_options=options).pinwheel.config.grpc_options == dict(options[1:])
+
+
+# Failures
+
+
+@pytest.mark.parametrize(
+    ("timeout", "error", "attempts"),
+    [(None, TimedOut, [5, 55]), (9, TimedOut, [5, 4]), (2, TimedOut, [2]), (None, NotSent, [5])],
+)
+def test_only_a_member_that_was_reached_gets_all_the_time(
+    timeout: Any, error: Any, attempts: Any
+) -> None:
+    made = []
+
+    def attempt(timeout: float) -> None:
+        made.append(timeout)
+        raise error("no answer", code=0)
+
+    with pytest.raises(error):
+        calls.patiently(attempt, timeout)
+    assert made == attempts

@@ -1,0 +1,5 @@
+"""Fixtures for the tests of local members and clusters."""
+
+from tests.support.server_stub.local_fixtures import _no_process_is_left, echo
+
+__all__ = ["_no_process_is_left", "echo"]

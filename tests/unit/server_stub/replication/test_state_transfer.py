@@ -1,0 +1,236 @@
+"""States received from other members: what happens to their files."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import tempfile
+import threading
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel.protos import raftpb
+from etcd_pinwheel.server_stub.bbolt.writer import BboltWriter
+from etcd_pinwheel.server_stub.peers import UnusableSnapshot
+from etcd_pinwheel.server_stub.raft.messages import Message
+from etcd_pinwheel.server_stub.replication import state_transfer
+from etcd_pinwheel.server_stub.replication.state_transfer import StateTransfer
+from etcd_pinwheel.server_stub.storage.backend import BackendError
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, until
+from tests.support.server_stub.inprocess.trio import NAMES, Trio
+
+SHORT_LOG: dict[str, Any] = {"snapshot_count": 20, "snapshot_catchup_entries": 5}
+
+
+# What is offered to Raft
+
+
+@dataclass
+class Log:
+    snapshot: raftpb.Snapshot | None = None
+
+
+@dataclass
+class Core:
+    """Raft, which takes a state or not."""
+
+    commit_index: int = 10
+    takes: bool = True
+    log: Log = field(default_factory=Log)
+    stepped: list[Message] = field(default_factory=list)
+
+    def step(self, message: Message) -> None:
+        self.stepped.append(message)
+        if self.takes and message.snapshot is not None:
+            self.log.snapshot = message.snapshot
+            self.commit_index = message.snapshot.metadata.index
+
+
+def write_store(path: Path, index: int, user: bytes, length: int) -> None:
+    with path.open("wb") as file:
+        writer = BboltWriter(file)
+        writer.add_bucket(b"meta", [(b"consistent_index", index.to_bytes(8))])
+        writer.add_bucket(b"authUsers", [(user, b"")])
+        writer.finish()
+        file.truncate(length)
+
+
+class Offered:
+    """A member that gets states; the test decides which entry their files end with."""
+
+    def __init__(self, directory: Path) -> None:
+        self.core = Core()
+        self.raft = self.core
+        self._directory = directory
+        nothing: Any = None
+        self.transfer = StateTransfer(
+            self,  # type: ignore[arg-type]
+            nothing,
+            nothing,
+            nothing,
+            nothing,
+            nothing,
+            directory,
+        )
+
+    async def arrives(
+        self, index: int, says: int | None = None, user: bytes = b"ann", length: int = 1 << 16
+    ) -> Message:
+        metadata = raftpb.SnapshotMetadata(index=index, term=2)
+        snapshot = raftpb.Snapshot(metadata=metadata)
+        message = Message(raftpb.MsgSnap, 1, 2, 2, snapshot=snapshot)
+        with tempfile.TemporaryDirectory(dir=self._directory) as own:
+            path = Path(own, "bbolt")
+            write_store(path, says or index, user, length)
+            await self.transfer.arrived(message, path, self.core.step)
+        return message
+
+    @property
+    def files(self) -> list[int]:
+        return sorted(int(path.name.partition(".")[0], 16) for path in self._directory.iterdir())
+
+
+@pytest.fixture
+def offered(tmp_path: Path) -> Offered:
+    return Offered(tmp_path)
+
+
+async def test_a_state_that_raft_takes_is_kept(offered: Offered) -> None:
+    message = await offered.arrives(20)
+    assert offered.core.stepped == [message]
+    assert offered.files == [20]
+    assert not offered.transfer.needs(message), "it is being installed"
+
+
+@pytest.mark.parametrize("commit_index", [10, 25], ids=["for its own reasons", "it has that much"])
+async def test_a_state_that_raft_does_not_take_is_deleted(
+    offered: Offered, commit_index: int
+) -> None:
+    """And only that one: the state that is being installed may be older."""
+    await offered.arrives(20)
+    offered.core.takes = False
+    offered.core.commit_index = commit_index
+    await offered.arrives(25)
+    assert len(offered.core.stepped) == 2
+    assert offered.files == [20]
+
+
+@pytest.mark.parametrize(
+    ("wrong", "text"),
+    [
+        ({"says": 19}, "ends with entry 19, not 20"),
+        ({"user": b"j\xfcrg"}, "can't decode byte 0xfc"),
+        ({"length": 9000}, "is outside the file"),
+        ({"user": b"x" * 512}, "a name of 512 bytes in authUsers.*delete that user or role"),
+    ],
+)
+async def test_a_state_that_cannot_be_used_is_refused(offered: Offered, wrong, text) -> None:
+    with pytest.raises(UnusableSnapshot, match=text):
+        await offered.arrives(20, **wrong)
+    assert offered.core.stepped == offered.files == []
+
+
+# While one is being installed
+
+
+class Slow:
+    """Makes members take long to read a received state, as if it were large."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.is_reading, self._go_on = threading.Event(), threading.Event()
+        self._read = state_transfer._restored
+        monkeypatch.setattr(state_transfer, "_restored", self._restored)
+
+    def _restored(self, path: Path) -> Any:
+        self.is_reading.set()
+        assert self._go_on.wait(PATIENCE_SECONDS)
+        return self._read(path)
+
+    def go_on(self) -> None:
+        self._go_on.set()
+
+
+class Sent:
+    """The last state that a leader has sent, to be sent again."""
+
+    def __init__(self, trio: Trio, leader: str, kept: Path) -> None:
+        self._peers = trio[leader].member.peers
+        self._kept = kept
+        self.message: Message | None = None
+        self.is_acknowledged = False
+        self._send = self._peers.send_snapshot
+        self._peers.send_snapshot = self._sending  # type: ignore[method-assign]
+
+    async def _sending(self, message: Message, database: Path) -> bool:
+        shutil.copy(database, self._kept)
+        self.message = message
+        self.is_acknowledged = await self._send(message, database)
+        return self.is_acknowledged
+
+    async def again(self, *, is_cut_short: bool) -> bool:
+        assert self.message is not None
+        if is_cut_short:
+            os.truncate(self._kept, 9000)
+        return await self._send(self.message, self._kept)
+
+
+@pytest.fixture
+async def trio(tmp_path: Path) -> AsyncIterator[Trio]:
+    async with Trio(tmp_path, **SHORT_LOG) as trio:
+        yield trio
+
+
+async def left_behind(trio: Trio) -> tuple[str, str]:
+    """Stop a follower until it needs the state; return the leader's name and its own."""
+    leader = await trio.led()
+    away = next(name for name in NAMES if name != leader)
+    await trio.stop(away)
+    for number in range(100):
+        await trio[leader].put(b"k%d" % (number % 50), b"x" * 1000)
+    await until(lambda: trio[leader].member.raft.log.first_index > 50)
+    return leader, away
+
+
+@pytest.mark.parametrize("is_cut_short", [False, True], ids=["whole", "cut short"])
+async def test_a_state_that_comes_again_while_it_is_installed(
+    trio: Trio, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_cut_short: bool
+) -> None:
+    """As when the acknowledgement is lost: the leader sends it again."""
+    leader, away = await left_behind(trio)
+    sent, slow = Sent(trio, leader, tmp_path / "sent"), Slow(monkeypatch)
+    starting = asyncio.create_task(trio.start(away))
+    try:
+        # Until it has responded to the first transfer, the member rejects a second one.
+        await until(lambda: slow.is_reading.is_set() and sent.is_acknowledged)
+        assert await sent.again(is_cut_short=is_cut_short), "it is not needed, so not looked at"
+    finally:
+        slow.go_on()
+        await starting
+    await trio.alike()
+    await trio[away].restart()
+    await trio.alike()
+    assert not list(trio[away].settings.snap_path.glob("*.snap.db*"))
+
+
+async def test_the_log_does_not_start_with_an_unreadable_state(
+    trio: Trio, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The next start goes on from the old state."""
+    _, away = await left_behind(trio)
+
+    def lost(path: Path) -> Any:
+        path.unlink()
+        raise BackendError(path, "cannot be read")
+
+    with monkeypatch.context() as patched:
+        patched.setattr(state_transfer, "_restored", lost)
+        starting = asyncio.create_task(trio[away].start())
+        with pytest.raises(BackendError, match="cannot be read"):
+            await asyncio.wait_for(starting, PATIENCE_SECONDS)
+    await trio.start(away)
+    await trio.alike()
