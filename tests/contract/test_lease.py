@@ -1,0 +1,96 @@
+"""Leases and keep-alive."""
+
+import secrets
+
+import pytest
+
+from etcd_pinwheel import LeaseExists, LeaseLost, LeaseNotFound, LossReason
+from tests.support.contract import BRIEF, DEADLINE, TTL, eventually
+
+
+@pytest.fixture
+def lease_id():
+    """An ID that no earlier test has left on the shared server."""
+    return secrets.randbits(62) + 1
+
+
+def test_grant_and_revoke(etcd, lease_id):
+    grant = etcd.leases.grant(TTL, id=lease_id)
+    assert (grant.id, grant.ttl) == (lease_id, TTL)
+    assert lease_id in etcd.leases.list()
+    with pytest.raises(LeaseExists):
+        etcd.leases.grant(TTL, id=lease_id)
+    etcd.put("k", "v", lease=grant)
+    etcd.leases.revoke(grant)
+    assert etcd.get("k") is None
+    assert lease_id not in etcd.leases.list()
+    for call in (etcd.leases.revoke, etcd.leases.time_to_live, etcd.leases.keep_alive_once):
+        with pytest.raises(LeaseNotFound):
+            call(lease_id)
+
+
+def test_time_to_live(etcd):
+    with etcd.lease(TTL) as lease:
+        etcd.put("k", "v", lease=lease)
+        for info in (lease.time_to_live(keys=True), etcd.leases.time_to_live(lease, keys=True)):
+            assert (info.id, info.granted_ttl, info.keys) == (lease.id, TTL, (b"k",))
+            assert 0 < info.ttl <= TTL
+        assert lease.time_to_live().keys == etcd.leases.time_to_live(lease).keys == ()
+
+
+def test_leaving_the_block_revokes(etcd, lease_id):
+    with etcd.lease(TTL, id=lease_id) as lease:
+        assert (lease.id, lease.ttl) == (lease_id, TTL)
+        etcd.put("k", "v", lease=lease)
+        lease.lost.check()
+        assert not lease.lost.wait(BRIEF)
+    assert etcd.get("k") is None
+
+
+def test_revoke_and_close(etcd):
+    revoked, closed = etcd.lease(TTL).open(), etcd.lease(TTL).open()
+    revoked.revoke()
+    closed.close()
+    assert (revoked.lost.reason, closed.lost.reason) == (LossReason.REVOKED, LossReason.CLOSED)
+    assert revoked.id not in etcd.leases.list()
+    assert closed.id in etcd.leases.list()
+
+
+def test_renewal_and_expiry(etcd):
+    """Covers all three kinds of renewal in one test, because each must wait for time to pass."""
+
+    def remaining(lease):
+        return etcd.leases.time_to_live(lease).ttl
+
+    lowest = {}
+
+    def was_renewed(lease):
+        ttl = remaining(lease)
+        lowest[lease.id] = min(ttl, lowest.get(lease.id, ttl))
+        return ttl > lowest[lease.id]
+
+    etcd.put("expiring", "v", lease=etcd.leases.grant(2))
+    manual = etcd.leases.grant(TTL)
+    with etcd.lease(9) as owned, etcd.leases.keep_alive(etcd.leases.grant(9)) as adopted:
+        eventually(lambda: all([was_renewed(owned), was_renewed(adopted)]))
+    assert adopted.id in etcd.leases.list()
+
+    eventually(lambda: etcd.get("expiring") is None)
+    eventually(lambda: remaining(manual) < TTL - 1)
+    eventually(lambda: etcd.leases.keep_alive_once(manual) == TTL and remaining(manual) >= TTL - 1)
+
+
+def test_loss_is_reported(etcd, direct):
+    reasons, removed = [], []
+    lease = etcd.lease(3).open()  # The next renewal, a second from now, detects the loss.
+    lease.lost.add_callback(removed.append)
+    lease.lost.remove_callback(removed.append)
+    lease.lost.add_callback(reasons.append)
+    direct.leases.revoke(lease.id)
+    assert lease.lost.wait(DEADLINE)
+    assert lease.lost.is_set()
+    assert lease.lost.reason in (LossReason.EXPIRED, LossReason.UNANSWERED)
+    assert eventually(lambda: reasons) == [lease.lost.reason]
+    assert removed == []
+    with pytest.raises(LeaseLost):
+        lease.lost.check()

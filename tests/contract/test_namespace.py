@@ -1,0 +1,35 @@
+"""Namespaces."""
+
+from etcd_pinwheel import get, put, value
+from tests.support.contract import DEADLINE, TTL, contents, fill, keys
+
+
+def test_keys_are_prefixed(etcd):
+    fill(etcd, "a", "z")
+    namespace = etcd.namespace("ns/")
+    namespace.put("a", "1")
+    namespace.namespace("inner/").put("b", "2")
+    assert contents(etcd, "ns/") == {"ns/a": "1", "ns/inner/b": "2"}
+    assert namespace.get("a").key == b"a"
+    assert keys(namespace.range("a", from_key=True)) == ["a", "inner/b"]
+    assert [keys(page) for page in namespace.pages("a", "z", page_size=1)] == [["a"], ["inner/b"]]
+    assert namespace.delete_prefix("").deleted == 2
+    assert list(contents(etcd)) == ["a", "z"]
+
+
+def test_transaction(etcd):
+    etcd.put("ns/a", "1")
+    txn = etcd.namespace("ns/").txn().when(value("a") == "1").then(put("b", "2"), get("a"))
+    assert keys(txn.commit().responses[1]) == ["a"]
+    assert contents(etcd) == {"ns/a": "1", "ns/b": "2"}
+
+
+def test_watch(etcd):
+    with etcd.namespace("ns/").watch("", prefix=True) as watch:
+        fill(etcd, "outside", "ns/inside")
+        assert watch.next_event(DEADLINE).key == b"inside"
+
+
+def test_lock(etcd):
+    with etcd.namespace("ns/").lock("l", ttl=TTL) as lock:
+        assert etcd.lock("ns/l", ttl=TTL).holder().key == b"ns/" + lock.key

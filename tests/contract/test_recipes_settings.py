@@ -1,0 +1,141 @@
+"""Dynamic configuration: live settings, releases and canaries."""
+
+from dataclasses import dataclass
+
+import pytest
+
+from etcd_pinwheel import Difference, SettingsError, WaitTimedOut
+from tests.support.contract import BRIEF, DEADLINE, eventually
+
+
+@dataclass
+class Pool:
+    size: int
+    name: str
+
+
+def wait_for_size(settings, size):
+    settings.wait_for(lambda current: current.size == size, timeout=DEADLINE)
+
+
+def test_publish_and_history(etcd):
+    releases = etcd.releases("app")
+    assert releases.current() is None
+    first = releases.publish({"size": 1}, author="ann", comment="initial")
+    second = releases.publish({"size": 2}, based_on=first.number)
+    assert (first.values, first.author, first.comment) == ({"size": 1}, "ann", "initial")
+    assert (releases.get(first.number), releases.current()) == (first, second)
+    assert releases.history() == (second, first)
+    assert releases.history(limit=1) == (second,)
+    assert releases.diff(first.number, second.number) == (Difference("size", 1, 2),)
+
+
+def test_rollback(etcd):
+    releases = etcd.releases("app")
+    first = releases.publish({"size": 1})
+    releases.publish({"size": 2})
+    release = releases.rollback(first.number, author="bob", comment="undo")
+    assert (release.values, release.author, release.comment) == ({"size": 1}, "bob", "undo")
+    assert releases.current() == release
+
+
+def test_outdated_based_on_is_rejected(etcd):
+    releases = etcd.releases("app")
+    outdated = releases.publish({"size": 1}).number
+    current = releases.publish({"size": 2})
+    for change, argument in [
+        (releases.publish, {"size": 3}),
+        (releases.start_trial, {"size": 3}),
+        (releases.promote, outdated),
+        (releases.rollback, outdated),
+    ]:
+        with pytest.raises(SettingsError):
+            change(argument, based_on=outdated)
+    assert releases.current() == current
+
+
+def test_publish_validates_the_merged_settings(etcd):
+    etcd.releases("base").publish({"name": "inherited"})
+    with pytest.raises(SettingsError):
+        etcd.releases("a", Pool).publish({"size": 1})
+    etcd.releases("b", Pool, defaults={"name": "default"}).publish({"size": 1})
+    etcd.releases("c", Pool, inherits="base").publish({"size": 1})
+
+
+def test_settings_follow_releases(etcd):
+    releases, sizes = etcd.releases("app"), []
+    releases.publish({"size": 1, "name": "a"})
+    settings = etcd.settings("app", Pool)
+    settings.on_change("size")(sizes.append)
+    settings.open()
+    assert (settings.current, settings.source) == (Pool(1, "a"), "etcd")
+    with pytest.raises(WaitTimedOut):
+        settings.wait_for(lambda current: current.size == 2, timeout=BRIEF)
+    releases.publish({"size": 2, "name": "a"})
+    wait_for_size(settings, 2)
+    eventually(lambda: 2 in sizes)
+    settings.close()
+
+
+def test_layers_and_secrets(etcd):
+    etcd.releases("base").publish({"b": "base", "c": "base"})
+    etcd.releases("app").publish({"c": "app", "d": "app"})
+    etcd.releases("app", env="prod").publish({"d": "prod", "e": "secret://token"})
+    options = {"inherits": "base", "defaults": {"a": "default", "b": "default"}}
+    with etcd.settings("app", env="prod", resolve=str.upper, **options) as settings:
+        expected = {"a": "default", "b": "base", "c": "app", "d": "prod", "e": "TOKEN"}
+        assert dict(settings.current) == expected
+    assert etcd.releases("app").current().values["d"] == "app"
+
+
+def test_check_interval_polls_without_a_change(connect, server):
+    etcd = connect([server.endpoint], balancer="round_robin")  # This policy sends no probes.
+    etcd.releases("app").publish({"size": 1})
+    with etcd.settings("app", check_interval=0.02, report=False):
+        calls = etcd.endpoints[server.client_url].calls
+        eventually(lambda: etcd.endpoints[server.client_url].calls > calls + 10)
+
+
+def test_canary(etcd):
+    releases, labels = etcd.releases("app"), {"zone": "x"}
+    releases.publish({"size": 1})
+    with etcd.settings("app", labels=labels) as canary, etcd.settings("app") as other:
+        release = releases.start_trial({"size": 2}, labels=labels, author="ann", comment="try")
+        assert (release.author, release.comment) == ("ann", "try")
+        wait_for_size(canary, 2)
+        assert [trial.labels for trial in releases.trials()] == [labels]
+        assert other.current.size == 1
+        releases.promote(release.number)
+        wait_for_size(other, 2)
+    assert releases.trials() == ()
+
+
+def test_widen_and_end_a_canary(etcd):
+    releases = etcd.releases("app")
+    stable = releases.publish({"size": 1})
+    number = releases.start_trial({"size": 2}, percent=10).number
+    assert [(trial.release, trial.percent) for trial in releases.trials()] == [(number, 10)]
+    releases.widen_trial(number, labels={"zone": "x"}, percent=50)
+    assert [(trial.labels, trial.percent) for trial in releases.trials()] == [({"zone": "x"}, 50)]
+    releases.end_trial(number)
+    assert (releases.trials(), releases.current()) == ((), stable)
+
+
+def test_users(etcd):
+    releases = etcd.releases("app")
+    number = releases.publish({"size": 1}).number
+    with etcd.settings("app", instance="hidden", report=False), etcd.settings("app", instance="a"):
+        eventually(lambda: "a" in [user.instance for user in releases.users()])
+        (user,) = releases.users()
+        assert user.releases == {"app/default": number}
+
+
+def test_cache_file(etcd, connect, proxy, tmp_path):
+    path = tmp_path / "settings.json"
+    etcd.releases("app").publish({"size": 1})
+    with etcd.settings("app", copy=path):
+        eventually(path.exists)
+    proxy.refuse()
+    offline = connect([proxy.endpoint], timeout=BRIEF)
+    with offline.settings("app", copy=path, report=False) as settings:
+        assert (settings.source, settings.current.size) == ("copy", 1)

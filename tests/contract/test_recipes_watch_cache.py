@@ -1,0 +1,64 @@
+"""The watch cache that ``mirror()`` returns."""
+
+import pytest
+
+from etcd_pinwheel import WaitTimedOut
+from tests.support.contract import BRIEF, DEADLINE, eventually
+
+
+def test_follows_a_prefix(etcd):
+    etcd.put("m/a", "1")
+    etcd.put("other", "1")
+    with etcd.mirror("m/") as cache:
+        before = cache.snapshot()
+        etcd.delete("m/a")
+        revision = etcd.put("m/b", "2").revision
+        cache.sync()
+        assert dict(before) == {"m/a": b"1"}
+        assert dict(cache.items()) == {"m/b": b"2"}
+        assert (list(cache.keys()), list(cache.values())) == (["m/b"], [b"2"])
+        assert (cache["m/b"], cache.get("m/a"), len(cache)) == (b"2", None, 1)
+        assert cache.kv("m/b").mod_revision == cache.revision == revision
+
+
+def test_decodes_values(etcd):
+    etcd.put("m/a", "1")
+    with etcd.mirror("m/", int) as cache:
+        etcd.put("m/a", "not a number")
+        cache.sync()
+        assert (cache["m/a"], list(cache.invalid)) == (1, ["m/a"])
+
+
+def test_wait_for(etcd):
+    with etcd.mirror("m/") as cache:
+        with pytest.raises(WaitTimedOut):
+            cache.wait_for(lambda view: view.get("m/a"), timeout=BRIEF)
+        etcd.put("m/a", "1")
+        assert cache.wait_for(lambda view: view.get("m/a"), timeout=DEADLINE) == b"1"
+
+
+def test_changes(etcd):
+    etcd.put("m/a", "old")
+    cache = etcd.mirror("m/", str).open()
+    changes = cache.changes()
+    etcd.put("m/a", "new")
+    change = changes.next_change(DEADLINE)
+    assert (change.key, change.previous, change.value) == ("m/a", "old", "new")
+    etcd.put("m/a", "skipped")
+    cache.sync()
+    assert changes.wait_and_clear(DEADLINE)
+    with pytest.raises(WaitTimedOut):
+        changes.next_change(BRIEF)
+    cache.close()
+    assert changes.next_change(DEADLINE) is None
+
+
+def test_callbacks(etcd):
+    kept, removed = [], []
+    with etcd.mirror("m/") as cache:
+        cache.add_callback(removed.append)
+        cache.add_callback(kept.append)
+        cache.remove_callback(removed.append)
+        etcd.put("m/a", "1")
+        assert eventually(lambda: kept)[0].value == b"1"
+    assert removed == []
