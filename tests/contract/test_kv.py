@@ -119,6 +119,12 @@ def test_pages_share_one_revision(etcd):
     assert [keys(page) for page in pages] == [["b1", "c"], ["d"]]
 
 
+def test_pages_skip_no_adjacent_key(etcd):
+    adjacent = ["a", "a\0", "a\0\0", "a\1"]
+    fill(etcd, *adjacent)
+    assert [keys(page) for page in etcd.pages("a", "b", page_size=1)] == [[k] for k in adjacent]
+
+
 def test_pages_keys_only(etcd):
     fill(etcd, "a", "b")
     pages = etcd.pages("a", "z", page_size=1, keys_only=True)

@@ -30,6 +30,15 @@ def test_watch(etcd):
         assert watch.next_event(DEADLINE).key == b"inside"
 
 
+def test_previous_values_have_no_prefix(etcd):
+    namespace = etcd.namespace("ns/")
+    namespace.put("k", "1")
+    with namespace.watch("k", prev_kv=True) as watch:
+        assert namespace.put("k", "2", prev_kv=True).prev_kv.key == b"k"
+        assert keys(namespace.delete("k", prev_kv=True).prev_kvs) == ["k"]
+        assert [watch.next_event(DEADLINE).prev_kv.key for _ in range(2)] == [b"k", b"k"]
+
+
 def test_lock(etcd):
     with etcd.namespace("ns/").lock("l", ttl=TTL) as lock:
         assert etcd.lock("ns/l", ttl=TTL).holder().key == b"ns/" + lock.key

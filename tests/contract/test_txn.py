@@ -63,6 +63,13 @@ def test_comparison_targets_and_operators(etcd):
             assert not holds(etcd, left == actual, false)
 
 
+@pytest.mark.parametrize("target", [version, create_revision, mod_revision])
+def test_a_prefix_ends_and_from_key_does_not(etcd, target):
+    etcd.put("z", "v")
+    assert holds(etcd, target("k", prefix=True) == 0)
+    assert not holds(etcd, target("k", from_key=True) == 0)
+
+
 @pytest.mark.parametrize("bounds", [{"range_end": "l"}, {"prefix": True}, {"from_key": True}])
 def test_ranges(etcd, bounds):
     first, _ = fill(etcd, "k", "k1")

@@ -78,7 +78,10 @@ def test_filters(etcd, dropped, kept):
         for _ in range(2):
             etcd.put("k", "v")
             etcd.delete("k")
-        assert [event.type for event in take(watch, 2)] == [kept, kept]
+        live = take(watch, 2)
+        assert [event.type for event in live] == [kept, kept]
+    with etcd.watch("k", filters=[dropped], start_revision=live[0].revision) as history:
+        assert take(history, 2) == live
 
 
 def test_iteration(etcd):

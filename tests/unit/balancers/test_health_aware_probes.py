@@ -45,6 +45,8 @@ CORRUPT = Health(serving=True, corrupt=True)
         (NO_LEADER, "no leader", True),
         (LEARNER, "a learner", True),
         (CORRUPT, "corrupt", False),
+        (Health(serving=True, corrupt=True, learner=True), "corrupt", False),
+        (Health(serving=True, corrupt=True, has_leader=False), "corrupt", False),
     ],
 )
 def test_unhealthy_members_leave_until_a_probe_succeeds(
@@ -370,6 +372,17 @@ def test_a_new_connection_does_not_end_a_hold(stage: Any) -> None:
         stage.run(10.0)
         assert stage.reason(A) == ""
     assert held.startswith("2 calls in a row")
+
+
+def test_the_ejection_time_stops_doubling_at_hold_max(make_stage):
+    options = HealthAwareOptions(slow_start=0.001, hold_first=1.0, hold_max=2.0)
+    stage = make_stage(A, B, C, options=options)
+    for _ in range(7):
+        stage.fail_at(A, Failure.TIMED_OUT)
+        stage.fail_at(A, Failure.TIMED_OUT)
+        assert stage.reason(A)
+        stage.run(6.0)  # hold_max, its jitter, and the wait for the next probe
+        assert stage.reason(A) == ""
 
 
 def test_a_dead_connection_to_a_live_member_is_replaced(stage: Any) -> None:

@@ -70,11 +70,13 @@ def told(method: Callable[..., Any], given: dict[str, Any]) -> str:
 
 def test_misuse_names_the_argument() -> None:
     with Client(NOWHERE, timeout=0.01) as etcd:
-        answers = {
-            f"{name}({argument}={given[argument]!r})": (argument, told(method, given))
+        # A list, because the client and transactions both have a get(), a put() and a delete()
+        answers = [
+            (f"{name}({argument}={given[argument]!r})", argument, told(method, given))
             for name, method in operations(etcd)
             for argument, given in misuses(name, method)
-        }
-    unnamed = {call: text for call, (name, text) in answers.items() if f"{name}: " not in text}
+        ]
+    unnamed = [(call, text) for call, name, text in answers if f"{name}: " not in text]
     assert not unnamed
-    assert {"put(value=1)", "pages(page_size='1')", "commit(timeout='1')"} <= answers.keys()
+    calls = {call for call, _, _ in answers}
+    assert {"put(value=1)", "pages(page_size='1')", "commit(timeout='1')"} <= calls

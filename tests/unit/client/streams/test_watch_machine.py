@@ -491,6 +491,15 @@ def test_a_watch_paused_within_a_revision_gets_that_revision_again(script: Scrip
     assert script.creations() == [13]
 
 
+def test_closing_the_machine_ends_a_paused_watch(script):
+    slow = script.watch(buffer_events=1)
+    script.created(0, 10)
+    script.hear(response(0, 12, 11, 12))
+    assert slow.state is WatcherState.PAUSED
+    script.do(script.machine.close(closed := ClientClosed("closed")))
+    assert slow.error is closed
+
+
 def test_paused_watches_alone_need_no_stream(script: Script) -> None:
     slow = script.watch(buffer_events=1)
     script.created(0, 10)

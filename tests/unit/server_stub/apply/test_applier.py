@@ -261,6 +261,20 @@ def test_alarms_are_stored_and_listed_by_type() -> None:
     assert Machine(again.backend).applier.alarms.active == frozenset()
 
 
+def test_reloading_takes_over_the_state_in_the_backend():
+    stale = Machine()
+    raise_alarm(stale, NOSPACE)
+    current = Machine(stale.backend)
+    raise_alarm(current, NOSPACE, AlarmRequest.DEACTIVATE)
+    current(lease_grant={"ID": 9, "TTL": 5})
+    current(**put(b"k", lease=9))
+    stale.applier.reload()
+    assert stale.applier.alarms.active == frozenset()
+    assert (stale.applier.index, stale.store.revision) == (current.applier.index, 2)
+    stale(lease_revoke={"ID": 9})
+    assert stale.store.range(b"k", b"").count == 0
+
+
 def test_a_transaction_costs_its_more_expensive_branch() -> None:
     from etcd_pinwheel.protos.etcdserverpb import TxnRequest
 

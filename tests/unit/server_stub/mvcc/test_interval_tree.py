@@ -32,6 +32,14 @@ def test_the_tree_agrees_with_a_list(
         assert sorted(tree.containing(key)) == sorted(expected)
 
 
+def test_an_interval_includes_its_start_and_excludes_its_end():
+    tree = IntervalTree()
+    tree.add(b"b", b"d", "short")
+    tree.add(b"a", None, "open")  # keeps the search from skipping the whole tree
+    found = [key for key in (b"a", b"b", b"c", b"d") if "short" in tree.containing(key)]
+    assert found == [b"b", b"c"]
+
+
 def test_the_tree_stays_balanced() -> None:
     """Keys are added in order, which would degrade a simple tree to a list."""
     tree: IntervalTree[int] = IntervalTree()

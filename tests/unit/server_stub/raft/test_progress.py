@@ -35,6 +35,14 @@ def test_the_window_is_full_by_count_or_by_bytes() -> None:
     assert window.bytes == 105
 
 
+def test_a_cleared_window_has_its_whole_capacity():
+    window = Inflights(2, 100)
+    window.add(1, 100)
+    window.clear()
+    window.add(2, 99)
+    assert (len(window), window.bytes, window.full) == (1, 99, False)
+
+
 @given(st.lists(st.tuples(st.integers(1, 3), st.integers(0, 50)), max_size=20), st.integers(0, 60))
 def test_an_acknowledgement_frees_all_appends_that_it_covers(
     appends: list[tuple[int, int]], answered: int

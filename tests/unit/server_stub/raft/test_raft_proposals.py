@@ -91,6 +91,17 @@ def test_the_size_of_uncommitted_proposals_is_limited() -> None:
     raft.propose(b"")
 
 
+def test_committed_proposals_do_not_count_toward_the_limit():
+    raft = elected(core(max_uncommitted_bytes=100))
+    raft.propose(b"x" * 100)
+    run(raft)
+    ack(raft, 2, 2)
+    raft.propose(b"y" * 50)
+    raft.propose(b"z" * 50)
+    with pytest.raises(ProposalDropped, match="100 bytes"):
+        raft.propose(b"!")
+
+
 def test_committed_entries_are_returned_once_in_order_and_in_batches() -> None:
     raft = core(voters=[1], terms=[1] * 7, committed=7)
     batch_sizes = []
