@@ -10,7 +10,6 @@ import json
 from base64 import b64encode
 from typing import Any, Final
 
-from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 
 _HTML_SAFE = str.maketrans(
@@ -30,7 +29,7 @@ def plain(message: Message) -> dict[str, Any]:
     """Return a message as what JSON consists of."""
     shown: dict[str, Any] = {}
     for field, value in message.ListFields():
-        name, inner = field.name, _value(field, value)
+        name, inner = field.name, _value(value)
         union = field.containing_oneof
         if union is None:
             shown[name] = inner
@@ -51,13 +50,12 @@ def with_hexadecimal_ids(shown: Any) -> Any:
     return shown
 
 
-def _value(field: FieldDescriptor, value: Any) -> Any:
-    if field.is_repeated:
-        return [_single(field, each) for each in value]
-    return _single(field, value)
-
-
-def _single(field: FieldDescriptor, value: Any) -> Any:
+def _value(value: Any) -> Any:
+    # Go by the value: FieldDescriptor.is_repeated requires protobuf 6.31, and 7 removed .label.
     if isinstance(value, Message):
         return plain(value)
-    return b64encode(value).decode() if isinstance(value, bytes) else value
+    if isinstance(value, bytes):
+        return b64encode(value).decode()
+    if isinstance(value, str | int | float):
+        return value
+    return [_value(each) for each in value]

@@ -82,7 +82,7 @@ REQUESTS: list[dict[str, Any]] = [
 def variants(message: Message) -> Iterator[str]:
     """Set each number in `message` and its submessages to each extreme value, one at a time."""
     for field in message.DESCRIPTOR.fields:
-        if field.message_type is not None and not field.is_repeated:
+        if isinstance(getattr(message, field.name), Message):
             if message.HasField(field.name):
                 yield from variants(getattr(message, field.name))
         elif field.message_type is not None:
