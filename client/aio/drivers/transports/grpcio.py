@@ -141,8 +141,11 @@ class GrpcioStream:
         self._replies = aiter(self._call)
 
     async def _taken(self) -> Any:
-        while (message := await self._requests.get()) is not None:
+        message = await self._requests.get()
+        _cancel_writer_when_done(self._call)  # not earlier: an eager task starts within __init__
+        while message is not None:
             yield message
+            message = await self._requests.get()
 
     def send(self, message: Any) -> None:
         self._requests.put_nowait(message)
@@ -169,6 +172,19 @@ class GrpcioStream:
             if failed is None:
                 raise
             raise failed from error
+
+
+def _cancel_writer_when_done(call: Any) -> None:
+    """Cancel the current task, which writes the call's requests, as soon as the call ends.
+
+    A write that is in flight at that moment fails, and grpc.aio then overwrites the server's status
+    with "Internal error from Core". That would hide a rejected token, for example.
+    """
+    writer = asyncio.current_task()
+    if writer is not None:
+        # grpc stores ``self`` with the callback. The proxy avoids that reference cycle, which
+        # would keep the call and its channel alive (see _translated).
+        type(call).add_done_callback(weakref.proxy(call), lambda _: writer.cancel())
 
 
 def _translated(error: BaseException, closed: str) -> CallFailed | None:

@@ -5,6 +5,7 @@ etcd 3.5 does not check the token of a keep-alive stream; later versions do.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -14,10 +15,15 @@ import grpc
 import pytest
 
 from etcd_pinwheel import NotSent, Unauthenticated
+from etcd_pinwheel.client.aio.drivers.transports.grpcio import GrpcioStream
+from etcd_pinwheel.client.flow import CallFailed
+from etcd_pinwheel.client.policies.backoff import Pauses
+from etcd_pinwheel.client.streams import stream
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import (
     AuthenticateResponse,
+    LeaseKeepAliveRequest,
     LeaseKeepAliveResponse,
     ResponseHeader,
     WatchResponse,
@@ -144,14 +150,42 @@ def test_a_keep_alive_with_a_wrong_password_ends_at_once(connect: Connect) -> No
 
 
 def test_a_keep_alive_whose_tokens_are_all_refused_retries_with_pauses(
-    connect: Connect, face: str
+    connect: Connect, face: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    last_attempt_by = time.monotonic() + 1.0
+
+    class EndingEarly(Pauses):
+        """Keeps attempts away from the deadline, where one in flight would mean TimedOut."""
+
+        def next_seconds(self) -> float:
+            seconds = super().next_seconds()
+            return seconds if time.monotonic() + seconds < last_attempt_by else SOON
+
+    monkeypatch.setattr(stream, "Pauses", EndingEarly)
     guard = Guard(good_from=10**9)
     with serving(guard) as endpoint:
         alice = connect([endpoint], **ALICE)
         with pytest.raises(NotSent) as caught:
             alice.leases.keep_alive_once(5, timeout=3.0)
-        cause = caught.value.__cause__
-        if not (face == "async" and "Internal error from Core" in str(cause)):  # see tokens_tried
-            assert isinstance(cause, Unauthenticated)
-        assert guard.given < 30  # the pauses grow from 20 ms
+        assert isinstance(caught.value.__cause__, Unauthenticated)
+        assert guard.given <= len(guard.carried) < 30  # the pauses grow from 20 ms
+
+
+async def test_a_write_in_flight_does_not_hide_the_status() -> None:
+    """grpc.aio overwrites the status with "Internal error from Core" when such a write fails."""
+    rpc = rpcs.LEASE_LEASE_KEEP_ALIVE
+
+    def serialize_slowly(request: LeaseKeepAliveRequest) -> bytes:
+        time.sleep(0.05)  # the server ends the stream while the event loop is blocked
+        return request.SerializeToString()
+
+    with serving(Guard(good_from=2)) as endpoint:
+        async with grpc.aio.insecure_channel(endpoint) as channel:
+            method = channel.stream_stream(rpc.path, serialize_slowly, rpc.reply.FromString)
+            for _ in range(10):
+                rejected = GrpcioStream(method, (("token", "t1"),), SOON, None)
+                rejected.send(LeaseKeepAliveRequest(ID=5))
+                with pytest.raises(CallFailed) as caught:
+                    await anext(rejected)
+                rejected.cancel()
+                assert caught.value.text == table.INVALID_AUTH_TOKEN.text
