@@ -32,7 +32,7 @@ T = TypeVar("T")
 Code = TypeVar("Code", bound=Callable[..., Any])
 
 DEEPEST: Final = 3
-"""How many calls may begin within each other; each needs connections of its own."""
+"""The number of extra connection sets, which limits how deeply calls can nest."""
 
 BUSY: Final = (
     "called in the middle of the client's own work on this thread, from a __del__ method, a "
@@ -56,6 +56,8 @@ _entries: Final[set[CodeType]] = set()
 _at_ease: Final[set[CodeType]] = set()
 _serving: Final[set[int]] = set()
 """The client's own threads, which never leave it."""
+_suspended: Final[dict[object, int]] = {}
+"""The depth of the interrupted work, for each re-entrant call in progress on any thread."""
 postponed: Final[dict[int, list[Report]]] = {}
 """What threads have to report to the program when they hold nothing."""
 
@@ -144,18 +146,39 @@ def call_beside(call: Callable[[int], T]) -> T:
     me = get_ident()
     outer, outer_reports = threads.pop(me, None), postponed.pop(me, None)
     before = _here.depth
-    depth = max(before if outer is None else outer, LAST if is_finalizing() else 0) + 1
+    interrupted = max(before if outer is None else outer, LAST if is_finalizing() else 0)
+    ticket = object()
     try:
-        if depth % LAST > DEEPEST:
-            raise InvalidArgument(BUSY)
-        _here.depth = depth
+        _suspended[ticket] = interrupted  # first, so that two threads never choose each other's
+        _here.depth = depth = _free_depth(interrupted)
         return call(depth)
     finally:
+        _suspended.pop(ticket, None)
         _here.depth = before
         if outer is not None:
             threads[me] = outer
         if outer_reports is not None:
             postponed[me] = outer_reports
+
+
+def _free_depth(interrupted: int) -> int:
+    """Choose the connection set for a call that interrupts work at the given depth.
+
+    A set's background threads outlive the call that created it, and the garbage collector can run
+    finalizers on them. Always going one deeper would therefore reach the limit without any nesting.
+    Any set without suspended work is safe, because waiting for it cannot close a cycle.
+
+    Raises:
+        InvalidArgument: Every set has suspended work.
+    """
+    if interrupted in (0, LAST):  # no re-entrant call waits for these depths
+        return interrupted + 1
+    base = LAST if interrupted > LAST else 0
+    suspended = _suspended.copy().values()
+    for depth in range(base + 1, base + DEEPEST + 1):
+        if depth not in suspended:
+            return depth
+    raise InvalidArgument(BUSY)
 
 
 def tell(report: Report) -> None:
@@ -191,6 +214,6 @@ _reports = Reports()
 @forks.in_child
 def _in_forked_child() -> None:
     global _reports
-    for each in (threads, _serving, postponed):
+    for each in (threads, _serving, _suspended, postponed):
         each.clear()
     _reports = Reports()

@@ -193,7 +193,7 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
     def beside(self, depth: int) -> SyncStreams:
         """Return streams over connections of their own, for a call that interrupts the others.
 
-        ``depth``: how many calls it is within; each has other streams.
+        ``depth`` selects the connection set; see :func:`.inside.call_beside`.
         """
         self.call.connections.check_open()
         config = self.runtime.endpoint_set.present_config()

@@ -9,12 +9,14 @@ import textwrap
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from types import FrameType
 from typing import Any
 
 import pytest
 
 from etcd_pinwheel import Client, EventType, InvalidArgument
+from etcd_pinwheel.client import inside
 from etcd_pinwheel.server_stub.local import LocalMember
 
 pytestmark = [pytest.mark.process, pytest.mark.usefixtures("own_transport")]
@@ -68,6 +70,16 @@ class Interrupting:
         if failed:
             raise failed[0]
 
+    def repeat(self, work: Callable[[], object], *, times: int) -> None:
+        """Repeat the work until it has been interrupted this many times.
+
+        One call may not be enough: it runs fewer lines if another thread reads its response.
+        """
+        while self.times < times:
+            before = self._lines
+            self.during(work)
+            assert self._lines > before, "no line of the client was traced"
+
 
 def test_a_call_works_wherever_it_interrupts_another(client: Client) -> None:
     interrupting = Interrupting(lambda: client.put("within", "y"), every=3)
@@ -77,6 +89,45 @@ def test_a_call_works_wherever_it_interrupts_another(client: Client) -> None:
     assert outer.version == 1
     assert within is not None
     assert within.version == interrupting.times > 20
+
+
+def test_background_threads_do_not_count_as_nesting(client: Client) -> None:
+    """The garbage collector can run a finalizer on a thread of any connection set."""
+
+    def finalizer() -> None:
+        client.put("finalized", "x")
+
+    for depth in range(inside.DEEPEST + 1):
+        inside.serve(finalizer, depth)
+    stored = client.get("finalized")
+    assert stored is not None
+    assert stored.version == inside.DEEPEST + 1
+
+
+def test_nested_calls_never_share_connections() -> None:
+    depths: list[int] = []
+
+    def nest(depth: int) -> None:
+        depths.append(depth)
+        inside.call_beside(nest)
+
+    with pytest.raises(InvalidArgument, match="do it on another thread"):
+        inside.call_beside(nest)
+    assert depths == [1, 2, 3]
+
+
+def test_a_call_avoids_connections_that_another_thread_has_suspended() -> None:
+    depths: list[int] = []
+
+    def interrupt_its_thread(depth: int) -> None:
+        depths.append(depth)
+        finalizer = partial(inside.call_beside, depths.append)
+        thread = threading.Thread(target=inside.serve, args=(finalizer, depth))
+        thread.start()
+        thread.join()
+
+    inside.serve(partial(inside.call_beside, interrupt_its_thread), 2)
+    assert depths == [1, 3]
 
 
 def test_namespaces_keep_their_prefix_there(client: Client) -> None:
@@ -93,7 +144,7 @@ def test_a_watch_can_be_closed_anywhere(client: Client) -> None:
         if (watch := next(closing, None)) is not None:
             watch.close()
 
-    Interrupting(close, every=20).during(lambda: client.put("outer", "x"))
+    Interrupting(close, every=20).repeat(lambda: client.put("outer", "x"), times=12)
     for watch in watches:
         assert watch.next_event(timeout=SOON) is None
 
@@ -103,6 +154,8 @@ def test_what_is_open_refuses_and_says_why(client: Client) -> None:
     with client.lock("door", ttl=60) as lock:
 
         def release() -> None:
+            if threading.get_ident() not in inside.threads:
+                return  # the first and last lines of a call hold nothing, so release() works there
             try:
                 lock.release()
             except InvalidArgument as error:
@@ -134,7 +187,7 @@ def test_leases_and_locks_can_be_left_anywhere(client: Client, kind: str) -> Non
                 with suppress(InvalidArgument):
                     held.__exit__(None, None, None)
 
-        Interrupting(leave, every=20).during(lambda: client.put("outer", "x"))
+        Interrupting(leave, every=20).repeat(lambda: client.put("outer", "x"), times=12)
         assert next(leaving, None) is None
         told = [watch.next_event(timeout=SOON) for _ in range(24)]
         assert [each.type for each in told if each].count(EventType.DELETE) == 12
