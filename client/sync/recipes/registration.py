@@ -252,4 +252,7 @@ class _RegisteredKeys(Presence):
 
     def _seconds_to_refresh(self) -> float:
         left = self._registration._healthy_until - monotonic()
-        return left if left > 0 else math.inf
+        if left > 0:
+            return left
+        # The health may have expired during the write, and no later check would report a change
+        return math.inf if self._lease is None else 0.0

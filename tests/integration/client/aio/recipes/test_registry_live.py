@@ -17,6 +17,7 @@ import pytest
 
 from etcd_pinwheel import (
     Client,
+    EventType,
     InvalidArgument,
     LeaseNotFound,
     NoInstances,
@@ -24,7 +25,9 @@ from etcd_pinwheel import (
     SkyDnsLayout,
     TraefikLayout,
 )
-from etcd_pinwheel.client.registry.layouts import Layout
+from etcd_pinwheel.client.aio.recipes import registration as aio_registration
+from etcd_pinwheel.client.registry.layouts import Layout, OwnLayout
+from etcd_pinwheel.client.sync.recipes import registration as sync_registration
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.waiting import wait_until
@@ -177,6 +180,25 @@ def test_it_is_registered_while_its_health_check_holds(
         becomes(web, {WEB: False})
         healthy[0] = False
         becomes(web, {})
+
+
+def test_health_that_expires_during_the_write_removes_it(etcd, direct, monkeypatch):
+    now = [0.0]
+    for module in (aio_registration, sync_registration):
+        monkeypatch.setattr(module, "monotonic", lambda: now[0])
+
+    class SlowLayout(OwnLayout):
+        def write(self, service, instance, lease_id, *, leaving=False):
+            if lease_id:
+                now[0] = 1e6
+            return super().write(service, instance, lease_id, leaving=leaving)
+
+    options = {"check": lambda: True, "check_interval": 600, "drain": 0, "layout": SlowLayout()}
+    with (
+        direct.watch("", prefix=True, filters=["noput"]) as watch,
+        etcd.register("web", WEB, **options),
+    ):
+        assert watch.next_event(SOON).type is EventType.DELETE
 
 
 def test_processes_with_one_address_are_one_instance(
