@@ -1,0 +1,60 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    name: Python ${{ matrix.python }} on ${{ matrix.os }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, macos-latest, windows-latest]
+        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        include:
+          - os: ubuntu-latest
+            tests: tests/contract tests/unit
+          # The server's unit tests read /proc
+          - os: macos-latest
+            tests: tests/contract tests/unit/balancers tests/unit/client tests/unit/protos
+          # The bundled server needs POSIX, so Windows runs without the plugins that import it
+          - os: windows-latest
+            tests: >-
+              --confcutdir=tests/unit tests/unit/balancers tests/unit/client/policies
+              tests/unit/client/streams
+    env:
+      PYTHONUTF8: "1"
+      REQUIRE_TOOLS: "1"
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+          allow-prereleases: true
+      - run: python -m pip install "pip>=25.1"
+      # Not editable: that needs symlinks, which Git does not create on Windows
+      - run: python -m pip install --constraint constraints.txt --group test ".[cli,console,metrics,server,settings,srv,tracing]"
+      - run: python -m pytest --numprocesses auto --dist worksteal ${{ matrix.tests }}
+
+  static:
+    name: Lint, types and docs
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: make lint types docs
