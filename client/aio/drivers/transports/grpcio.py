@@ -151,8 +151,10 @@ class GrpcioStream:
         self._requests.put_nowait(message)
 
     def cancel(self) -> None:
-        self._requests.put_nowait(None)
-        with suppress(RuntimeError):  # its event loop was closed, which ended it, too
+        # Both steps raise RuntimeError if the event loop is closed, which has ended the stream too
+        with suppress(RuntimeError):
+            self._requests.put_nowait(None)
+        with suppress(RuntimeError):
             self._call.cancel()
 
     def __aiter__(self) -> GrpcioStream:
