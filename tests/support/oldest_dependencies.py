@@ -20,6 +20,7 @@ CLIENT_TOOLS = (
     "gunicorn",
     "opentelemetry-instrumentation-grpc",
     "pydantic-settings",
+    "pyuwsgi; sys_platform == 'linux' and python_version < '3.14'",
 )
 """The part of the interop group that tests/integration/client needs."""
 
@@ -46,6 +47,7 @@ def lower_bounds():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     groups = [project["dependencies"], *(project["optional-dependencies"][each] for each in EXTRAS)]
     bounds = dict(each.split(",")[0].split(">=") for group in groups for each in group)
+    del bounds["opentelemetry-api"]  # the tracing tests need a current SDK, which pins the API
     if sys.version_info >= (3, 13):  # older releases have no wheel
         bounds["grpcio"] = "1.66.2"
     return [f"{name}=={version}" for name, version in bounds.items()]
@@ -54,7 +56,7 @@ def lower_bounds():
 def install_oldest(python, scratch):
     tools = (ROOT / "constraints.txt").read_text().splitlines()
     # The pinned versions of these tools require newer libraries than the lower bounds
-    too_new = ("h2", "opentelemetry", "pydantic-settings")
+    too_new = ("h2", "pydantic-settings")
     pins = lower_bounds() + [pin for pin in tools if not pin.startswith(too_new)]
     constraints = scratch / "constraints.txt"
     constraints.write_text("\n".join(pins))

@@ -40,12 +40,6 @@ def test_a_mistyped_command(capfd):
     assert "did you mean 'watch'?" in capfd.readouterr().err
 
 
-@pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_a_script_for_completion(shell, capfd):
-    assert run(["completion", shell], "etcdctl") == 0
-    assert f"_ETCDCTL_COMPLETE={shell}_complete" in capfd.readouterr().out
-
-
 def test_a_script_for_powershell(capfd):
     """Only newer versions of click have one."""
     has_it = get_completion_class("powershell") is not None

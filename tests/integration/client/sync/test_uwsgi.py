@@ -69,8 +69,10 @@ postfork(lambda: etcd.lease(ttl=60).open())
 @contextmanager
 def serving(program: str, server: LocalMember, folder: Path, *options: str) -> Iterator[str]:
     """Run a program under uWSGI; yield its address."""
-    if not UWSGI.exists():
+    if sys.platform != "linux" or sys.version_info >= (3, 14):
         skip_as_not_applicable("pyuwsgi has no wheel for this Python")
+    if not UWSGI.exists():
+        pytest.skip("needs pyuwsgi")
     (folder / "served.py").write_text(program)
     ports = ReservedPorts(1)
     address = f"127.0.0.1:{ports.numbers[0]}"
