@@ -22,6 +22,7 @@ from ...config import ChannelArgument, Config
 from ...endpoint_view import LinkState
 from ...endpoints import Endpoint, Tls
 from ...flow import CallFailed
+from ...proxy import parse_proxy
 from ..certificates import read_certificates
 
 Options: TypeAlias = Sequence[tuple[str, ChannelArgument]]
@@ -65,6 +66,17 @@ def channel_setup(config: Config, endpoint: Endpoint) -> ChannelSetup:
     return ChannelSetup(endpoint.target, tuple(options.items()), credentials, str(asked))
 
 
+def _proxy_options(url: str) -> Options:
+    # Credentials go in a header: grpcio 1.60 bypasses a proxy whose password has an encoded "@"
+    proxy = parse_proxy(url)
+    host = f"[{proxy.host}]" if ":" in proxy.host else proxy.host
+    options = [("grpc.http_proxy", f"http://{host}:{proxy.port}")]
+    if proxy.authorization:
+        header = f"Proxy-Authorization:Basic {proxy.authorization}"
+        options.append(("grpc.http_connect_headers", header))
+    return options
+
+
 def _options(config: Config) -> Options:
     options: list[tuple[str, ChannelArgument]] = [
         # Channels with equal arguments would share one connection, and its backoff
@@ -83,7 +95,7 @@ def _options(config: Config) -> Options:
         ("grpc.dns_ares_query_timeout", _ms(config.connect_timeout)),
     ]
     if config.proxy is not None:
-        options.append(("grpc.http_proxy", f"http://{config.proxy.removeprefix('http://')}"))
+        options += _proxy_options(config.proxy)
     if config.keepalive_time is not None:
         options += [
             ("grpc.keepalive_time_ms", _ms(config.keepalive_time)),
