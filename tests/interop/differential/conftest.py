@@ -1,4 +1,4 @@
-"""The pair of servers for the differential tests: started once, replaced if one dies."""
+"""The pair of servers for the differential tests: one per module, replaced if a server dies."""
 
 from __future__ import annotations
 
@@ -15,9 +15,12 @@ from tests.support.lockstep.pair import Pair
 from tests.support.lockstep.servers import ETCD, Servers
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def start_servers() -> Iterator[Callable[..., Servers]]:
-    """Return a function that starts pairs of servers with flags; all stop with the session."""
+    """Return a function that starts pairs of servers with flags; all stop with the module.
+
+    Session-long pairs would add up: each idle server takes about 1% of a core.
+    """
     with ExitStack() as started:
 
         def start(*flags: str, **flags_of_one: Any) -> Servers:
@@ -28,13 +31,13 @@ def start_servers() -> Iterator[Callable[..., Servers]]:
         yield start
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def living_servers(start_servers: Callable[..., Servers]) -> Callable[[], Servers]:
     """Return a function for the shared servers; it starts new ones if a test killed one."""
     return _living(start_servers)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def living_etcds(start_servers: Callable[..., Servers]) -> Callable[[], Servers]:
     """The same for two etcds."""
     return _living(partial(start_servers, subject=ETCD))
@@ -51,7 +54,7 @@ def _living(start: Callable[[], Servers]) -> Callable[[], Servers]:
     return living
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def living_pair(living_servers: Callable[[], Servers]) -> Callable[[], Pair]:
     """The shared pair, for tests that need it many times (hypothesis)."""
     return lambda: living_servers().pair
