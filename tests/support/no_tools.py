@@ -9,3 +9,9 @@ def no_outside_programs():
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PATH", "/nonexistent")
         yield
+
+
+@pytest.fixture
+def no_coverage_in_children(monkeypatch):
+    """Keep ``make coverage`` out of child processes, for tests that inspect ``sys.modules``."""
+    monkeypatch.delenv("COVERAGE_PROCESS_CONFIG", raising=False)

@@ -3,7 +3,10 @@
 import subprocess
 import sys
 
+import pytest
 
+
+@pytest.mark.usefixtures("no_coverage_in_children")
 def test_a_request_needs_no_whole_client():
     unneeded = {
         *("asyncio", "getpass", "grpc", "hashlib", "shutil", "structlog"),
