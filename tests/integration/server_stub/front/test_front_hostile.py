@@ -40,7 +40,9 @@ async def flood(client: Any, chunk: Callable[[], bytes], chunks: int = 400) -> A
     """Send chunks until the server closes the connection; return its GOAWAY."""
     with suppress(ConnectionError):
         for _ in range(chunks):
-            if client.reader.at_eof() or b"\x00\x00" in client.reader._buffer[-1:]:
+            # Not at_eof(), which is false while the GOAWAY is unread. Writing past the server's
+            # linger time causes a reset, and the reader then drops its buffer.
+            if client.reader._eof:
                 break
             client.writer.write(chunk())
             await client.writer.drain()
