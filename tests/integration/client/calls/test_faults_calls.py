@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import CallError, OutcomeUnknown
+from etcd_pinwheel import CallError, Client, OutcomeUnknown
 from etcd_pinwheel.balancers.health_record import HealthAwareOptions
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from tests.support.faults.staging import (
@@ -185,6 +185,9 @@ def play(stage: Stage, client: Any, policy: str, fault: Fault) -> bool:
         assert pinned == (loss is Loss.ALL)
     fault.undo(stage, member)
     settle(stage.cluster)
+    # A member that has just resumed can report its leader and still lose a forwarded write
+    with Client([member.endpoint]) as probe:
+        probe.put("faults/probe", "v", retry="at_least_once", timeout=SOON)
     client.put("faults/end", "v", timeout=SOON)
     assert client.get("faults/end", timeout=SOON).value == b"v"
     return undisturbed
