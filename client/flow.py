@@ -25,6 +25,9 @@ T = TypeVar("T")
 
 Metadata: TypeAlias = tuple[tuple[str, str], ...]
 
+DEADLINE_TEXT: Final = "Deadline Exceeded"
+"""The message of a call whose deadline has passed, as gRPC words it."""
+
 
 class Stub(Protocol):
     """What a request is sent on."""

@@ -18,7 +18,7 @@ from ...protos.http2.delivery import Delivery
 from ...protos.refusal_effects import PERHAPS_CARRIED_OUT_BY
 from ...protos.rpc import Rpc
 from .. import errors
-from ..flow import LINK_CLOSED, CallFailed
+from ..flow import DEADLINE_TEXT, LINK_CLOSED, CallFailed
 
 
 class Cause(Enum):
@@ -173,19 +173,17 @@ def diagnose(failed: CallFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None =
 
     ``rpc``: what was called; None if no refusal has a special meaning for it.
     """
+    if not time_left and _reports_deadline(failed):
+        return Trouble(Cause.NO_ANSWER, Failure.TIMED_OUT, Code.DEADLINE_EXCEEDED, DEADLINE_TEXT)
     if failed.delivery is not None and failed.delivery is not Delivery.ANSWERED:
-        return _unanswered(failed.code, failed.text, failed.delivery, time_left)
+        return _unanswered(failed.code, failed.text, failed.delivery)
     row = table.BY_TEXT.get(failed.text)
     code = failed.code if row is None else row.code
-    if code is Code.UNKNOWN and failed.text == GOS_DEADLINE and not time_left:
-        code = Code.DEADLINE_EXCEEDED
     if row is not None:
         cause = _cause_of_refusal(row, rpc)
     elif code is Code.UNAVAILABLE:
         tells = failed.delivery is None and _was_not_read(failed.text)
         cause = Cause.NOT_SENT if tells else Cause.BROKEN
-    elif code is Code.DEADLINE_EXCEEDED and not time_left:
-        cause = Cause.NO_ANSWER
     elif failed.text.lower().startswith(_NO_SUCH_PAGE):
         cause = Cause.REFUSED
     elif _unwrapped(failed.text).startswith(_RESET):  # grpc derives the code from a reset stream
@@ -196,14 +194,26 @@ def diagnose(failed: CallFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None =
     return Trouble(cause, failure, code, failed.text)
 
 
-def _unanswered(code: Code, text: str, delivery: Delivery, time_left: bool) -> Trouble:
+def _reports_deadline(failed: CallFailed) -> bool:
+    """Check whether a failure is one of the ways in which a deadline ends a call.
+
+    The server gets the same deadline as the client, and the two timers race. When etcd's timer
+    wins, etcd resets the stream or responds with one of two errors.
+    """
+    if failed.delivery not in (None, Delivery.UNKNOWN, Delivery.ANSWERED):
+        return False
+    if failed.code is Code.CANCELLED:
+        return failed.delivery is Delivery.UNKNOWN or _unwrapped(failed.text).startswith(_RESET)
+    etcds_errors = (GOS_DEADLINE, table.TIMEOUT.text)
+    return failed.code is Code.DEADLINE_EXCEEDED or failed.text in etcds_errors
+
+
+def _unanswered(code: Code, text: str, delivery: Delivery) -> Trouble:
     """Return what happened to a call whose transport knows how far it got."""
     if delivery is not Delivery.UNKNOWN:
         cause = Cause.NOT_SENT
     elif code is Code.UNAVAILABLE:
         cause = Cause.BROKEN
-    elif not time_left and code in (Code.DEADLINE_EXCEEDED, Code.CANCELLED):
-        cause, code = Cause.NO_ANSWER, Code.DEADLINE_EXCEEDED
     else:
         cause = _CAUSE_OF_CODE.get(code, Cause.FOREIGN)
     return Trouble(cause, _FAILURE_OF_CAUSE[cause], code, text)

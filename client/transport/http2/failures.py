@@ -9,10 +9,8 @@ from ....protos.errors import Code
 from ....protos.http2.client import StreamFailure
 from ....protos.http2.delivery import Delivery
 from ....protos.http2.frames import ErrorCode
-from ...flow import CallFailed
+from ...flow import DEADLINE_TEXT, CallFailed
 from .response_head import ResponseHead
-
-DEADLINE_TEXT: Final = "Deadline Exceeded"
 
 _CODE_OF_RESET: Final[Mapping[int, Code]] = {
     ErrorCode.REFUSED_STREAM: Code.UNAVAILABLE,

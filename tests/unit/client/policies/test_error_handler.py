@@ -31,6 +31,7 @@ from etcd_pinwheel.client.policies.error_handler import ROUND_ROBIN_TABLE, Kind,
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
+from etcd_pinwheel.protos.http2.delivery import Delivery
 from etcd_pinwheel.protos.refusal_effects import PERHAPS_CARRIED_OUT, PERHAPS_CARRIED_OUT_BY
 from etcd_pinwheel.protos.rpc import Rpc
 
@@ -146,17 +147,41 @@ def test_the_error_says_what_the_diagnosis_does(
     assert issubclass(error, OutcomeUnknown) == trouble.may_have_been_applied
 
 
+RESET = "Stream removed (RST_STREAM (Received RST_STREAM with error code 8))"
+
+
 @pytest.mark.parametrize(
-    ("code", "text"),
+    "failed",
     [
-        (Code.DEADLINE_EXCEEDED, "Deadline Exceeded"),
-        (Code.UNKNOWN, "context deadline exceeded"),  # etcd 3.5 now and then
+        CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded"),
+        CallFailed(Code.DEADLINE_EXCEEDED, RESET),
+        CallFailed(Code.CANCELLED, RESET),
+        CallFailed(Code.CANCELLED, "the server reset the stream: CANCEL", Delivery.UNKNOWN),
+        CallFailed(Code.UNKNOWN, "context deadline exceeded"),
+        CallFailed(Code.UNAVAILABLE, table.TIMEOUT.text),
+        CallFailed(Code.UNAVAILABLE, table.TIMEOUT.text, Delivery.ANSWERED),
     ],
 )
-def test_a_passed_deadline_is_no_answer(code: Code, text: str) -> None:
-    trouble = diagnose(CallFailed(code, text), time_left=False)
-    assert trouble.cause is Cause.NO_ANSWER
+def test_a_passed_deadline_gives_one_error_whichever_side_notices_it(failed):
+    trouble = diagnose(failed, time_left=False)
+    assert (trouble.cause, trouble.text) == (Cause.NO_ANSWER, "Deadline Exceeded")
     assert error_class(trouble) is TimedOut
+    assert diagnose(failed, time_left=True).cause is not Cause.NO_ANSWER
+
+
+@pytest.mark.parametrize(
+    ("failed", "cause"),
+    [
+        (
+            CallFailed(Code.DEADLINE_EXCEEDED, "", Delivery.NOT_SENT),
+            Cause.NOT_SENT,
+        ),
+        (CallFailed(Code.UNAVAILABLE, table.NO_LEADER.text), Cause.NO_LEADER),
+        (CallFailed(Code.UNAVAILABLE, "Connection reset", Delivery.UNKNOWN), Cause.BROKEN),
+    ],
+)
+def test_other_failures_at_the_deadline_keep_their_cause(failed, cause):
+    assert diagnose(failed, time_left=False).cause is cause
 
 
 def test_the_code_is_the_tables_where_the_wire_has_another() -> None:
