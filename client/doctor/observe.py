@@ -25,6 +25,7 @@ from ..operations.maintenance import Status
 from ..sync.client import Client
 from ..threads import threads
 from ..transport.certificates import read_certificates
+from ..transport.http2.reasons import NO_SETTINGS
 from ..transport.http2.setup import connection_setup
 from . import probe
 from .observations import EndpointFacts, Observations
@@ -245,6 +246,8 @@ def _wants_user(error: CallError) -> bool:
 def _reason(error: CallError, url: str) -> str:
     """Return why an endpoint did not answer, without its address."""
     reason = error.reasons.get(url, error.text).removeprefix(f"{urlsplit(url).netloc}: ")
+    if NO_SETTINGS in reason:  # the connect timeout expired just before the call's deadline
+        return HANGS
     parts = urlsplit(url)
     if UNKNOWN in reason and parts.hostname:
         refused = probe.why_unreachable(parts.hostname, parts.port or 2379, _LOOK_SECONDS)

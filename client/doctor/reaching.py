@@ -21,7 +21,7 @@ _ANYWHERE: Final = ("0.0.0.0", "::")
 _ADVICE: Final = (
     ("refused", Text("Nothing listens there: start the member, or correct the address.")),
     ("no answer", Text("The address is wrong, a firewall drops packets, or the member hangs.")),
-    ("no HTTP/2 settings", Text("The member hangs, or another program listens there.")),
+    ("does not answer", Text("The member hangs, or another program listens there.")),
     ("certificate is not for", Text("Correct the address, or set server_name in a --config file.")),
     ("expired", Text("Renew the member's certificate.")),
     ("not yet valid", Text("Compare the clocks of the two machines.")),

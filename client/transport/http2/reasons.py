@@ -8,6 +8,7 @@ from typing import Any, Final
 from ..cause import cause
 from .setup import ConnectionSetup
 
+NO_SETTINGS: Final = "it accepted, but sent no HTTP/2 settings"
 _OTHER_NAME: Final = frozenset({62, 64})
 """OpenSSL's codes for a certificate with another host name or IP address."""
 
@@ -15,7 +16,7 @@ _OTHER_NAME: Final = frozenset({62, 64})
 def connect_reason(error: BaseException, setup: ConnectionSetup, *, is_connected: bool) -> str:
     """Return why an attempt to connect has failed. ``is_connected``: the server had accepted it."""
     if isinstance(error, TimeoutError):
-        what = "it accepted, but sent no HTTP/2 settings" if is_connected else "no answer"
+        what = NO_SETTINGS if is_connected else "no answer"
         return f"{what} within {setup.connect_seconds:g} s"
     ssl: Any = sys.modules.get("ssl")
     if ssl is not None and isinstance(error, ssl.SSLError):

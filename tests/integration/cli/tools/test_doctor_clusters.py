@@ -6,6 +6,7 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.cli.program import run
+from etcd_pinwheel.client.doctor import examine
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.certificates import sign
@@ -40,6 +41,16 @@ def test_a_cluster_that_loses_a_member(doctor, make):
         assert code == 1
         assert f"{victim.endpoint} cannot be reached. Connection refused" in text
         assert f"{victim.name} is down, or cut off from here. 2 of 3 voters are left" in text
+
+
+@pytest.mark.parametrize("connect_timeout", [0.2, 30], ids=["connect first", "call first"])
+def test_a_hung_member_gets_one_explanation_whichever_timeout_expires(make, connect_timeout):
+    with LocalMember(binary=BINARIES[make]) as member:
+        member.pause()
+        with Client(member.endpoint, timeout=1.5, connect_timeout=connect_timeout) as etcd:
+            (finding,) = [each for each in examine(etcd).findings if "reached" in each.what]
+    assert "accepts connections, and does not answer" in finding.why
+    assert finding.advice.startswith("The member hangs")
 
 
 def test_wrong_addresses(doctor, make):

@@ -39,7 +39,7 @@ def test_a_healthy_cluster():
     [
         ("Connection refused", "Nothing listens there"),
         ("no answer within 3 s", "a firewall drops packets"),
-        ("it accepted, but sent no HTTP/2 settings within 3 s", "The member hangs"),
+        ("it accepts connections, and does not answer", "The member hangs"),
         ("the certificate is not for '10.0.0.1'; if the member", "set server_name"),
         ("the certificate is not accepted: certificate has expired", "Renew"),
         ("the certificate is not accepted: self-signed certificate", "--cacert"),
