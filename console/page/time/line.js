@@ -46,22 +46,15 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
   const [hover, setHover] = useState(null);
   const [isUsed, setUsed] = useState(() => !!localStorage.getItem('time-used'));
   const [, redraw] = useState(0);
-  latest.current = { timeline, at };
+  latest.current = at;
 
-  const paint = () => {
-    if (canvas.current) draw(canvas.current, latest.current.timeline, latest.current.at, makeScale());
-  };
   useEffect(() => {
-    const timer = setInterval(() => {
-      readColours();
-      paint();
-      redraw((n) => n + 1); // "Now" has a clock
-    }, REDRAW_MS);
+    const timer = setInterval(() => redraw((n) => n + 1), REDRAW_MS); // the clock and the canvas move with time
     return () => clearInterval(timer);
   }, []);
   useLayoutEffect(() => {
     readColours();
-    paint();
+    if (canvas.current) draw(canvas.current, timeline, at, makeScale());
   });
 
   const scale = makeScale();
@@ -90,7 +83,7 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
   const up = () => {
     if (!isDragging.current) return;
     isDragging.current = false;
-    setAt(latest.current.at);
+    setAt(latest.current);
   };
   const keys = (event) => {
     const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
