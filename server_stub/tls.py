@@ -7,10 +7,11 @@ import logging
 import re
 import ssl
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 from typing import Any, Final, Self
 
+from ..lazy_dataclasses import dataclass
 from .caller_certificates import CallerRules, RevocationList
 from .config import PeerTlsSettings, TlsSettings
 from .self_signed import ensure_certificate

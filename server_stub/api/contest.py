@@ -8,9 +8,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import aclosing
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final, cast
 
+from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import (
     Compare,
     DeleteRangeRequest,

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Final
 
+from ...lazy_dataclasses import dataclass
 from ...protos.errors import Code, Refusal
 from ...protos.http2 import grpc_wire
 from ...protos.http2.header_blocks import Header, Malformed

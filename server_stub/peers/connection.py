@@ -6,12 +6,13 @@ import asyncio
 import socket
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 from http import HTTPStatus
 from typing import Final, Self, cast
 
 import h11
 
+from ...lazy_dataclasses import dataclass
 from .headers import Headers
 from .limits import PeerLimits
 

@@ -14,9 +14,10 @@ Source: Raft thesis, chapter 4; etcd's raft library for the meaning of each kind
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import NamedTuple, TypeAlias
 
+from ...lazy_dataclasses import dataclass
 from ...protos import raftpb
 from .quorum import NO_VOTERS, Joint
 

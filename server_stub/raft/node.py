@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 
+from ...lazy_dataclasses import dataclass
 from ...protos import raftpb
 from .confchange import Configuration
 from .config import Config
