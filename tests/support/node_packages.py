@@ -20,7 +20,7 @@ def with_packages(folder: Path, *packages: str) -> Path:
     """Install packages in a folder, and return where they are; skip the test if that fails."""
     if shutil.which("npm") is None:
         pytest.skip("needs node and npm")
-    options = ("--no-audit", "--no-fund", "--ignore-scripts", f"--cache={folder / 'cache'}")
+    options = ("--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline")
     command = ["npm", "install", *options, f"--prefix={folder}", *packages]
     names = " ".join(packages)
     try:

@@ -47,6 +47,8 @@ def open_page(chromium, served):
     contexts, problems, expected = [], [], []
 
     def opened(view="", *, url=None, width=1280, theme="light", language="en", **options):
+        # Without a GPU, the endless animations take half a core and starve a loaded renderer
+        options.setdefault("reduced_motion", "reduce")
         context = chromium.new_context(viewport={"width": width, "height": 900}, **options)
         context.set_default_timeout(PATIENCE_MS)
         contexts.append(context)

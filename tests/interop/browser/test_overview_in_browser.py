@@ -7,6 +7,8 @@ import re
 import pytest
 from playwright.sync_api import expect
 
+from tests.support.faults.staging import eventually
+
 pytestmark = pytest.mark.process
 
 
@@ -23,6 +25,18 @@ def test_what_would_happen_if_members_stopped(open_page, console_cluster):
     expect(caption).to_contain_text("Nothing can be changed any more")
     caption.get_by_role("button", name="Back to how it is").click()
     expect(caption).to_contain_text("used")
+
+
+def test_the_dots_move_while_writes_arrive(open_page, etcd):
+    page = open_page(reduced_motion="no-preference")
+    dots, seen = page.locator("figure svg circle[cx]"), set()
+
+    def has_moved():
+        etcd.put("busy", "")
+        seen.add(str(dots.evaluate_all("all => all.map((each) => each.getAttribute('cx'))")))
+        return len(seen) > 10
+
+    eventually(has_moved, "the dots move")
 
 
 def test_another_member_leads_and_the_past_shows_the_former_one(open_page, console_cluster):
