@@ -47,13 +47,14 @@ proofs: $(STAMP) etcds  ## tests/proofs, and all examples of the random unit tes
 	THOROUGH=1 $(PYTEST) --numprocesses 2 -q tests/unit -m "hypothesis or scaled"
 	THOROUGH=1 $(PYTEST) tests/proofs
 
+PER_RELEASE = -q -m "real_etcd and not release_independent"
 # Each release gets another client API and transport. The last two runs mostly wait for timeouts.
 releases: $(STAMP) etcds  ## test the client against etcd 3.6, 3.5 and 3.4
-	COMPARE_WITH=3.6 $(PYTEST) -q -m real_etcd --variant=etcd,async,http2 \
+	COMPARE_WITH=3.6 $(PYTEST) $(PER_RELEASE) --variant=etcd,async,http2 \
 		tests/integration/client tests/interop/differential
-	COMPARE_WITH=3.5 $(PYTEST) -q -m real_etcd --variant=etcd,sync,grpcio \
+	COMPARE_WITH=3.5 $(PYTEST) $(PER_RELEASE) --variant=etcd,sync,grpcio \
 		--numprocesses 8 tests/integration/client
-	COMPARE_WITH=3.4 $(PYTEST) -q -m real_etcd --variant=etcd,sync,http2 \
+	COMPARE_WITH=3.4 $(PYTEST) $(PER_RELEASE) --variant=etcd,sync,http2 \
 		--numprocesses 8 tests/integration/client
 
 versions: $(STAMP) etcds  ## test with the oldest allowed dependencies

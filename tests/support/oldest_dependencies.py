@@ -33,8 +33,13 @@ OLDEST = (
     "--ignore-glob=*/test_faults_*.py",
     "--ignore=tests/integration/client/connections/test_health_aware_live.py",
 )
-NEWEST_PROTOBUF = ("tests/contract", "tests/unit/client/transport", "tests/unit/protos")
-"""The tests in which grpcio meets protobuf. `make test` runs all others with this protobuf."""
+NEWEST_PROTOBUF = (
+    "tests/contract/test_kv.py",
+    "tests/contract/test_watch.py",
+    "tests/unit/client/transport",
+    "tests/unit/protos",
+)
+"""Unary and streaming calls, where grpcio meets protobuf. `make test` has this protobuf too."""
 
 
 def uv(*arguments):

@@ -9,6 +9,8 @@ from freezegun import freeze_time
 
 from etcd_pinwheel import WaitTimedOut
 
+pytestmark = pytest.mark.release_independent
+
 
 @pytest.mark.process
 def test_time_outs_end_while_a_test_has_frozen_the_time(etcd: Any) -> None:

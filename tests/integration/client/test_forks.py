@@ -20,6 +20,7 @@ from tests.support.plugins.skips import not_applicable
 from tests.support.waiting import wait_until
 
 pytestmark = [
+    pytest.mark.release_independent,
     pytest.mark.process,
     pytest.mark.usefixtures("own_transport"),
     not_applicable(not hasattr(os, "fork"), "no fork here"),

@@ -24,7 +24,7 @@ from etcd_pinwheel.client.events import Throttle
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.waiting import sockets, wait_until
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 SCRIPT_SECONDS = 60
 

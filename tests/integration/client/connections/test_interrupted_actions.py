@@ -35,6 +35,8 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.scripted import A, B, Runtime, Scripted
 from tests.support.waiting import sockets, wait_until
 
+pytestmark = pytest.mark.release_independent
+
 SOON = 30.0
 
 

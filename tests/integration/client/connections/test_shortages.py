@@ -11,7 +11,7 @@ from tests.support.certificates import sign
 from tests.support.client.played import played
 from tests.support.plugins.servers import BINARIES, QUICK
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 BEGINNING = """
 import asyncio, os, resource, sys

@@ -13,7 +13,7 @@ from etcd_pinwheel import Client, EtcdError, InvalidArgument
 from etcd_pinwheel.client.integrations.pydantic_settings import EtcdSettingsSource
 from etcd_pinwheel.server_stub.local import LocalMember
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 LOADERS = ["etcd_pinwheel.client.integrations.dynaconf"]
 
 

@@ -19,7 +19,11 @@ from etcd_pinwheel import Client, EventType, InvalidArgument
 from etcd_pinwheel.client import inside
 from etcd_pinwheel.server_stub.local import LocalMember
 
-pytestmark = [pytest.mark.process, pytest.mark.usefixtures("own_transport")]
+pytestmark = [
+    pytest.mark.release_independent,
+    pytest.mark.process,
+    pytest.mark.usefixtures("own_transport"),
+]
 
 SOON = 60.0
 

@@ -20,6 +20,8 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
 from tests.support.plugins.skips import not_applicable
 
+pytestmark = pytest.mark.release_independent
+
 RESULTS = """
     import random, signal, sys
     from etcd_pinwheel.client.sync.drivers.interrupts import undone_by

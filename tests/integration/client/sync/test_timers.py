@@ -12,6 +12,8 @@ from etcd_pinwheel.client.sync.drivers.timers import Timers
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.release_independent
+
 SOON = 60.0
 
 

@@ -27,7 +27,7 @@ PAGE = ROOT / "docs" / "client" / "web-servers.md"
 UWSGI = Path(sys.executable).with_name("uwsgi")
 SOON = 60.0
 
-pytestmark = pytest.mark.usefixtures("own_transport")
+pytestmark = [pytest.mark.usefixtures("own_transport"), pytest.mark.release_independent]
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from etcd_pinwheel.extras import install
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.servers import QUICK
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 SOON = 20.0
 Connect = Callable[..., Any]

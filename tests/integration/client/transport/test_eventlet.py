@@ -11,7 +11,11 @@ from tests.support.certificates import sign
 from tests.support.client.played import played
 from tests.support.plugins.servers import BINARIES, QUICK
 
-pytestmark = [pytest.mark.process, pytest.mark.usefixtures("own_transport")]
+pytestmark = [
+    pytest.mark.release_independent,
+    pytest.mark.process,
+    pytest.mark.usefixtures("own_transport"),
+]
 
 POOL = """
 import eventlet

@@ -10,7 +10,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 PROGRAM = """
 from gevent import monkey

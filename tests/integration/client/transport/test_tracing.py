@@ -19,7 +19,7 @@ import pytest
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.skips import not_applicable
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 SOON = 60.0
 

@@ -18,7 +18,7 @@ from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.examples import EXAMPLES
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 PROGRAMS = EXAMPLES / "recipes"
 SOON = 30.0
