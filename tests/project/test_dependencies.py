@@ -3,6 +3,7 @@
 import re
 import tomllib
 
+import pytest
 from packaging.requirements import Requirement
 
 from tests.support.paths import ROOT
@@ -16,6 +17,12 @@ def test_the_dev_extra_has_every_feature_and_the_tools_of_three_groups():
     features = ",".join(sorted(EXTRAS.keys() - {"dev", "docs"}))
     tools = {*GROUPS["test"], *GROUPS["lint"], *GROUPS["interop"]}
     assert set(EXTRAS["dev"]) == {f"etcd-pinwheel[{features}]", *tools}
+
+
+@pytest.mark.parametrize("path", ["Makefile", ".github/workflows/test.yml"])
+def test_the_test_environments_have_every_feature_except_bench(path):
+    features = ",".join(sorted(EXTRAS.keys() - {"bench", "dev", "docs"}))
+    assert features in re.findall(r"[a-z,]+", (ROOT / path).read_text("utf-8"))
 
 
 def test_the_docs_extra_equals_its_group():

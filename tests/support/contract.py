@@ -40,6 +40,12 @@ def contents(client, prefix=""):
     return {kv.key.decode(): kv.text for kv in client.get_prefix(prefix)}
 
 
+def mirrored_contents(client, prefix=""):
+    """Return ``contents`` without the keys in which a mirror records its progress."""
+    found = contents(client, prefix)
+    return {key: value for key, value in found.items() if not key.startswith("__etcd")}
+
+
 def fill(client, *names):
     """Write each key with its own name as the value, and return the revisions."""
     return [client.put(name, name).revision for name in names]

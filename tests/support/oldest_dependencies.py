@@ -12,7 +12,8 @@ from pathlib import Path
 
 from .paths import ROOT
 
-EXTRAS = ("cli", "console", "metrics", "server", "settings", "srv", "tracing")
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
+EXTRAS = sorted(PROJECT["optional-dependencies"].keys() - {"bench", "dev", "docs"})
 CLIENT_TOOLS = (
     "dynaconf",
     "eventlet",
@@ -49,8 +50,7 @@ def uv(*arguments):
 
 def lower_bounds():
     """Return a pin for the oldest allowed version of each dependency."""
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-    groups = [project["dependencies"], *(project["optional-dependencies"][each] for each in EXTRAS)]
+    groups = [PROJECT["dependencies"], *(PROJECT["optional-dependencies"][each] for each in EXTRAS)]
     bounds = dict(each.split(",")[0].split(">=") for group in groups for each in group)
     del bounds["opentelemetry-api"]  # the tracing tests need a current SDK, which pins the API
     if sys.version_info >= (3, 13):  # older releases have no wheel

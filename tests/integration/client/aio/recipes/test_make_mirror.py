@@ -27,7 +27,7 @@ from etcd_pinwheel.client.sync.recipes import mirror_maker as sync_maker
 from etcd_pinwheel.client.sync.recipes.mirror_copy import MirrorCopy
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.client.mirrors import contents
+from tests.support.contract import mirrored_contents
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.waiting import wait_until
 
@@ -43,10 +43,10 @@ def test_a_prefix_is_copied_and_followed(
     direct.txn().then(put("a/x", "1"), put("a/y", "1"), put("b", "1")).commit()
     with etcd.make_mirror(destination, prefix="a/", dest_prefix="copy/") as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"copy/x": "1", "copy/y": "1"}
+        assert mirrored_contents(copy) == {"copy/x": "1", "copy/y": "1"}
         direct.txn().then(put("a/x", "2"), delete("a/y"), put("a/z", "1")).commit()
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"copy/x": "2", "copy/z": "1"}
+        assert mirrored_contents(copy) == {"copy/x": "2", "copy/z": "1"}
         assert mirror.copied == 5
         changed = {kv.mod_revision for kv in copy.get_prefix("copy/")}
         assert len(changed) == 1, "one revision"
@@ -67,14 +67,14 @@ def test_everything_is_copied_without_what_clients_note(
         direct.put("held", "1", lease=lease)
         direct.put("x", "1", retry="exactly_once")
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"x": "1", "held": "1"}
+        assert mirrored_contents(copy) == {"x": "1", "held": "1"}
         held = copy.get("held")
         assert held is not None
         assert held.lease == 0
         assert copy.count("__etcd_pinwheel/", prefix=True) == 1, "the progress"
         direct.leases.revoke(lease.id)
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"x": "1"}
+        assert mirrored_contents(copy) == {"x": "1"}
 
 
 def test_a_key_that_would_have_no_name_is_left_out(
@@ -86,7 +86,7 @@ def test_a_key_that_would_have_no_name_is_left_out(
         mirror.sync(timeout=SOON)
         direct.txn().then(put("a/", "2"), put("a/x", "2")).commit()
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"x": "2"}
+        assert mirrored_contents(copy) == {"x": "2"}
 
 
 def test_thousands_of_changes_are_one_revision(
@@ -116,7 +116,7 @@ def test_a_revision_that_is_too_large_is_written_in_parts(
     ):
         direct.txn().then(*(put(f"a/{number}", "-" * 1000) for number in range(100))).commit()
         mirror.sync(timeout=SOON)
-        assert contents(copy) == contents(direct)
+        assert mirrored_contents(copy) == mirrored_contents(direct)
         assert mirror.copied == 100
         assert len({kv.mod_revision for kv in copy.get_prefix("a/")}) > 5
 
@@ -134,10 +134,10 @@ def test_the_first_copy_fits_a_destination_with_low_limits(
         etcd.make_mirror(connect([small.endpoint]), prefix="a/") as mirror,
     ):
         mirror.sync(timeout=SOON)
-        assert contents(copy) == contents(direct)
+        assert mirrored_contents(copy) == mirrored_contents(direct)
         direct.delete_prefix("a/")
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {}
+        assert mirrored_contents(copy) == {}
 
 
 def test_the_next_mirror_continues_where_the_last_one_was(
@@ -165,11 +165,11 @@ def test_several_revisions_may_become_one(
     for number in range(200):
         ops = [put(f"a/{number % 7}", str(number)), delete(f"a/{number % 5 + 1}")]
         revision = direct.txn().then(*ops[: 1 + (number % 7 != number % 5 + 1)]).commit().revision
-        states[revision] = contents(direct, "a/")
+        states[revision] = mirrored_contents(direct, "a/")
     with copy.watch("a/", prefix=True) as watch:
         with etcd.make_mirror(destination, prefix="a/", merge=True) as mirror:
             mirror.sync(timeout=SOON)
-        last, seen = contents(copy, "a/"), []
+        last, seen = mirrored_contents(copy, "a/"), []
         while not seen or seen[-1] != last:
             batch = watch.next_batch(SOON)
             assert batch is not None
@@ -190,7 +190,7 @@ def test_after_a_compaction_the_difference_is_written(
     direct.compact(direct.put("a/x", "2").revision)
     with etcd.make_mirror(destination, prefix="a/") as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"a/x": "2", "a/y": "1"}
+        assert mirrored_contents(copy) == {"a/x": "2", "a/y": "1"}
         assert mirror.copied == 2
 
 
@@ -230,7 +230,7 @@ def test_a_first_copy_may_take_longer_than_the_source_keeps_its_history(
     pages_that(monkeypatch, compact)
     with etcd.make_mirror(destination, prefix="a/") as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(copy) == contents(direct)
+        assert mirrored_contents(copy) == mirrored_contents(direct)
     assert pages == sorted(pages), "it never began again"
 
 
@@ -247,7 +247,7 @@ def test_a_slow_line_gets_smaller_pages(
     pages_that(monkeypatch, fail)
     with etcd.make_mirror(destination, prefix="a/") as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(copy) == contents(direct)
+        assert mirrored_contents(copy) == mirrored_contents(direct)
 
 
 def test_the_later_of_two_mirrors_goes_on(
@@ -260,7 +260,7 @@ def test_the_later_of_two_mirrors_goes_on(
             with pytest.raises(MirrorConflict, match="another mirror has taken over"):
                 first.wait(SOON)
             second.sync(timeout=SOON)
-            assert contents(copy) == {"a/x": "1"}
+            assert mirrored_contents(copy) == {"a/x": "1"}
         with pytest.raises(MirrorConflict):
             first.sync()
 
@@ -289,7 +289,7 @@ def test_a_mirror_takes_over_from_one_that_is_writing(
                 stop.set()
                 writer.join()
                 second.sync(timeout=SOON)
-                assert contents(copy) == contents(direct)
+                assert mirrored_contents(copy) == mirrored_contents(direct)
         finally:
             stop.set()
 
@@ -337,13 +337,13 @@ def test_a_stopped_mirror_does_not_write_any_more(
         assert stopped.revision <= direct.put("a/x", "2").revision
         with pytest.raises(MirrorConflict, match="stopped"):
             mirror.wait(SOON)
-    assert contents(copy) == {"a/x": "1"}
+    assert mirrored_contents(copy) == {"a/x": "1"}
     assert destination.stop_mirror("a/") is None
     with pytest.raises(MirrorConflict, match="has 1 key there already"):
         etcd.make_mirror(destination, prefix="a/").open()
     with etcd.make_mirror(destination, prefix="a/", overwrite=True) as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"a/x": "2"}
+        assert mirrored_contents(copy) == {"a/x": "2"}
 
 
 def test_bad_arguments_are_refused(
@@ -370,7 +370,7 @@ def test_within_one_cluster(etcd: Any, direct: Client) -> None:
     direct.put("a/x", "1")
     with etcd.make_mirror(etcd, prefix="a/", dest_prefix="b/") as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(direct) == {"a/x": "1", "b/x": "1"}
+        assert mirrored_contents(direct) == {"a/x": "1", "b/x": "1"}
         with pytest.raises(MirrorConflict, match="itself a mirror of the destination"):
             etcd.make_mirror(etcd, prefix="b/", dest_prefix="a/", overwrite=True).open()
     with etcd.make_mirror(etcd, prefix="a/", dest_prefix="b/") as mirror:
@@ -391,7 +391,7 @@ def test_a_source_that_lost_its_data_does_not_take_the_copy_with_it(
             own_server.start()
             with pytest.raises(MirrorConflict, match="lost its data"):
                 mirror.wait(SOON)
-        assert contents(copy) == {"x": "9"}
+        assert mirrored_contents(copy) == {"x": "9"}
         with pytest.raises(MirrorConflict, match="lost its data"):
             source.make_mirror(destination).open()
         for number in range(20):
@@ -400,7 +400,7 @@ def test_a_source_that_lost_its_data_does_not_take_the_copy_with_it(
             source.make_mirror(destination).open()
         with source.make_mirror(destination, overwrite=True) as mirror:
             mirror.sync(timeout=SOON)
-        assert contents(copy) == {"y": "19"}
+        assert mirrored_contents(copy) == {"y": "19"}
 
 
 @pytest.mark.parametrize("is_compacted", [False, True])
@@ -441,7 +441,7 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
                 mirror.wait(SOON)
             with pytest.raises(MirrorConflict, match="another history"):
                 source.make_mirror(connect([other_server.endpoint])).open()
-        assert contents(copy) == {"x": "1"}
+        assert mirrored_contents(copy) == {"x": "1"}
 
 
 def test_programs_that_have_moved_to_the_copy_lose_nothing(
@@ -460,7 +460,7 @@ def test_programs_that_have_moved_to_the_copy_lose_nothing(
             proxy.heal()
             with pytest.raises(MirrorConflict, match="in use: something else has changed 'a/x'"):
                 mirror.wait(SOON)
-        assert contents(copy) == {"a/x": "moved"}
+        assert mirrored_contents(copy) == {"a/x": "moved"}
 
 
 def test_the_lag_grows_while_the_destination_is_down(
@@ -485,7 +485,7 @@ def test_the_lag_grows_while_the_destination_is_down(
                 mirror.sync(timeout=0.1)
             proxy.heal()
             mirror.sync(timeout=SOON)
-            assert contents(copy) == {"a/x": "9"}
+            assert mirrored_contents(copy) == {"a/x": "9"}
             assert wait_until(lambda: mirror.lag.revisions == 0, SOON)
     assert any(line["event"] == "recipe_failing" for line in logged)
 
@@ -560,7 +560,7 @@ def test_the_copy_has_the_same_history(make: str, face: str, connect: Any) -> No
             mirror.sync(timeout=SOON)
             end = copy.get("a/last")
             assert end is not None
-        assert contents(copy, "a/") == contents(direct, "a/")
+        assert mirrored_contents(copy, "a/") == mirrored_contents(direct, "a/")
         expected = changes_of(direct, first, last)
         assert len(expected) > 10
         assert changes_of(copy, copied.mod_revision, end.mod_revision) == expected

@@ -9,7 +9,7 @@ import pytest
 
 from etcd_pinwheel import Client, Compacted, FutureRevision, MirrorConflict, delete, put
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.client.mirrors import contents
+from tests.support.contract import mirrored_contents
 
 pytestmark = pytest.mark.process
 
@@ -27,11 +27,11 @@ def test_a_mirror_may_begin_with_a_revision(
     copy.put("there", "1")
     with etcd.make_mirror(destination, start_revision=start, max_txn_ops=2) as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"there": "1", "both": "2"}
+        assert mirrored_contents(copy) == {"there": "1", "both": "2"}
     direct.txn().then(put("new", "1"), delete("both"), put("old", "2")).commit()
     with etcd.make_mirror(destination, start_revision=start) as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(copy) == {"there": "1", "new": "1", "old": "2"}
+        assert mirrored_contents(copy) == {"there": "1", "new": "1", "old": "2"}
 
 
 def test_a_mirror_cannot_begin_with_what_is_compacted(
@@ -54,7 +54,7 @@ def test_a_mirror_cannot_begin_with_what_is_compacted(
     copy.delete(KEY)
     with pytest.raises(Compacted):
         etcd.make_mirror(destination, start_revision=start).open()
-    assert contents(copy) == {"there": "1", "a": "2"}
+    assert mirrored_contents(copy) == {"there": "1", "a": "2"}
 
 
 @pytest.mark.parametrize("begins_with_a_revision", [False, True])
@@ -72,13 +72,13 @@ def test_overwriting_revives_a_mirror_whose_next_changes_are_compacted(
     with etcd.make_mirror(destination, overwrite=True, **again) as mirror:
         mirror.sync(timeout=SOON)
         if begins_with_a_revision:
-            assert contents(copy) == {"there": "1", "a": "1", "b": "1"}
+            assert mirrored_contents(copy) == {"there": "1", "a": "1", "b": "1"}
         else:
-            assert contents(copy) == {"missed": "1", "a": "2", "b": "1"}
+            assert mirrored_contents(copy) == {"missed": "1", "a": "2", "b": "1"}
     direct.put("b", "2")
     with etcd.make_mirror(destination) as mirror:
         mirror.sync(timeout=SOON)
-        assert contents(copy)["b"] == "2"
+        assert mirrored_contents(copy)["b"] == "2"
 
 
 def test_a_compaction_that_ends_a_running_mirror_tells_the_way_out(
@@ -97,4 +97,4 @@ def test_a_compaction_that_ends_a_running_mirror_tells_the_way_out(
             told = "compacted .* With overwrite=True and without start_revision"
             with pytest.raises(MirrorConflict, match=told):
                 mirror.wait(SOON)
-    assert contents(copy) == {"a": "1"}
+    assert mirrored_contents(copy) == {"a": "1"}
