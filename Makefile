@@ -22,7 +22,7 @@ DEFAULT_TIERS = --numprocesses 3 --dist worksteal tests/contract tests/unit
 CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	{ echo "etcd-pinwheel needs Python 3.11 or newer: make PYTHON=python3.11 ..."; exit 1; }
 
-.PHONY: help demo test test-all prove proofs releases versions combinations coverage etcds check \
+.PHONY: help demo test test-all prove proofs releases versions combinations coverage etcds check fast \
 	integration docs docs-check soak lint mypy types format clean bench-throughput bench-failover \
 	bench-cluster bench-membership bench-startup bench-memory bench-fleet bench-registry
 
@@ -74,6 +74,8 @@ etcds: $(STAMP)  ## build etcd 3.5 to 3.7 with Go, once
 	@$(BIN)/python benchmarks/real_etcd.py 3.7 3.6 3.5
 
 check: lint mypy test  ## run this before every commit
+
+fast: test # the former name of the quick tests
 
 docs: $(DOCS)/.installed  ## build the guide and the API reference in build/site
 	NO_MKDOCS_2_WARNING=1 $(DOCS)/bin/mkdocs build --quiet --strict
