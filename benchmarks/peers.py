@@ -23,7 +23,7 @@ ENVIRONMENTS = Path(__file__).resolve().parents[1] / ".venvs"
 
 @dataclass(frozen=True, slots=True)
 class Peer:
-    """A client to compare with: its distribution and what must be installed beside it."""
+    """A client to compare with: its distribution and the other packages that it needs."""
 
     name: str
     """For tables."""

@@ -1,17 +1,16 @@
-"""Knows which threads do the client's own work, and what else runs on them meanwhile.
+"""Detect re-entrant calls from finalizers, weakref callbacks and log handlers.
 
-While the client works, Python may run the program's code on the same thread, between any two steps:
-``__del__`` methods and weakref callbacks when objects go, logging handlers when the client reports
-something. If that code calls the client, it needs locks that its own thread holds, and answers that
-its own thread was about to read. So
+Python can run application code on a thread that is in the middle of the client's work. If that code
+calls the client, it needs locks that the thread already holds, and responses that the thread was
+about to read. Three rules prevent a deadlock:
 
-- a call gets connections of its own, beside those that are being worked on (:func:`call_beside`);
-- what is open (a watch, a lease, a lock) is in the middle of a change, and refuses,
-  except to be closed, which another thread does soon after;
-- what the client reports waits until the thread has left the client (:func:`tell`).
+- A re-entrant call uses a separate set of connections (:func:`call_beside`).
+- An open watch, lease or lock rejects re-entrant calls, because its state may be half updated.
+  Closing it is allowed, and is handed to another thread.
+- Reports to the application are deferred until the thread has left the client (:func:`tell`).
 
-When Python ends, the other threads have stopped wherever they were, maybe with a lock. So calls
-that begin after that get connections of their own, too.
+At interpreter shutdown, the other threads stop wherever they are, possibly holding a lock. Calls
+that start after that point also use separate connections.
 """
 
 from __future__ import annotations
@@ -59,7 +58,7 @@ _serving: Final[set[int]] = set()
 _suspended: Final[dict[object, int]] = {}
 """The depth of the interrupted work, for each re-entrant call in progress on any thread."""
 postponed: Final[dict[int, list[Report]]] = {}
-"""What threads have to report to the program when they hold nothing."""
+"""The reports that each thread defers until it holds no lock."""
 
 
 class _Here(threading.local):
@@ -182,10 +181,10 @@ def _free_depth(interrupted: int) -> int:
 
 
 def tell(report: Report) -> None:
-    """Report something to the program, when this thread holds nothing that others may wait for.
+    """Deliver a report to the application once this thread holds nothing that others wait for.
 
-    Logging handlers have locks of their own: a thread that holds one may be waiting for an answer
-    that this thread has to read.
+    Log handlers take locks, and a thread that holds one may be waiting for a response that this
+    thread must read.
     """
     me = get_ident()
     if me not in threads:
@@ -208,7 +207,7 @@ def tell_postponed() -> None:
 
 
 _reports = Reports()
-"""Those of threads that never leave the client. A thread of its own tells them."""
+"""The reports from the client's background threads. A dedicated thread delivers them."""
 
 
 @forks.in_child

@@ -116,7 +116,7 @@ class SyncPump(Pump[Q, R]):
     # The thread of a stream
 
     def _serve(self, attempt: StreamAttempt) -> None:
-        """Open a stream and read it until it ends, on a thread of its own."""
+        """Open a stream and read it to its end. Runs on a dedicated thread."""
         error: Exception | None
         try:
             error = self._open_and_read(attempt)
@@ -191,7 +191,7 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
         return cls(runtime, assemble(config, runtime))
 
     def beside(self, depth: int) -> SyncStreams:
-        """Return streams over connections of their own, for a call that interrupts the others.
+        """Return the streams that a re-entrant call uses, on separate connections.
 
         ``depth`` selects the connection set; see :func:`.inside.call_beside`.
         """
@@ -231,7 +231,7 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
         return Background(work, self._running)
 
     def in_background(self, work: Work) -> None:
-        """Do work that goes on while the client is being closed.
+        """Start background work that continues while the client closes.
 
         Raises ClientClosed, and RuntimeError if no thread can be started.
         """

@@ -1,4 +1,4 @@
-"""How grpc's channels are set up, and what their states and errors mean.
+"""gRPC channel setup, and the translation of channel states and errors.
 
 A channel is used for one connection. grpc itself would reconnect, but with the certificates that it
 was given first, after pauses that no call can shorten, and to an address that it resolves every 30
@@ -28,7 +28,7 @@ from ..certificates import read_certificates
 Options: TypeAlias = Sequence[tuple[str, ChannelArgument]]
 
 SPARE_FILES: Final = 8
-"""How many file descriptors there must be for a new channel. grpcio 1.86 needs four to start."""
+"""The free file descriptors that a new channel requires. grpcio 1.86 needs four to start."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +141,7 @@ def multi_callable(channel: Any, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
 
 
 ASK_SECONDS: Final = 0.2
-"""How long a failing channel may take to say why."""
+"""The time that a failing channel gets to report the cause."""
 
 _CODES = {status: Code(status.value[0]) for status in grpc.StatusCode}
 

@@ -229,5 +229,5 @@ def parsed(parse: Callable[[Any], Any], message: bytes | None) -> Any:
     try:
         return parse(message)
     except DecodeError as error:
-        text = f"the answer is not a message of the expected type: {error}"
+        text = f"the response is not a message of the expected type: {error}"
         raise CallFailed(Code.INTERNAL, text, Delivery.UNKNOWN) from error

@@ -105,7 +105,7 @@ def promoted_learner_refuses_to_vote(patch: Patch) -> None:
 
 
 def low_term_pre_vote_ignored(patch: Patch) -> None:
-    """13: a pre-vote of a lower term gets no answer, nor does a stale leader (etcd#8501)."""
+    """13: a pre-vote of a lower term gets no response, nor does a stale leader (etcd#8501)."""
     patch(election, "on_lower_term", lambda node, message: None)
 
 

@@ -31,9 +31,9 @@ from ....transport.grpcio.channels import (
 )
 
 UNWATCHED_SECONDS = 0.5
-"""How long closing waits until grpc has told a channel's watcher that it is closed."""
+"""The time that closing waits for gRPC to notify a channel's state watcher."""
 
-UNREADABLE: Final = "the answer is not a message of the expected type"
+UNREADABLE: Final = "the response is not a message of the expected type"
 
 
 class GrpcioTransport:
@@ -44,7 +44,7 @@ class GrpcioTransport:
         endpoint_set: EndpointSet[ChannelSetup],
         in_background: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]],
     ) -> None:
-        """``in_background`` runs a coroutine in a task of its own."""
+        """``in_background`` runs a coroutine in a separate task."""
         self._endpoint_set = endpoint_set
         self._in_background = in_background
 
