@@ -42,8 +42,8 @@ def contents(client, prefix=""):
 
 def mirrored_contents(client, prefix=""):
     """Return ``contents`` without the keys in which a mirror records its progress."""
-    found = contents(client, prefix)
-    return {key: value for key, value in found.items() if not key.startswith("__etcd")}
+    found = client.get_prefix(prefix)  # the values of those keys are not always text
+    return {kv.key.decode(): kv.text for kv in found if not kv.key.startswith(b"__etcd")}
 
 
 def fill(client, *names):
