@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/etcd/clientv3/naming/endpoints"
 	"go.etcd.io/etcd/clientv3/naming/resolver"
 	recipe "go.etcd.io/etcd/contrib/recipes"
+	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
@@ -33,7 +34,12 @@ func must(err error) {
 
 func main() {
 	what, endpoint, name := os.Args[1], os.Args[2], os.Args[3]
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 10 * time.Second})
+	// Closing the client races with the resolver, which may log "watch closed" as a warning
+	logging := zap.NewProductionConfig()
+	logging.Level.SetLevel(zap.ErrorLevel)
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{endpoint}, DialTimeout: 10 * time.Second, LogConfig: &logging,
+	})
 	must(err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
