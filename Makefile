@@ -47,15 +47,15 @@ proofs: $(STAMP) etcds  ## tests/proofs, and all examples of the random unit tes
 	THOROUGH=1 $(PYTEST) --numprocesses 2 -q tests/unit -m "hypothesis or scaled"
 	THOROUGH=1 $(PYTEST) tests/proofs
 
-PER_RELEASE = -q -m "real_etcd and not release_independent"
-# Each release gets another client API and transport. The last two runs mostly wait for timeouts.
+# The server follows etcd 3.7, so only the command-line comparisons depend on the release
+COMMAND_LINES = tests/interop/differential/test_*command*.py tests/interop/differential/test_etcdctl*.py
+# Each release gets another client API or transport. These runs mostly wait for timeouts.
+releases: WORKERS = 8
 releases: $(STAMP) etcds  ## test the client against etcd 3.6, 3.5 and 3.4
-	COMPARE_WITH=3.6 $(PYTEST) $(PER_RELEASE) --variant=etcd,async,http2 \
-		tests/integration/client tests/interop/differential
-	COMPARE_WITH=3.5 $(PYTEST) $(PER_RELEASE) --variant=etcd,sync,grpcio \
-		--numprocesses 8 tests/integration/client
-	COMPARE_WITH=3.4 $(PYTEST) $(PER_RELEASE) --variant=etcd,sync,http2 \
-		--numprocesses 8 tests/integration/client
+	COMPARE_WITH=3.6 $(PYTEST) -q -m "real_etcd and not release_independent" \
+		--variant=etcd,uvloop,http2 tests/integration/client $(COMMAND_LINES)
+	COMPARE_WITH=3.5 $(PYTEST) -q -m per_release --variant=etcd,sync,grpcio tests/integration/client
+	COMPARE_WITH=3.4 $(PYTEST) -q -m per_release --variant=etcd,async,http2 tests/integration/client
 
 versions: $(STAMP) etcds  ## test with the oldest allowed dependencies
 	$(BIN)/python -m tests.support.oldest_dependencies

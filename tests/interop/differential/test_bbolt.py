@@ -19,7 +19,6 @@ from tests.support.go_programs import built, needs_go
 Bolt = Callable[..., None]
 
 pytestmark = [
-    pytest.mark.release_independent,
     needs_go("go.etcd.io/bbolt", "golang-github-coreos-bbolt-dev"),
 ]
 

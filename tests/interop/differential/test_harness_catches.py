@@ -14,8 +14,6 @@ from tests.support.lockstep.pair import Disagreement, Pair
 from tests.support.lockstep.program import Call, KeepAlive, Operation, Rev, Run, Watch, run
 from tests.support.lockstep.remote import Outcome, Remote, Stream
 
-pytestmark = pytest.mark.release_independent
-
 PROGRAM: list[Operation] = [
     Call("LeaseGrant", {"ID": 1, "TTL": 1000}),
     Call("Put", {"key": b"a", "value": b"1", "lease": 1}),

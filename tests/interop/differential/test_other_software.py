@@ -26,8 +26,6 @@ from tests.support.lockstep.pair import Pair
 from tests.support.lockstep.remote import Remote
 from tests.support.node_packages import with_etcd3
 
-pytestmark = pytest.mark.release_independent
-
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # it imports eventlet, whose libraries warn of each other
     import etcd3gw

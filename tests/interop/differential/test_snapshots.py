@@ -92,7 +92,6 @@ def test_a_store_moves(
     assert new.contents() == old.contents()
 
 
-@pytest.mark.release_independent
 @pytest.mark.parametrize("minor", ["3.7", "3.6", "3.5"])
 def test_every_release_serves_our_store(start: Start, tmp_path: Path, minor: str) -> None:
     """Our cluster's version does not keep an older etcd from starting."""

@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from tests.support.paths import ROOT
 from tests.support.plugins import scheduling
 
 MATRIX = """
@@ -73,6 +74,13 @@ def test_renaming_a_test_keeps_its_cases(cases):
 def test_a_variant_runs_with_each_of_the_tests_own_values(cases):
     expected = ["ours-sync-grpcio-kill", "ours-sync-grpcio-pause"]
     assert cases("--variant=ours,sync,grpcio") == expected
+
+
+def test_a_test_that_runs_per_release_leaves_uvloop_to_those_runs(pytester, run):
+    source = MATRIX.format(name="test_put") + "pytestmark = pytest.mark.per_release"
+    default = run("matrix", "--collect-only", "-q", pytester.makepyfile(source)).stdout.str()
+    assert re.findall(r"\[\w+-(\w+)-", default) == ["sync", "async"]
+    assert "--variant=etcd,uvloop," in (ROOT / "Makefile").read_text()
 
 
 def test_the_subset_is_chosen_after_filtering(cases):

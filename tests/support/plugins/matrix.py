@@ -47,7 +47,11 @@ def pytest_collection_modifyitems(config, items):
 def choose(cases, variant):
     """Return the cases of one test that run."""
     if not variant:
-        return cover(cases, columns_of(cases[0]))
+        columns = columns_of(cases[0])
+        if ("face",) in columns and any(case.get_closest_marker("per_release") for case in cases):
+            # `make releases` runs this test on uvloop, which would take a third case here
+            cases = [case for case in cases if case.callspec.params["face"] != "uvloop"] or cases
+        return cover(cases, columns)
     closest_first = sorted(cases, key=lambda case: -matches(case, variant))
     own_columns = {names for names in columns_of(cases[0]) if not AXES.issuperset(names)}
     return cover(closest_first, own_columns)
