@@ -24,8 +24,9 @@ NAMES = "--host-resolver-rules=MAP shop.example 127.0.0.1"
 expect.set_options(timeout=PATIENCE_MS)
 
 
-@pytest.fixture(params=["ours", "etcd"])
+@pytest.fixture(params=["etcd"])
 def make(request):
+    """Test the page with etcd only. The shop and failure tests cover both servers."""
     return request.param
 
 

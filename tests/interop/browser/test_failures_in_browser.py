@@ -8,7 +8,7 @@ from playwright.sync_api import expect
 from etcd_pinwheel import Client
 from tests.support.console.served_console import ServedConsole, new_cluster
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etcd"])]
 
 
 @pytest.fixture

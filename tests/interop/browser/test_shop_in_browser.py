@@ -13,7 +13,7 @@ from etcd_pinwheel.cli.tools.console.shop.models import MODELS
 from etcd_pinwheel.cli.tools.console.shop.shop import Shop
 from tests.support.console.served_console import ServedConsole, new_cluster
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etcd"])]
 
 SCREENS = {
     "overview": ("Everything works.", "一切正常"),

@@ -121,6 +121,14 @@ def test_all_three_uses_work(route, first, second, tmp_path):
     (environment.directory / "etcd.toml").write_text('balancer = "round_robin"\ntimeout = 10\n')
     assert environment.run("python", "-c", PROGRAM) == "round_robin blue\n"
 
+    # The installed files are identical, so one run of the benchmark covers every route
+    assert "--fault" in environment.run("pinwheel", "bench", "failover", "--help")
+    environment.run("python", "-c", "import matplotlib, rich")
+    if route is wheel:
+        assert_benchmark_runs(environment)
+
+
+def assert_benchmark_runs(environment):
     options = ("--config=etcd.toml", "--balancer=round_robin", "--fault=kill-follower")
     output = environment.run("pinwheel", "bench", "failover", *options)
     assert "round_robin *" in output
