@@ -59,8 +59,9 @@ def built_over_grpc(source: Path, folder: Path) -> list[str]:
     subprocess.run(["protoc", f"-I{ROOT / 'src'}", *options, *protos], check=True, timeout=30)
     path = ":".join(map(str, NEEDED))
     classes = folder / "classes"
+    options = ("-proc:none", "-J-XX:TieredStopAtLevel=1")  # skip the optimizing JIT
     subprocess.run(
-        ["javac", "-proc:none", "-cp", path, "-d", classes, source, *made.rglob("*.java")],
+        ["javac", *options, "-cp", path, "-d", classes, source, *made.rglob("*.java")],
         check=True,
         timeout=100,
     )

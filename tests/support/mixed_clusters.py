@@ -13,7 +13,7 @@ from .waiting import wait_until
 
 SECONDS = 60
 ROOT = {"username": "root", "password": "secret"}
-QUICK = ("--strict-reconfig-check=false", "--heartbeat-interval=50", "--election-timeout=1000")
+QUICK = ("--strict-reconfig-check=false", "--election-timeout=1000")
 """Members can be changed at once, not only after five seconds."""
 
 

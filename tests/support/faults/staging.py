@@ -13,7 +13,7 @@ from etcd_pinwheel.client.endpoint_view import EndpointView, LinkState
 from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
 from tests.support.real_etcds import ETCD
 
-FLAGS: Final = ("--unsafe-no-fsync", "--heartbeat-interval=50", "--election-timeout=500")
+FLAGS: Final = ("--unsafe-no-fsync", "--election-timeout=500")
 SOON: Final = 25.0
 """Far longer than any expected event takes, even on a busy machine."""
 POLICIES: Final = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
