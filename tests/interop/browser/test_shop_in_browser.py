@@ -104,7 +104,8 @@ def test_every_screen_has_a_past(open_page):
         expect(page.get_by_role("heading", level=1)).to_contain_text(sentence)
         assert not NO_WORDS.search(page.inner_text("body")), screen
     page.get_by_role("button", name="Back to now").click()
-    expect(page.get_by_role("row").filter(has_text="stock-count")).to_be_visible()
+    # The table of leases may have a row with the lock's key, too
+    expect(page.get_by_role("row", name=re.compile("^stock-count"))).to_be_visible()
 
 
 def test_a_newcomer_publishes_a_setting_and_brings_a_folder_back(open_page, etcd):
