@@ -17,6 +17,7 @@ from benchmarks.real_etcd import BUILT
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from tests.support.consistency.workload import Workload
+from tests.support.faults.staging import eventually
 from tests.support.faults.torn_wal import tear
 from tests.support.mixed_clusters import assert_alike, let_lead
 from tests.support.real_etcds import ETCD, release
@@ -194,6 +195,8 @@ def run_with_fault(fault: str, binaries: Sequence[Path | None], leader: int | No
             scene = Scene(cluster, random.Random(seed))
             scene.run_for(CALM_SECONDS)
             inject(scene)
+            # A busy machine completes fewer operations in the same time
+            eventually(lambda: sum(each.is_known for each in workload.operations) > 50, "50 done")
         timeline = workload.check(scene.compacted)
         assert_alike(cluster)
     known = sum(operation.is_known for operation in workload.operations)
