@@ -196,10 +196,10 @@ def run_with_fault(fault: str, binaries: Sequence[Path | None], leader: int | No
             scene.run_for(CALM_SECONDS)
             inject(scene)
             # A busy machine completes fewer operations in the same time
-            eventually(lambda: sum(each.is_known for each in workload.operations) > 50, "50 done")
+            eventually(lambda: workload.known > 50, "50 done")
         timeline = workload.check(scene.compacted)
         assert_alike(cluster)
-    known = sum(operation.is_known for operation in workload.operations)
+    known = workload.known
     print(f"{known} of {len(workload.operations)} known, up to revision {timeline.last}")
     assert known > 50, "too few operations for a meaningful test"
 

@@ -75,7 +75,7 @@ def test_histories_under_changes_of_users(
             enough.set()
             changing.join()
         timeline = workload.check()
-    known = sum(operation.is_known for operation in workload.operations)
+    known = workload.known
     print(
         f"{known} of {len(workload.operations)} known, {len(changes)} changes, to {timeline.last}"
     )

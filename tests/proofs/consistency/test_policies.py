@@ -64,8 +64,8 @@ def test_members_fail_one_after_the_other(faults: str, policy: str) -> None:
                 fail(cluster, member)
             cluster.wait_for_leader()
             # A busy machine completes fewer operations in the same time
-            eventually(lambda: sum(each.is_known for each in workload.operations) > 50, "50 done")
+            eventually(lambda: workload.known > 50, "50 done")
         timeline = workload.check()
-    known = sum(operation.is_known for operation in workload.operations)
+    known = workload.known
     print(f"{known} of {len(workload.operations)} known, up to revision {timeline.last}")
     assert known > 50, "too few operations for a meaningful test"

@@ -98,6 +98,11 @@ class Workload:
         """All operations of all clients."""
         return [each for worker in self._workers for each in worker.operations]
 
+    @property
+    def known(self) -> int:
+        """The number of operations whose outcome is known."""
+        return sum(operation.is_known for operation in self.operations)
+
     def check(self, compacted: int = 0) -> Timeline:
         """Raise ``Violation`` unless one store could have given all answers.
 
