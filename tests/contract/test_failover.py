@@ -54,13 +54,14 @@ def test_move_leader(connect, cluster):
 
     def moves():
         _, follower = leader_and_follower()
-        etcd.maintenance.move_leader(follower)
+        # If another member wins the election, etcd does not respond until the call times out.
+        etcd.maintenance.move_leader(follower, timeout=5)
         return etcd.maintenance.status(members[follower].endpoint).leader == follower
 
     def follower_rejects():
         leader, follower = leader_and_follower()
         try:
-            etcd.maintenance.move_leader(leader, endpoint=members[follower].endpoint)
+            etcd.maintenance.move_leader(leader, endpoint=members[follower].endpoint, timeout=5)
         except Refused:
             return True
         return False

@@ -1,6 +1,7 @@
 """Leases and keep-alive."""
 
 import secrets
+from contextlib import suppress
 
 import pytest
 
@@ -69,7 +70,8 @@ def test_renewal_and_expiry(etcd):
         lowest[lease.id] = min(ttl, lowest.get(lease.id, ttl))
         return ttl > lowest[lease.id]
 
-    etcd.put("expiring", "v", lease=etcd.leases.grant(2))
+    # On a busy machine, the lease can expire before the key is attached.
+    eventually(lambda: etcd.put("expiring", "v", lease=etcd.leases.grant(2)), LeaseNotFound)
     manual = etcd.leases.grant(TTL)
     with etcd.lease(9) as owned, etcd.leases.keep_alive(etcd.leases.grant(9)) as adopted:
         eventually(lambda: all([was_renewed(owned), was_renewed(adopted)]))
@@ -86,7 +88,8 @@ def test_loss_is_reported(etcd, direct):
     lease.lost.add_callback(removed.append)
     lease.lost.remove_callback(removed.append)
     lease.lost.add_callback(reasons.append)
-    direct.leases.revoke(lease.id)
+    with suppress(LeaseNotFound):  # On a busy machine, it may have expired already.
+        direct.leases.revoke(lease.id)
     assert lease.lost.wait(DEADLINE)
     assert lease.lost.is_set()
     assert lease.lost.reason in (LossReason.EXPIRED, LossReason.UNANSWERED)

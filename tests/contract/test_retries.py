@@ -1,7 +1,7 @@
 """The ``retry`` argument of each write, when the response to an applied write is lost."""
 
 import socket
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 
@@ -36,7 +36,8 @@ class LossyProxy(TcpServer):
 
     def disconnect(self):
         for client in self._muted:
-            client.shutdown(socket.SHUT_RDWR)
+            with suppress(OSError):  # The client may have abandoned a slow connection attempt.
+                client.shutdown(socket.SHUT_RDWR)
 
     def _serve(self, client):
         self._clients.add(client)
