@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import AsyncIterator
 from contextlib import closing
 from socket import create_server
 from typing import Any
@@ -25,23 +26,36 @@ async def test_the_members_are_returned(make: Any) -> None:
     assert [each.id for each in info.members] == [A, B]
 
 
-async def test_urls_are_tried_in_turn(make: Any) -> None:
-    a = await make(A)
+@pytest.fixture
+async def quiet(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[str]:
+    """A URL that never responds. Connecting to it advances the loop's clock by a minute."""
+    loop = asyncio.get_running_loop()
+    loop_time = loop.time
+
+    def advance() -> None:
+        loop.remove_reader(silent)
+        monkeypatch.setattr(loop, "time", lambda: loop_time() + 60)
+
     with closing(create_server(("127.0.0.1", 0))) as silent:
-        quiet = f"http://127.0.0.1:{silent.getsockname()[1]}"
-        urls = ["http://127.0.0.1:1", "not a url", quiet, a.url]
-        info = await fetch_cluster(urls, None, 20, PeerLimits(connect_seconds=0.3))
+        loop.add_reader(silent, advance)
+        yield f"http://127.0.0.1:{silent.getsockname()[1]}"
+        loop.remove_reader(silent)
+
+
+async def test_urls_are_tried_in_turn(make: Any, quiet: str) -> None:
+    a = await make(A)
+    urls = ["http://127.0.0.1:1", "not a url", quiet, a.url]
+    info = await fetch_cluster(urls, None, 600, PeerLimits(connect_seconds=60))
     assert info.cluster_id == CLUSTER
 
 
-async def test_no_url_answers() -> None:
-    with closing(create_server(("127.0.0.1", 0))) as silent:
-        quiet = f"http://127.0.0.1:{silent.getsockname()[1]}"
-        with pytest.raises(PeerUnreachable) as caught:
-            await fetch_cluster(["http://127.0.0.1:1", "ftp://x", quiet], None, 0.3)
+async def test_no_url_answers(quiet: str) -> None:
+    urls = ["http://127.0.0.1:1", "ftp://x", quiet]
+    with pytest.raises(PeerUnreachable) as caught:
+        await fetch_cluster(urls, None, 60, PeerLimits(connect_seconds=600))
     assert "http://127.0.0.1:1: [Errno 111]" in str(caught.value)
     assert "ftp://x: not the URL of a member" in str(caught.value)
-    assert "no answer within 0.3 s" in str(caught.value)
+    assert "no answer within 60 s" in str(caught.value)
     with pytest.raises(PeerUnreachable, match="no URL"):
         await fetch_cluster([], None, 1)
 

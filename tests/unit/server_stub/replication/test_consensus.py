@@ -333,15 +333,17 @@ async def test_a_leader_transfer_that_fails(driven: Driven) -> None:
     await until(lambda: driven.raft.log.last_index == last + 1)
 
 
-async def test_missed_ticks_are_skipped(tmp_path: Path) -> None:
-    driven = Driven(tmp_path, tick_seconds=0.02)
+async def test_missed_ticks_are_skipped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    loop, passed = asyncio.get_running_loop(), [0.0]
+    loop_time = loop.time
+    monkeypatch.setattr(loop, "time", lambda: loop_time() + passed[0])
+    driven = Driven(tmp_path, tick_seconds=1000.0)
     driven.start()
-    await until(lambda: driven.ticks == 2)
-    time.sleep(0.3)  # noqa: ASYNC251 (a process that is stopped)
-    late = driven.ticks
-    for _ in range(5):
-        await asyncio.sleep(0)
-    assert driven.ticks <= late + 1
+    for ticks, seconds in enumerate((1000.0, 1000.0, 15_000.0, 1000.0), start=1):
+        passed[0] += seconds
+        for _ in range(5):  # let due timers run
+            await asyncio.sleep(0)
+        assert driven.ticks == ticks
     await driven.stop()
 
 
