@@ -130,6 +130,7 @@ def test_a_slow_function_delays_neither_the_end_of_a_call_nor_closing() -> None:
                 with pytest.raises(NotSent, match=told) as caught:
                     etcd.get("k", timeout=0.05)
                 assert caught.value.code is Code.DEADLINE_EXCEEDED
+            assert slow.began.wait(20)
         assert (slow.asked, slow.returned) == (1, 0)
     finally:
         slow.may_return.set()
@@ -142,6 +143,7 @@ async def test_nor_does_it_in_asyncio() -> None:
             for _ in range(3):
                 with pytest.raises(NotSent, match="the function 'token' has not returned yet"):
                     await etcd.get("k", timeout=0.05)
+            assert await asyncio.to_thread(slow.began.wait, 20)
         assert (slow.asked, slow.returned) == (1, 0)
     finally:
         slow.may_return.set()

@@ -63,12 +63,14 @@ async def test_a_connection_that_is_lost_at_once_is_made_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """With two addresses, the loss comes before anybody waits for it."""
-    accepted = []
+    accepted, reconnected = [], asyncio.Event()
 
     async def settings_and_end(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         accepted.append(writer)
         writer.write(frames.settings({}))
         writer.close()
+        if len(accepted) > 3:
+            reconnected.set()
 
     def twice(host: str, port: int) -> list[Any]:
         return [(socket.AF_INET, (host, port))] * 2
@@ -82,7 +84,7 @@ async def test_a_connection_that_is_lost_at_once_is_made_again(
     ):
         with pytest.raises(NotSent):
             await client.put("k", "v", timeout=2.0)
-    assert len(accepted) > 3
+        await asyncio.wait_for(reconnected.wait(), 30)
 
 
 async def test_a_connection_is_closed_if_connecting_is_cancelled_at_its_end(

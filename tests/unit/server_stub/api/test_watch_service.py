@@ -22,7 +22,7 @@ from etcd_pinwheel.server_stub.api.watch import (
 )
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.mvcc.watch_stream import WatchStream
-from tests.support.server_stub.inprocess.served import Served, Stream
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served, Stream
 
 
 @pytest.fixture
@@ -245,11 +245,14 @@ async def test_many_requests_do_not_hold_up_others(served: Served, stream: Strea
 async def test_quiet_watches_get_progress_notices(tmp_path: Path) -> None:
     async with Served(tmp_path / "x", watch_progress_notify_interval_seconds=0.05) as served:
         stream = served.stream(rpcs.WATCH_WATCH)
+        await create(stream)  # first, or a notice could precede this response
         await create(stream, progress_notify=True)
-        await create(stream)
         revision = await served.put(b"other")
         notices = [await stream.next() for _ in range(3)]
-        assert [(notice.watch_id, len(notice.events)) for notice in notices] == [(0, 0)] * 3
+        async with asyncio.timeout(PATIENCE_SECONDS):
+            while notices[-1].header.revision < revision:  # sent while the put was in progress
+                notices.append(await stream.next())
+        assert {(notice.watch_id, len(notice.events)) for notice in notices} == {(1, 0)}
         assert notices[-1].header.revision == revision
 
 
