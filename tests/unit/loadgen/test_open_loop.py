@@ -25,7 +25,9 @@ async def test_a_call_begins_whether_or_not_earlier_ones_were_answered():
         return "m1"
 
     loop = OpenLoop(call, every_seconds=0.25, first_seconds=0.1, kind="put")
+    began = time.monotonic()
     await run(loop)
+    elapsed = time.monotonic() - began
     assert [(each.number, each.due) for each in loop.calls] == [
         (3, 0.85),
         (0, 0.1),
@@ -33,7 +35,7 @@ async def test_a_call_begins_whether_or_not_earlier_ones_were_answered():
         (2, 0.6),
     ]
     assert {(each.kind, each.member, each.error) for each in loop.calls} == {("put", "m1", "")}
-    assert loop.late_seconds == pytest.approx(LONG_AGO, abs=1.0)
+    assert LONG_AGO - 1.0 <= loop.late_seconds <= LONG_AGO + elapsed
 
 
 async def test_calls_fail_and_the_loop_goes_on():

@@ -50,6 +50,7 @@ async def test_grant_list_look_and_revoke(served: Served) -> None:
     granted = await served(rpcs.LEASE_LEASE_GRANT, TTL=60)
     assert granted.ID > 0
     assert (granted.TTL, granted.header.revision) == (60, 1)
+    began = time.monotonic()
     await served(rpcs.LEASE_LEASE_GRANT, TTL=30, ID=7)
     listed = await served(rpcs.LEASE_LEASE_LEASES)
     assert [lease.ID for lease in listed.leases] == [7, granted.ID]
@@ -57,7 +58,7 @@ async def test_grant_list_look_and_revoke(served: Served) -> None:
         await served.put(key, lease=7)
     looked = await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7, keys=True)
     assert (looked.grantedTTL, list(looked.keys)) == (30, [b"a", b"b"])
-    assert 28 <= looked.TTL <= 30
+    assert 29 - (time.monotonic() - began) <= looked.TTL <= 30
     assert not (await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7)).keys
     revoked = await served(rpcs.LEASE_LEASE_REVOKE, ID=7)
     assert revoked.header.revision == 4
@@ -122,7 +123,8 @@ async def test_many_leases_expire(served: Served, clock: Clock) -> None:
 async def test_a_restart_renews_what_is_left(served: Served) -> None:
     await served(rpcs.LEASE_LEASE_GRANT, TTL=60, ID=7)
     await served.put(b"k", lease=7)
+    began = time.monotonic()
     await served.restart()
     looked = await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7, keys=True)
     assert (looked.grantedTTL, list(looked.keys)) == (60, [b"k"])
-    assert 60 <= looked.TTL <= 61
+    assert 60 - (time.monotonic() - began) <= looked.TTL <= 61
