@@ -348,10 +348,10 @@ async def test_a_member_is_its_directory(served: Served) -> None:
 
 
 async def test_nothing_is_left_running(tmp_path: Path) -> None:
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     async with Served(tmp_path / "data") as served:
         await served.put(b"k")
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads
     assert asyncio.all_tasks() == {asyncio.current_task()}
 
 
