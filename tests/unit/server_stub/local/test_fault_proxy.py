@@ -30,10 +30,10 @@ def connected(proxy: FaultProxy) -> socket.socket:
 
 
 def read(connection: socket.socket, count: int) -> bytes:
-    data = b""
+    data = bytearray()
     while len(data) < count and (block := connection.recv(count - len(data))):
         data += block
-    return data
+    return bytes(data)
 
 
 def is_silent(connection: socket.socket) -> bool:
@@ -55,7 +55,8 @@ def test_forwards_in_both_directions(proxy: FaultProxy) -> None:
     assert proxy.client_bytes == 5
 
 
-def test_more_data_than_the_buffers_hold(proxy: FaultProxy) -> None:
+def test_more_data_than_the_buffers_hold(proxy: FaultProxy, echo: Any) -> None:
+    echo.received = bytearray()  # appending to bytes takes quadratic time
     data = bytes(range(256)) * (1 << 16)
     with connected(proxy) as client:
         sender = threading.Thread(target=client.sendall, args=(data,))
