@@ -147,7 +147,7 @@ func (s suite) watches() {
 		s.gate(features.EtcdRangeStream, enabled, func(s suite) {
 			// The function watches from revision 1, so the cacher has to start at that revision.
 			s.with(setup{ownServer: s.cached}).run("WatchSemantics", func(ctx context.Context, t *testing.T, f *fixture) {
-				upstream.RunWatchSemantics(ctx, t, &deliveredCreates{Interface: readYourCreates{f}})
+				upstream.RunWatchSemantics(ctx, t, &deliveredCreates{Interface: namespacedWatches{readYourCreates{f}}})
 			})
 			s.run("WatchSemanticInitialEventsExtended", func(ctx context.Context, t *testing.T, f *fixture) {
 				upstream.RunWatchSemanticInitialEventsExtended(ctx, t, readYourCreates{f})
@@ -207,15 +207,17 @@ func (s suite) storeOnly() {
 		upstream.RunOptionalTestProgressNotify(ctx, t, f, f.bumpRevision)
 	})
 	notifying.run("WatchDispatchesNoBookmarks", func(ctx context.Context, t *testing.T, f *fixture) {
-		upstream.RunTestWatchDispatchBookmarkEvents(ctx, t, f, false)
+		upstream.RunTestWatchDispatchBookmarkEvents(ctx, t, untimedCreates{f}, false)
 	})
 }
 
 // cacherOnly runs the functions that expect periodic bookmarks, which only the cacher sends.
 func (s suite) cacherOnly() {
-	s.plain("WatchBookmarksWithCorrectResourceVersion", upstream.RunTestOptionalWatchBookmarksWithCorrectResourceVersion)
+	s.run("WatchBookmarksWithCorrectResourceVersion", func(ctx context.Context, t *testing.T, f *fixture) {
+		upstream.RunTestOptionalWatchBookmarksWithCorrectResourceVersion(ctx, t, untimedCreates{readYourCreates{f}})
+	})
 	s.run("WatchDispatchBookmarkEvents", func(ctx context.Context, t *testing.T, f *fixture) {
-		upstream.RunTestWatchDispatchBookmarkEvents(ctx, t, f, true)
+		upstream.RunTestWatchDispatchBookmarkEvents(ctx, t, untimedCreates{f}, true)
 	})
 }
 

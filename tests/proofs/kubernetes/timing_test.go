@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/apiserver/pkg/apis/example"
+	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/utils/clock"
 )
@@ -27,6 +29,23 @@ func (s readYourCreates) Create(ctx context.Context, key string, object, out run
 	}
 	notOlder := storage.GetOptions{ResourceVersion: out.(*example.Pod).ResourceVersion}
 	return s.Get(ctx, key, notOlder, newPod())
+}
+
+// namespacedWatches puts the namespace into a watch's context, as the API server does. Otherwise the
+// cacher queues the events of all parallel subtests for each watch, and it closes a watch whose
+// queue of ten events is full.
+type namespacedWatches struct{ storage.Interface }
+
+func (s namespacedWatches) Watch(ctx context.Context, key string, options storage.ListOptions) (watch.Interface, error) {
+	return s.Interface.Watch(request.WithNamespace(ctx, path.Base(key)), key, options)
+}
+
+// untimedCreates lets Create outlive its context. The bookmark tests create pods with the context
+// whose deadline ends their watch, and fail if a Create is in flight at that moment.
+type untimedCreates struct{ storage.Interface }
+
+func (s untimedCreates) Create(ctx context.Context, key string, object, out runtime.Object, ttl uint64) error {
+	return s.Interface.Create(context.WithoutCancel(ctx), key, object, out, ttl)
 }
 
 // deliveredCreates makes Create block until every watch on the object's directory has buffered the
