@@ -75,13 +75,16 @@ def test_a_lock_that_was_not_acquired_cannot_be_released(etcd: Any) -> None:
         etcd.lock("door", ttl=TTL).release()
 
 
-def test_an_outage_is_an_error_and_the_lock_stays_usable(connect: Any, proxy: FaultProxy) -> None:
+def test_an_outage_is_an_error_and_the_lock_stays_usable(
+    connect: Any, proxy: FaultProxy, set_timeout: Any
+) -> None:
     proxy.refuse()
     etcd = connect([proxy.endpoint], timeout=1.0, reconnect_backoff_max=0.1)
     lock = etcd.lock("door", ttl=TTL)
     with pytest.raises(NotSent):
         lock.acquire(blocking=False)
     proxy.heal()
+    set_timeout(etcd, SOON)
     etcd.get("door", timeout=SOON)
     assert lock.acquire(blocking=False)
 

@@ -21,6 +21,7 @@ pytestmark = pytest.mark.process
 ENVIRONMENT = {k: v for k, v in os.environ.items() if not k.startswith(("ETCD_", "ETCDCTL_"))}
 SOON = 30.0
 TTL = 60
+TIMEOUTS = ("--dial-timeout=30s", "--command-timeout=30s")
 
 
 class Ctl:
@@ -28,7 +29,7 @@ class Ctl:
 
     def __init__(self, endpoint: str, *words: str) -> None:
         self._process = subprocess.Popen(
-            [str(ETCDCTL), "--endpoints", endpoint, *words],
+            [str(ETCDCTL), "--endpoints", endpoint, *TIMEOUTS, *words],
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

@@ -111,14 +111,17 @@ def test_a_resignation_that_fails_succeeds_after_the_outage(
 
 
 def test_closing_the_client_ends_the_leaderships_background_work(
-    proxy: FaultProxy, connect: Connect, direct: Client
+    proxy: FaultProxy, connect: Connect, direct: Client, set_timeout: Any
 ) -> None:
-    client = connect([proxy.endpoint], timeout=2.0)
+    client = connect([proxy.endpoint])
     lease = client.lease(ttl=TTL)
     lease.open()
     leadership = client.election("job").campaign("a", lease=getattr(lease, "_inner", lease))
-    with pytest.raises(CallError), leadership:
-        proxy.refuse()
+    leadership.open()
+    set_timeout(client, SHORT)
+    proxy.refuse()
+    with pytest.raises(CallError):
+        leadership.__exit__(None, None, None)
     client.close()
     assert direct.count("job/", prefix=True) == 1, "because the lease lives on"
 

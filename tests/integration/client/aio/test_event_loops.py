@@ -116,8 +116,8 @@ WAITING_FOR_A_LOCK = """
     client = AsyncClient(sys.argv[1], timeout=60)
 
     async def begin():
-        lock = await client.lock("door", ttl=2).open()
-        asyncio.ensure_future(client.lock("door", ttl=2).open()).set_name("waiting")
+        lock = await client.lock("door", ttl=4).open()
+        asyncio.ensure_future(client.lock("door", ttl=4).open()).set_name("waiting")
         while await client.count("door/", prefix=True) < 2:
             await asyncio.sleep(0.01)
         return lock

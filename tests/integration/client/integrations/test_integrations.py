@@ -11,9 +11,10 @@ from pydantic_settings import BaseSettings
 
 from etcd_pinwheel import Client, EtcdError, InvalidArgument
 from etcd_pinwheel.client.integrations.pydantic_settings import EtcdSettingsSource
-from etcd_pinwheel.server_stub.local import LocalMember
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
+SOON = 30.0
 LOADERS = ["etcd_pinwheel.client.integrations.dynaconf"]
 
 
@@ -43,12 +44,15 @@ def test_pydantic_settings(
     assert (settings.size, settings.name, settings.password) == (7, "environment", "the x")
 
 
-def test_dynaconf(server: LocalMember, direct: Client) -> None:
+def test_dynaconf(server: LocalMember, direct: Client, proxy: FaultProxy) -> None:
     direct.releases("billing").publish({"db": {"size": 7, "url": "x"}, "name": "all"})
     direct.releases("billing", env="production").publish({"db": {"size": 8}})
 
+    proxy.refuse()
+
     def settings(endpoint: str, **more: Any) -> Any:
-        etcd = {"app": "billing", "endpoints": [endpoint], "timeout": 0.3}
+        timeout = SOON if endpoint == server.endpoint else 0.3
+        etcd = {"app": "billing", "endpoints": [endpoint], "timeout": timeout}
         return Dynaconf(
             environments=True, LOADERS_FOR_DYNACONF=LOADERS, ETCD_FOR_DYNACONF=etcd, **more
         )
@@ -58,15 +62,19 @@ def test_dynaconf(server: LocalMember, direct: Client) -> None:
     direct.releases("billing").publish({"name": "new"})
     found.reload()
     assert found.name == "new"
-    assert settings("127.0.0.1:1").get("name") is None, "silently, as dynaconf's loaders do"
+    assert settings(proxy.endpoint).get("name") is None, "silently, as dynaconf's loaders do"
     from etcd_pinwheel.client.integrations import dynaconf
 
     with pytest.raises(EtcdError):
-        dynaconf.load(settings("127.0.0.1:1"), silent=False)
+        dynaconf.load(settings(proxy.endpoint), silent=False)
 
 
 def test_dynaconf_with_files_and_variables(
-    server: LocalMember, direct: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    server: LocalMember,
+    direct: Client,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    proxy: FaultProxy,
 ) -> None:
     """Releases override files, lists as a whole; environment variables override both."""
     file = tmp_path / "settings.toml"
@@ -78,23 +86,25 @@ def test_dynaconf_with_files_and_variables(
     direct.releases("billing", env="prod").publish(released)
     monkeypatch.setenv("DYNACONF_POOL", "9")
     monkeypatch.setenv("DYNACONF_DB__SIZE", "8")
+    proxy.refuse()
 
     def read(found: Any) -> Any:
         return found.pool, found.allowed, dict(found.db)
 
     def settings(endpoint: str, env: str) -> Any:
+        timeout = SOON if endpoint == server.endpoint else 0.3
         return Dynaconf(
             environments=True,
             env=env,
             settings_files=[str(file)],
             LOADERS_FOR_DYNACONF=LOADERS,
-            ETCD_FOR_DYNACONF={"app": "billing", "endpoints": [endpoint], "timeout": 0.3},
+            ETCD_FOR_DYNACONF={"app": "billing", "endpoints": [endpoint], "timeout": timeout},
         )
 
     from_file = (9, ["localhost"], {"hosts": ["a"], "user": "ann", "size": 8})
     merged = (9, ["prod.example"], {"hosts": ["b"], "user": "ann", "size": 8})
     assert read(settings(server.endpoint, "prod")) == merged
-    assert read(settings("127.0.0.1:1", "prod")) == from_file
+    assert read(settings(proxy.endpoint, "prod")) == from_file
     other = settings(server.endpoint, "test")
     assert read(other) == from_file
     assert read(other.from_env("prod")) == read(other.from_env("test").from_env("prod")) == merged

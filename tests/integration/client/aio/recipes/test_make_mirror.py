@@ -410,6 +410,7 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
     copy: Client,
     connect: Callable[..., Any],
     is_compacted: bool,
+    set_timeout: Any,
 ) -> None:
     """By then it has more revisions than before, so that only its keys can tell.
 
@@ -422,8 +423,10 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
     ):
         direct.put("x", "0")
         direct.put("x", "1")
-        with source.make_mirror(connect([proxy.endpoint], timeout=0.5)) as mirror:
+        destination = connect([proxy.endpoint])
+        with source.make_mirror(destination) as mirror:
             mirror.sync(timeout=SOON)
+            set_timeout(destination, 0.5)
             proxy.refuse()
             proxy.cut()
             direct.put("x", "2")
@@ -436,6 +439,7 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
                 last = direct.put("y", str(number)).revision
             if is_compacted:
                 direct.compact(last)
+            set_timeout(destination, SOON)
             proxy.heal()
             with pytest.raises(MirrorConflict, match="another history"):
                 mirror.wait(SOON)
@@ -449,7 +453,7 @@ def test_programs_that_have_moved_to_the_copy_lose_nothing(
 ) -> None:
     """The source comes back, and nobody has stopped the mirror."""
     with FaultProxy(server.endpoint) as proxy:
-        source = connect([proxy.endpoint], timeout=0.5)
+        source = connect([proxy.endpoint])
         with source.make_mirror(destination, prefix="a/") as mirror:
             direct.put("a/x", "1")
             mirror.sync(timeout=SOON)
@@ -470,11 +474,13 @@ def test_the_lag_grows_while_the_destination_is_down(
     copy: Client,
     connect: Callable[..., Any],
     logged: list[dict[str, Any]],
+    set_timeout: Any,
 ) -> None:
     with FaultProxy(other_server.endpoint) as proxy:
-        destination = connect([proxy.endpoint], timeout=0.5)
+        destination = connect([proxy.endpoint])
         with etcd.make_mirror(destination, prefix="a/") as mirror:
             mirror.sync(timeout=SOON)
+            set_timeout(destination, 0.5)
             proxy.refuse()
             proxy.cut()
             for number in range(10):
@@ -482,7 +488,8 @@ def test_the_lag_grows_while_the_destination_is_down(
             assert wait_until(lambda: mirror.lag.revisions >= 9, SOON)
             assert wait_until(lambda: bool(mirror.trouble), SOON)
             with pytest.raises(WaitTimedOut):
-                mirror.sync(timeout=0.1)
+                mirror.sync(timeout=0)  # any other value also limits its read of the source
+            set_timeout(destination, SOON)
             proxy.heal()
             mirror.sync(timeout=SOON)
             assert mirrored_contents(copy) == {"a/x": "9"}
@@ -504,7 +511,9 @@ def changes_of(client: Client, first: int, last: int) -> list[list[tuple[str, by
     return found
 
 
-def test_the_copy_has_the_same_history(make: str, face: str, connect: Any) -> None:
+def test_the_copy_has_the_same_history(
+    make: str, face: str, connect: Any, set_timeout: Any
+) -> None:
     """Members of both clusters are killed, and the mirror starts again, while keys change.
 
     Every revision of the source arrives once, whole and in order.
@@ -518,8 +527,8 @@ def test_the_copy_has_the_same_history(make: str, face: str, connect: Any) -> No
         Client(there.endpoint, timeout=SOON) as copy,
     ):
         source, destination = (
-            connect([here.endpoint], timeout=1),
-            connect([there.endpoint], timeout=1),
+            connect([here.endpoint], timeout=SOON),
+            connect([there.endpoint], timeout=SOON),
         )
         with source.make_mirror(destination, prefix="a/") as mirror:
             mirror.sync(timeout=SOON)
@@ -547,11 +556,15 @@ def test_the_copy_has_the_same_history(make: str, face: str, connect: Any) -> No
         try:
             for victim in rng.sample([here, there, None], 3):
                 with source.make_mirror(destination, prefix="a/") as mirror:
+                    for client in (source, destination):
+                        set_timeout(client, 1)
                     mirror.wait(rng.random() * 0.3)
                     if victim is not None:
                         victim.kill()
                         victim.start()
                     mirror.wait(rng.random() * 0.3)
+                for client in (source, destination):
+                    set_timeout(client, SOON)
         finally:
             stop.set()
             writer.join()

@@ -86,7 +86,7 @@ def test_a_compaction_that_ends_a_running_mirror_tells_the_way_out(
 ) -> None:
     start = direct.put("a", "1").revision
     with FaultProxy(server.endpoint) as proxy:
-        source = connect([proxy.endpoint], timeout=0.5)
+        source = connect([proxy.endpoint])
         with source.make_mirror(destination, start_revision=start) as mirror:
             mirror.sync(timeout=SOON)
             proxy.refuse()

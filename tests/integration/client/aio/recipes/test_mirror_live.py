@@ -55,8 +55,10 @@ def test_syncing_shows_deletions_and_writes_elsewhere(etcd: Any, direct: Client)
 
 def test_waiting_for_a_condition(etcd: Any, direct: Client) -> None:
     with etcd.mirror("a/", str) as mirror:
-        threading.Timer(0.05, direct.put, ("a/x", "1")).start()
+        writer = threading.Timer(0.05, direct.put, ("a/x", "1"))
+        writer.start()
         assert mirror.wait_for(lambda keys: keys.get("a/x"), timeout=SOON) == "1"
+        writer.join()  # the event may arrive before the response to the put
         with pytest.raises(WaitTimedOut, match="a/"):
             mirror.wait_for(lambda keys: "a/y" in keys, timeout=0.01)
 
@@ -156,7 +158,7 @@ def test_a_hung_member_does_not_block_readers(
     connect: Callable[..., Any],
     paused: Callable[[LocalMember], AbstractContextManager[None]],
 ) -> None:
-    etcd = connect([own_server.endpoint], timeout=1)
+    etcd = connect([own_server.endpoint])
     etcd.put("a/x", "1")
     with etcd.mirror("a/", str) as mirror:
         with paused(own_server):
@@ -178,8 +180,7 @@ def test_closing_the_client_ends_a_mirror(etcd: Any, direct: Client) -> None:
         mirror.sync()
 
 
-def test_without_etcd_opening_says_so(connect: Callable[..., Any]) -> None:
-    with LocalMember() as member:
-        endpoint = member.endpoint
+def test_without_etcd_opening_says_so(connect: Callable[..., Any], proxy: FaultProxy) -> None:
+    proxy.refuse()
     with pytest.raises(NotSent):
-        connect([endpoint], timeout=0.3).mirror("a/").open()
+        connect([proxy.endpoint], timeout=0.3).mirror("a/").open()

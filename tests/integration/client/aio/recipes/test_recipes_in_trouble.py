@@ -149,11 +149,11 @@ def test_the_client_may_be_closed_in_a_callback(server: LocalMember, direct: Cli
     before = set(direct.leases.list())
     client.lock("door", ttl=60).open()
     mirror = client.mirror("a/").open()
-    mirror.add_callback(lambda _: (client.close(), closed.set()))
+    mirror.add_callback(lambda _: (client.close(timeout=SOON), closed.set()))
     direct.put("a/x", "1")
     assert closed.wait(SOON)
     client.close()
-    assert set(direct.leases.list()) == before
+    assert set(direct.leases.list()) <= before, "earlier leases may have expired"
 
 
 async def test_what_ends_at_once_is_not_kept(server: LocalMember) -> None:
@@ -190,15 +190,19 @@ def test_a_worker_that_cannot_reach_etcd_says_so(
             jobs.take(ttl=5).open()
 
 
-def test_a_worker_waits_through_an_outage_that_ends_its_lease(own_server: LocalMember) -> None:
-    with Client(own_server.endpoint, timeout=0.5) as etcd, ThreadPoolExecutor(1) as pool:
-        job = etcd.queue("jobs").take(ttl=1, timeout=SOON)
+def test_a_worker_waits_through_an_outage_that_ends_its_lease(
+    own_server: LocalMember, set_timeout: Any
+) -> None:
+    with Client(own_server.endpoint) as etcd, ThreadPoolExecutor(1) as pool:
+        job = etcd.queue("jobs").take(ttl=4, timeout=SOON)
         taking = pool.submit(job.open)
         assert wait_until(lambda: job._claim.lease is not None, SOON)
         lease = job._claim.lease
         assert lease is not None
+        set_timeout(etcd, 0.5)
         own_server.kill()
         assert wait_until(lease.lost.is_set, SOON)
+        set_timeout(etcd, SOON)
         own_server.start()
         with Client(own_server.endpoint, timeout=SOON) as direct:
             direct.queue("jobs").put("x")
@@ -231,7 +235,7 @@ def test_a_worker_outlives_its_lease_while_it_waits(etcd: Any, direct: Client) -
 def test_a_job_is_given_back_after_an_outage(
     proxy: FaultProxy, direct: Client, connect: Callable[..., Any]
 ) -> None:
-    etcd = connect([proxy.endpoint], timeout=0.5, reconnect_backoff_max=0.2)
+    etcd = connect([proxy.endpoint], reconnect_backoff_max=0.2)
     direct.queue("jobs").put("x")
     with etcd.lease(ttl=60) as lease:
         job = etcd.queue("jobs").take(lease=lease)

@@ -183,15 +183,16 @@ def test_who_publishes_is_told_which_trials_end(etcd: Any) -> None:
 
 
 def test_starting_while_etcd_is_down(
-    own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path
+    own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path, set_timeout: Any
 ) -> None:
     """apolloconfig/apollo#5208: a fresh container could not start during an outage."""
-    etcd = connect([own_server.endpoint], timeout=0.5)
+    etcd = connect([own_server.endpoint])
     copy = tmp_path / "copy.json"
     with Client([own_server.endpoint]) as other:
         other.releases("billing").publish({"db": {"size": 7}})
     with etcd.settings("billing", Settings, copy=copy):
         assert copy.exists()
+    set_timeout(etcd, 0.5)
     own_server.kill()
     shipped = {"db": {"size": 1}, "name": "shipped"}
     with (
@@ -202,6 +203,7 @@ def test_starting_while_etcd_is_down(
         assert (fresh.source, fresh.current) == ("defaults", Settings(Db(1), "shipped"))
         with pytest.raises(NotSent):
             etcd.settings("billing", dict[str, int], defaults=shipped).open()
+        set_timeout(etcd, SOON)
         own_server.start()
         for settings in (copied, fresh):
             assert wait_until(lambda settings=settings: settings.source == "etcd", SOON)
@@ -211,7 +213,7 @@ def test_starting_while_etcd_is_down(
 def test_a_copy_of_another_environment_is_not_used(
     own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path, logged: Any
 ) -> None:
-    etcd = connect([own_server.endpoint], timeout=0.5)
+    etcd = connect([own_server.endpoint])
     copy = tmp_path / "copy.json"
     with Client([own_server.endpoint]) as other:
         other.releases("billing").publish({"db": "test-db"})
@@ -231,14 +233,19 @@ def test_a_copy_of_another_environment_is_not_used(
 
 
 def test_a_copy_is_used_when_more_is_inherited_than_before(
-    own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path, logged: Any
+    own_server: LocalMember,
+    connect: Callable[..., Any],
+    tmp_path: Path,
+    logged: Any,
+    set_timeout: Any,
 ) -> None:
-    etcd = connect([own_server.endpoint], timeout=0.5)
+    etcd = connect([own_server.endpoint])
     copy = tmp_path / "copy.json"
     with Client([own_server.endpoint]) as other:
         other.releases("billing", env="prod").publish({"db": "prod-db"})
     with etcd.settings("billing", env="prod", copy=copy):
         pass
+    set_timeout(etcd, 0.5)
     own_server.kill()
     with etcd.settings("billing", env="prod", inherits=["common"], copy=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")

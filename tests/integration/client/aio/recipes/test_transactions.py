@@ -126,9 +126,11 @@ def test_endless_conflicts_end_in_time(
     etcd: Any, direct: Client, work: Callable[[Any], Any]
 ) -> None:
     def interrupted(tx: Any) -> None:
-        tx.put("k", tx.get("k") or b"1")
+        tx.get("k")
+        tx.put("k", "1")
         direct.put("k", "2")
 
+    etcd.put("k", "2")  # also connects, which may take longer than the timeout below
     in_time = "nothing was written|Deadline Exceeded"  # the latter if a call was under way
     with pytest.raises((WaitTimedOut, TimedOut), match=in_time):
         etcd.transact(work(interrupted), timeout=0.2)

@@ -1,0 +1,21 @@
+"""Fixtures for the tests of locks, elections and recipes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+
+@pytest.fixture
+def set_timeout() -> Callable[[Any, float], None]:
+    """Return a function that changes a client's default timeout for its subsequent calls.
+
+    A short timeout makes calls fail quickly in an outage, but must not apply to the setup steps.
+    """
+
+    def change(client: Any, seconds: float) -> None:
+        getattr(client, "_inner", client)._call.timeout_seconds = seconds
+
+    return change
