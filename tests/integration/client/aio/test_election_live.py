@@ -33,7 +33,9 @@ from etcd_pinwheel import (
     WaitTimedOut,
     put,
 )
+from etcd_pinwheel.client.clock import clock_that_counts_sleep
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -214,6 +216,7 @@ def test_leadership_is_lost_with_the_key(etcd: Any, direct: Client) -> None:
             leadership.lost.check()
         with pytest.raises(ClaimLost):
             leadership.proclaim("b")
+        assert wait_until(lambda: bool(told), SOON)
         assert told == [LossReason.DELETED]
     assert direct.count("job/", prefix=True) == 0
 
@@ -229,13 +232,20 @@ def test_leadership_is_lost_before_another_candidate_leads(
     proxy: FaultProxy, connect: Connect, direct: Client, beside: Any
 ) -> None:
     """microsoft/etcd3#110: the loss was not detected on a half-open connection."""
+
+    def take_over() -> tuple[int, float]:
+        with direct.election("job").campaign("b", ttl=TTL, timeout=SOON) as next_one:
+            return next_one.fence, clock_that_counts_sleep()
+
     with connect([proxy.endpoint]).election("job").campaign("a", ttl=4) as leadership:
         proxy.stall()
+        successor = beside(take_over)
         assert leadership.lost.wait(SOON)
         assert leadership.lost.reason is LossReason.UNANSWERED
-        assert direct.get(leadership.key) is not None, "lost here before the key is deleted"
-        with direct.election("job").campaign("b", ttl=TTL, timeout=SOON) as next_one:
-            assert next_one.fence > leadership.fence
+        fence, elected_at = successor.result(SOON)
+        assert fence > leadership.fence
+        # Compare with the deadline, because this thread may wake up long after it.
+        assert leadership._lease._renewal.deadline <= elected_at
         proxy.heal()
 
 
@@ -269,13 +279,14 @@ def test_nobody_there(connect: Connect) -> None:
 
 
 def test_leaving_the_block_during_an_outage_raises_nothing(
-    proxy: FaultProxy, connect: Connect
+    proxy: FaultProxy, connect: Connect, set_timeout: Any
 ) -> None:
     """The key is deleted when its lease expires."""
-    client = connect([proxy.endpoint], timeout=0.5)
+    client = connect([proxy.endpoint])
 
     def lead() -> None:
         with client.election("job").campaign("a", ttl=TTL):
+            set_timeout(client, 0.5)
             proxy.refuse()
             raise KeyError("the block's own")
 
@@ -284,15 +295,18 @@ def test_leaving_the_block_during_an_outage_raises_nothing(
 
 
 def test_leaving_the_block_raises_if_the_lease_lives_on(
-    proxy: FaultProxy, connect: Connect
+    proxy: FaultProxy, connect: Connect, set_timeout: Any
 ) -> None:
     """Because the key stays until it can be deleted."""
-    client = connect([proxy.endpoint], timeout=0.5)
+    client = connect([proxy.endpoint])
     lease = client.lease(ttl=TTL)
     lease.open()
     leadership = client.election("job").campaign("a", lease=getattr(lease, "_inner", lease))
-    with pytest.raises(CallError), leadership:
-        proxy.refuse()
+    leadership.open()
+    set_timeout(client, 0.5)
+    proxy.refuse()
+    with pytest.raises(CallError):
+        leadership.__exit__(None, None, None)
     proxy.heal()
     leadership.resign(timeout=SOON)
     assert client.count("job/", prefix=True, timeout=SOON) == 0
