@@ -75,24 +75,34 @@ def test_other_services_with_the_same_beginning_are_not_shown(etcd: Any) -> None
         assert WEB not in users
 
 
-def test_it_comes_back_after_its_lease_was_lost(etcd: Any, direct: Client) -> None:
+def test_it_comes_back_after_its_lease_was_lost(
+    etcd: Any, direct: Client, proxy: FaultProxy, connect: Callable[..., Any]
+) -> None:
     """go-kratos/kratos#3883, zeromicro/go-zero#4201, gogf/gf#3167, smallnest/rpcx#420."""
-    with etcd.services("web") as web, etcd.register("web", WEB, drain=0):
+    registrar = connect([proxy.endpoint])
+    with etcd.services("web") as web, registrar.register("web", WEB, drain=0):
         for _ in range(2):
             becomes(web, {WEB: False})
+            proxy.stall()  # or it may come back before this thread sees it stale
             for lease in direct.leases.list():
                 with suppress(LeaseNotFound):  # a former one may end by itself
                     direct.leases.revoke(lease)
             becomes(web, {WEB: True})
+            proxy.heal()
         becomes(web, {WEB: False})
 
 
-def test_it_comes_back_after_somebody_deleted_its_key(etcd: Any, direct: Client) -> None:
+def test_it_comes_back_after_somebody_deleted_its_key(
+    etcd: Any, direct: Client, proxy: FaultProxy, connect: Callable[..., Any]
+) -> None:
     """zeromicro/go-zero#4960."""
-    with etcd.services("web") as web, etcd.register("web", WEB, drain=0):
+    registrar = connect([proxy.endpoint])
+    with etcd.services("web") as web, registrar.register("web", WEB, drain=0):
         becomes(web, {WEB: False})
+        proxy.stall()  # or it may come back before this thread sees it stale
         direct.delete("services/", prefix=True)
         becomes(web, {WEB: True})
+        proxy.heal()
         becomes(web, {WEB: False})
 
 
@@ -151,7 +161,7 @@ def test_closing_the_client_takes_leave(
     etcd.register("web", WEB).open()
     with direct.services("web") as web:
         becomes(web, {WEB: False})
-        etcd.close()
+        etcd.close(timeout=SOON)
         becomes(web, {})
 
 
@@ -219,7 +229,8 @@ def test_picks_follow_the_weights(etcd: Any) -> None:
         etcd.services("web") as web,
     ):
         web.sync()
-        picks = [web.pick().host for _ in range(4000)]
+        pick = getattr(web, "_inner", web).pick  # avoids a thread switch per pick
+        picks = [pick().host for _ in range(4000)]
         assert 2800 < picks.count("10.0.0.1") < 3200, "3000 are expected, give or take 27"
         others = {web.pick(other_than=["10.0.0.1:80"]).host for _ in range(50)}
         assert others == {"10.0.0.2"}
@@ -232,7 +243,8 @@ def test_a_fraction_of_another_program_is_a_fraction_of_the_picks(etcd: Any) -> 
         value = {"Op": 0, "Addr": "10.0.0.1:80", "Metadata": {"weight": weight}}
         etcd.put(f"services/web/{name}", json.dumps(value))
     with etcd.services("web") as web:
-        picks = [web.pick().id for _ in range(5000)]
+        pick = getattr(web, "_inner", web).pick  # avoids a thread switch per pick
+        picks = [pick().id for _ in range(5000)]
         assert 850 < picks.count("half") < 1150, "1000 are expected, give or take 28"
 
 
@@ -264,13 +276,14 @@ def test_an_instance_without_weight_gets_no_calls_at_once(etcd: Any, layout: Lay
 
 
 def test_it_starts_without_etcd_and_registers_later(
-    own_server: LocalMember, connect: Callable[..., Any]
+    own_server: LocalMember, connect: Callable[..., Any], set_timeout: Any
 ) -> None:
     own_server.kill()
     etcd = connect([own_server.endpoint], timeout=0.3)
     with etcd.register("web", WEB, drain=0) as me:
         assert not me.registered
         assert wait_until(lambda: "connect" in me.trouble.lower())
+        set_timeout(etcd, SOON)
         own_server.start()
         assert wait_until(lambda: me.registered, SOON)
         assert me.trouble == ""
