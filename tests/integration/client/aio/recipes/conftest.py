@@ -1,7 +1,8 @@
-"""Two servers, for mirrors from one into the other."""
+"""Fixtures for the recipe tests: a second server for mirrors, and a fixed date."""
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -34,3 +35,10 @@ def copy(other_server: LocalMember) -> Iterator[Client]:
 def destination(other_server: LocalMember, connect: Callable[..., Any]) -> Any:
     """The client that a mirror writes with."""
     return connect([other_server.endpoint])
+
+
+@pytest.fixture
+def same_day() -> None:
+    """Wait for local midnight if it is near, because ``once`` starts a new period then."""
+    while time.strftime("%H:%M") == "23:59":
+        time.sleep(0.5)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 import sys
 import textwrap
+import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
@@ -35,6 +36,7 @@ def test_one_of_three_machines_does_it(
     direct: Client,
     work: Callable[[Any], Any],
     beside: Any,
+    same_day: None,
 ) -> None:
     machines = [connect([server.endpoint]) for _ in range(3)]
     done_by: list[str] = []
@@ -99,17 +101,23 @@ def test_work_that_lost_its_turn_begins_again(
 
 
 def test_work_that_ends_while_etcd_is_away_is_not_repeated(
-    own_server: LocalMember, connect: Callable[..., Any], work: Callable[[Any], Any], beside: Any
+    own_server: LocalMember,
+    connect: Callable[..., Any],
+    work: Callable[[Any], Any],
+    beside: Any,
+    same_day: None,
 ) -> None:
     etcd, other = (connect([own_server.endpoint], timeout=1) for _ in range(2))
     done: list[str] = []
+    killed = threading.Event()
 
     def report(leadership: Any) -> None:
         done.append("once")
         own_server.kill()
+        killed.set()
 
     first = beside(etcd.once, "report", work(report))
-    assert wait_until(lambda: not own_server.is_alive, SOON)
+    assert killed.wait(SOON)
     second = beside(other.once, "report", work(report))
     own_server.start()
     assert (first.result(SOON), second.result(SOON)) == (True, False)

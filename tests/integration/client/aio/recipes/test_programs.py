@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -22,6 +23,8 @@ pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 PROGRAMS = EXAMPLES / "recipes"
 SOON = 30.0
+DRAIN = 1.0
+"""The default ``drain`` of a registration, in seconds."""
 
 SAID = {
     "changing_settings.py": "hello\ngood morning\n",
@@ -72,7 +75,7 @@ def test_a_program_says_what_it_should(example: str, start: Any) -> None:
     assert process.returncode == 0
 
 
-def test_the_second_cron_job_does_nothing(start: Any) -> None:
+def test_the_second_cron_job_does_nothing(start: Any, same_day: None) -> None:
     for expected in ("the report is written here\n", "another machine has done it\n"):
         assert start("cron_job.py").communicate(timeout=SOON)[0] == expected
 
@@ -97,9 +100,11 @@ def test_a_web_service_registers_itself(start: Any, direct: Client, free_port: i
                 return answer.read().decode()
 
         assert wait_until(lambda: _answers(greeting), SOON)
+        signaled_at = time.monotonic()
         served.send_signal(signal.SIGTERM)
         greeters.wait_for(lambda present: not present, timeout=SOON)
-        assert served.poll() is None, "callers have time to notice"
+        is_serving = served.poll() is None
+        assert is_serving or time.monotonic() - signaled_at >= DRAIN, "callers have time to notice"
         assert served.wait(SOON) in (0, -signal.SIGTERM)
 
 
@@ -117,6 +122,7 @@ def test_workers_of_gunicorn_are_one_instance(start: Any, direct: Client, free_p
     with direct.services("greeter") as greeters:
         served = start("-m", "gunicorn", "--bind", address, application, ADDRESS=address)
         assert wait_until(lambda: direct.count("services/greeter/", prefix=True) == 2, SOON)
+        greeters.sync(timeout=SOON)
         assert [each.address for each in greeters.instances] == [address]
         served.send_signal(signal.SIGTERM)
         greeters.wait_for(lambda present: not present, timeout=SOON)
