@@ -21,6 +21,7 @@ from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.extras import install
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.servers import QUICK
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
@@ -47,6 +48,10 @@ def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRe
         etcd = connect(urls, **options, timeout=SOON)
         while any(value(registry, "endpoints", endpoint=url, state="ready") < 1 for url in urls):
             etcd.get("k")
+        # Make it the doomed member's turn: then both reads have begun when one of them is done.
+        calls = etcd.endpoints[other.client_url].calls
+        while etcd.endpoints[other.client_url].calls == calls:
+            etcd.get("k")
         exporter.clear()
         doomed.pause()
         with ThreadPoolExecutor(2) as threads:
@@ -72,6 +77,7 @@ def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRe
         retries = value(registry, "retries_total", rpc="Range", code="UNAVAILABLE")
         assert retries == len(failed)
         trace_id = f"{survivor.context.trace_id:032x}"
+        assert wait_until(lambda: trace_id in other.output, SOON)
         lines = [json.loads(line) for line in other.output.splitlines() if trace_id in line]
         assert [line["response type"] for line in lines] == ["/etcdserverpb.KV/Range"]
 
@@ -105,10 +111,10 @@ def test_a_lost_lock_is_counted(
     etcd = connect([server.endpoint], metrics=registry)
     with etcd.lock("door", ttl=30) as lock, etcd.lock("gate", ttl=30):
         assert value(registry, "leases") == 2
-        assert value(registry, "streams", rpc="LeaseKeepAlive") == 1
+        assert wait_until(lambda: value(registry, "streams", rpc="LeaseKeepAlive") == 1, SOON)
         etcd.delete(lock.key)
         assert lock.lost.wait(SOON)
-    assert value(registry, "locks_lost_total", reason="deleted") == 1
+    assert wait_until(lambda: value(registry, "locks_lost_total", reason="deleted") == 1, SOON)
     assert value(registry, "leases_lost_total", reason="deleted") == 0
     assert value(registry, "leases") == 0
     etcd.close()
@@ -121,10 +127,10 @@ def test_a_lease_that_another_client_revokes_is_lost(
     server: LocalMember, connect: Connect, registry: CollectorRegistry
 ) -> None:
     etcd, other = connect([server.endpoint], metrics=registry), connect([server.endpoint])
-    with etcd.lease(ttl=2) as lease:
+    with etcd.lease(ttl=6) as lease:  # the first renewal, after 2 s, detects the loss
         other.leases.revoke(lease.id)
         assert lease.lost.wait(SOON)
-    assert value(registry, "leases_lost_total", reason="expired") == 1
+    assert wait_until(lambda: value(registry, "leases_lost_total", reason="expired") == 1, SOON)
 
 
 WITHOUT = """
