@@ -28,6 +28,7 @@ DEFAULT_SIZE: Final = 3
 LEADER_SECONDS: Final = 20.0
 CHANGE_SECONDS: Final = 60.0
 REMOVED_SECONDS: Final = 5.0
+_CATCH_UP_SECONDS: Final = 5.0
 _PATIENCE_SECONDS: Final = 0.5
 """Timeout of one status request, because some members may be paused."""
 _POLL_SECONDS: Final = 0.02
@@ -321,9 +322,22 @@ class LocalCluster(Startable):
             name, program, (*self.flags, *flags), ports, url, f"{cluster},{name}={url}", "existing"
         )
         self.members.append(member)
+        if program is not None:  # A joining etcd exits if the member that it asks is behind.
+            self._wait_until_applied()
         if start:
             member.start()
         return member
+
+    def _wait_until_applied(self) -> None:
+        """Wait briefly for all members to apply the committed entries. Some may be partitioned."""
+        deadline = time.monotonic() + _CATCH_UP_SECONDS
+        statuses = self.statuses().values()
+        committed = max((each.commit_index for each in statuses), default=0)
+        while any(each.applied_index < committed for each in statuses):
+            if time.monotonic() > deadline:
+                return
+            time.sleep(_POLL_SECONDS)
+            statuses = self.statuses().values()
 
     def _make(
         self,

@@ -4,19 +4,13 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-from etcd_pinwheel import Client, LearnerCannotServe, Refused
+from etcd_pinwheel import LearnerCannotServe, Refused
 from tests.support.contract import TRANSIENT, eventually
 
 
 @pytest.fixture
 def learner(cluster):
-    voters = cluster.endpoints
-    member = cluster.add_learner(start=False)
-    # A joining etcd exits if the voter that it asks has not applied the addition yet.
-    for endpoint in voters:
-        with Client([endpoint]) as voter:
-            eventually(lambda: len(voter.members.list(serializable=True)) == len(cluster))
-    member.start()
+    member = cluster.add_learner()
     yield member
     member.kill()  # Otherwise remove() waits several seconds for it to exit.
     cluster.remove(member)
