@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 
 import pytest
 
-from etcd_pinwheel import Client
+from etcd_pinwheel import Client, LeaseNotFound
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.real_etcds import ETCD
 
@@ -60,9 +60,13 @@ def server(
     members: Callable[[str], LocalMember],
     sweepers: Callable[[LocalMember], Client],
 ) -> LocalMember:
-    """A member that several tests use one after the other, emptied for each."""
+    """A shared member, without the keys and leases of earlier tests."""
     member = members(make)
-    sweepers(member).delete("", prefix=True)
+    sweeper = sweepers(member)
+    for lease_id in sweeper.leases.list():
+        with suppress(LeaseNotFound):
+            sweeper.leases.revoke(lease_id)
+    sweeper.delete("", prefix=True)
     return member
 
 
