@@ -9,15 +9,15 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from benchmarks.real_etcd import BUILT
-from etcd_pinwheel import Client
+from etcd_pinwheel import Client, OutcomeUnknown
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
-from tests.support.consistency.workload import Workload
-from tests.support.faults.staging import eventually
+from tests.support.consistency.workload import TIMEOUT_SECONDS, Workload
 from tests.support.faults.torn_wal import tear
 from tests.support.mixed_clusters import assert_alike, let_lead
 from tests.support.real_etcds import ETCD, release
@@ -37,7 +37,7 @@ class Scene:
         self.cluster = cluster
         self.rng = rng
         self.compacted = 0
-        """The highest compacted revision."""
+        """The highest revision that may have been compacted."""
 
     @property
     def leader(self) -> AnyMember:
@@ -153,12 +153,14 @@ def change_the_members(scene: Scene) -> None:
 def compact_under_partitions(scene: Scene) -> None:
     follower = scene.follower
     scene.cluster.isolate(follower)
-    with Client([scene.leader.endpoint]) as client:
+    leader = scene.cluster.wait_for_leader(other_than=follower)
+    with Client([leader.endpoint], timeout=TIMEOUT_SECONDS) as client:
         for _ in range(5):
             scene.run_for(0.4)
             revision = max(client.range("compacted").revision - 50, 1)
             if revision > scene.compacted:  # on a slow machine there may be few new revisions
-                client.compact(revision)
+                with suppress(OutcomeUnknown):  # if either of the two stalls, there is an election
+                    client.compact(revision)
                 scene.compacted = revision
     scene.cluster.heal()
     scene.run_for(CALM_SECONDS)
@@ -195,13 +197,10 @@ def run_with_fault(fault: str, binaries: Sequence[Path | None], leader: int | No
             scene = Scene(cluster, random.Random(seed))
             scene.run_for(CALM_SECONDS)
             inject(scene)
-            # A busy machine completes fewer operations in the same time
-            eventually(lambda: workload.known > 50, "50 done")
+            workload.wait_for_enough_operations()
         timeline = workload.check(scene.compacted)
         assert_alike(cluster)
-    known = workload.known
-    print(f"{known} of {len(workload.operations)} known, up to revision {timeline.last}")
-    assert known > 50, "too few operations for a meaningful test"
+    print(f"{workload.known} of {len(workload.operations)} known, up to revision {timeline.last}")
 
 
 @pytest.mark.parametrize("fault", FAULTS)

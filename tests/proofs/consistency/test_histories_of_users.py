@@ -13,8 +13,9 @@ from collections.abc import Callable
 import pytest
 
 from etcd_pinwheel import Client, EtcdError
-from tests.support.consistency.workload import CALL_SECONDS, PREFIX, Workload
+from tests.support.consistency.workload import CALL_SECONDS, PREFIX, TIMEOUT_SECONDS, Workload
 from tests.support.secured.etcds import ROOT, Secured, secured
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -61,7 +62,10 @@ def test_histories_under_changes_of_users(
     print(f"seed {seed}")
     fast = ("--heartbeat-interval=50", "--election-timeout=500")
     with secured(*fast, size=3, partitions=True, make="ours") as cluster:
-        with Client(cluster.endpoints, username="root", password=ROOT.split(":", 1)[1]) as root:
+        name, password = ROOT.split(":", 1)
+        with Client(
+            cluster.endpoints, username=name, password=password, timeout=TIMEOUT_SECONDS
+        ) as root:
             root.auth.add_role("history")
             root.auth.grant_permission("history", PREFIX, prefix=True)
             root.auth.add_user(USER["username"], USER["password"])
@@ -71,13 +75,15 @@ def test_histories_under_changes_of_users(
         workload = Workload(cluster.endpoints, seed=seed, **USER)
         with workload:
             changing.start()
-            inject(cluster, enough.wait)
-            enough.set()
-            changing.join()
+            try:
+                inject(cluster, enough.wait)
+                workload.wait_for_enough_operations()
+                assert wait_until(lambda: len(changes) > 10, TIMEOUT_SECONDS)
+            finally:
+                enough.set()
+                changing.join()
         timeline = workload.check()
     known = workload.known
     print(
         f"{known} of {len(workload.operations)} known, {len(changes)} changes, to {timeline.last}"
     )
-    assert known > 50
-    assert len(changes) > 10

@@ -15,7 +15,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from tests.support.consistency.workload import Workload
-from tests.support.faults.staging import POLICIES, eventually, new_cluster
+from tests.support.faults.staging import POLICIES, new_cluster
 
 pytestmark = pytest.mark.process
 
@@ -63,9 +63,6 @@ def test_members_fail_one_after_the_other(faults: str, policy: str) -> None:
                 fail = FAULTS[faults][number % len(FAULTS[faults])]
                 fail(cluster, member)
             cluster.wait_for_leader()
-            # A busy machine completes fewer operations in the same time
-            eventually(lambda: workload.known > 50, "50 done")
+            workload.wait_for_enough_operations()
         timeline = workload.check()
-    known = workload.known
-    print(f"{known} of {len(workload.operations)} known, up to revision {timeline.last}")
-    assert known > 50, "too few operations for a meaningful test"
+    print(f"{workload.known} of {len(workload.operations)} known, up to revision {timeline.last}")

@@ -27,6 +27,7 @@ from etcd_pinwheel import KeyValue as ClientKeyValue
 from etcd_pinwheel import delete as delete_op
 from etcd_pinwheel import get as get_op
 from etcd_pinwheel import put as put_op
+from tests.support.waiting import wait_until
 
 from .history import CompactedHistory, Operation, Timeline, WatchedRevision, explain
 from .model import Change, Delete, Get, Outcome, Put, Read, Request, State, Step, Stored, Txn
@@ -37,6 +38,8 @@ KEYS: Final = [PREFIX + b"%d" % number for number in range(6)]
 CALL_SECONDS: Final = 1.0
 PAUSE_SECONDS: Final = 0.02
 TIMEOUT_SECONDS: Final = 30.0
+MIN_KNOWN: Final = 50
+"""A meaningful history has more operations with a known outcome than this."""
 
 
 class Workload:
@@ -53,7 +56,9 @@ class Workload:
         self._login = login
         self._stopping = threading.Event()
         self._failures: list[BaseException] = []
-        self.first = _empty(self._endpoints, login)
+        self._end = 0
+        """The revision of the last key. A write that timed out may still be applied after it."""
+        self.first = _start_revision(self._endpoints, login)
         bound = [[endpoint] for endpoint in endpoints]
         groups = [*bound, self._endpoints, self._endpoints]
         names = [*(f"to {each[0]}" for each in bound), "to all", "to all as well"]
@@ -80,14 +85,13 @@ class Workload:
     def __exit__(self, *_: object) -> None:
         """Stop the load; the cluster must work again. The watches end at the last revision."""
         self._stopping.set()
-        end = 0
         try:
             for thread in self._working:
                 thread.join()  # otherwise its last call might be applied after the last key
-            end = self._write_last_key()
+            self._end = self._write_last_key()
         finally:
             for watcher in self._watchers:
-                watcher.end_at(end)
+                watcher.end_at(self._end)
             for thread in self._watching:
                 thread.join()
         if self._failures:
@@ -102,6 +106,11 @@ class Workload:
     def known(self) -> int:
         """The number of operations whose outcome is known."""
         return sum(operation.is_known for operation in self.operations)
+
+    def wait_for_enough_operations(self) -> None:
+        """Keep the load running until the history is meaningful; a busy machine takes longer."""
+        is_enough = wait_until(lambda: self.known > MIN_KNOWN, TIMEOUT_SECONDS)
+        assert is_enough, f"too few operations for a meaningful test: {self.known}"
 
     def check(self, compacted: int = 0) -> Timeline:
         """Raise ``Violation`` unless one store could have given all answers.
@@ -119,7 +128,7 @@ class Workload:
             check_watch(watcher.name, watcher.received, timeline, self.first + 1, compacted)
             last = watcher.received[-1]
             assert isinstance(last, WatchedRevision), f"{watcher.name} received nothing at the end"
-            assert last.revision == timeline.last, f"{watcher.name} ended early"
+            assert last.revision >= self._end, f"{watcher.name} ended early"
         return timeline
 
     def _write_last_key(self) -> int:
@@ -211,11 +220,16 @@ class _Worker:
                 self._modified[request.key] = revision
 
 
-def _empty(endpoints: list[str], login: Mapping[str, Any]) -> int:
-    """Delete all keys; return the revision of that."""
+def _start_revision(endpoints: list[str], login: Mapping[str, Any]) -> int:
+    """Return the revision of a new cluster.
+
+    This writes nothing: an election could fail the write, and a lagging member would serve
+    serializable reads from before it.
+    """
     with Client(endpoints, timeout=TIMEOUT_SECONDS, **login) as client:
-        client.put(PREFIX, "")
-        return client.delete(PREFIX, prefix=True).revision
+        found = client.get_prefix(PREFIX)
+    assert not found.kvs, "the workload needs a new cluster"
+    return found.revision
 
 
 def _ask(client: Client, request: Request) -> tuple[int, Outcome]:
