@@ -27,7 +27,7 @@ def queue(etcd: Client) -> None:
     """Do a job, and say so."""
     with etcd.queue("jobs").take(ttl=5, worker=ME, timeout=5) as job:
         effect = put(f"effects/{job.id}/{job.fence}", ME)
-        etcd.txn().when(job.condition).then(effect).commit(timeout=5, retry="exactly_once")
+        etcd.txn().when(job.condition).then(effect).commit(timeout=30, retry="exactly_once")
 
 
 def main() -> None:

@@ -6,6 +6,7 @@ Workers are processes, members too. Both are killed, members are also paused. Ea
 from __future__ import annotations
 
 import random
+import re
 import subprocess
 import sys
 import threading
@@ -14,6 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from urllib.request import urlopen
 
 import pytest
 
@@ -122,7 +124,7 @@ def in_parallel(work: Callable[[], None], count: int) -> Iterator[None]:
 
 def history(etcd: Client, prefix: str) -> list[WatchEvent]:
     """Return all changes of the keys with a prefix."""
-    until = etcd.put("end", "").revision
+    until = etcd.put("end", "", retry="at_least_once").revision
     events = []
     with etcd.watch("", prefix=True, start_revision=1) as watch:
         for event in watch:
@@ -131,6 +133,17 @@ def history(etcd: Client, prefix: str) -> list[WatchEvent]:
             if event.key.startswith(prefix.encode()):
                 events.append(event)
     return events
+
+
+def count_watchers(cluster: LocalCluster) -> int:
+    """Return the number of watchers on all members."""
+    total = 0
+    for member in cluster:
+        with urlopen(f"{member.client_url}/metrics", timeout=SOON) as page:
+            metrics = page.read().decode()
+        (count,) = re.findall(r"^etcd_debugging_mvcc_watcher_total (\d+)", metrics, re.MULTILINE)
+        total += int(count)
+    return total
 
 
 @each_seed
@@ -189,7 +202,7 @@ def test_no_job_is_lost_or_done_twice(cluster: LocalCluster, etcd: Client, seed:
 def test_transfers_keep_the_sum(cluster: LocalCluster, etcd: Client, seed: int) -> None:
     accounts = [f"accounts/{number}" for number in range(4)]
     for name in accounts:
-        etcd.put(name, "100")
+        etcd.put(name, "100", retry="exactly_once")
     rng, moved = random.Random(seed), []
 
     def transfer() -> None:
@@ -243,6 +256,7 @@ def test_a_barrier_opens_once_for_all(cluster: LocalCluster, etcd: Client, seed:
     ]
     for thread in threads:
         thread.start()
+    assert wait_until(lambda: count_watchers(cluster) >= 5, SOON), "all have seen it closed"
     faults(cluster, seed, count=2)
     assert passed == [], "nobody has released it"
     barrier.release()
@@ -276,6 +290,12 @@ def test_views_are_never_empty(cluster: LocalCluster, etcd: Client, seed: int) -
 
 
 def test_the_checks_can_fail() -> None:
-    with pytest.raises(AssertionError), in_parallel(lambda: 1 // 0, 1):
-        pass
+    has_begun = threading.Event()
+
+    def fail() -> None:
+        has_begun.set()
+        raise ZeroDivisionError
+
+    with pytest.raises(AssertionError), in_parallel(fail, 1):
+        has_begun.wait(SOON)
     assert issubclass(EtcdError, Exception)
