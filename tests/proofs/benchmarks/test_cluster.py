@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -10,11 +11,15 @@ import pytest
 from benchmarks import report
 from benchmarks.cluster import __main__ as cluster
 from benchmarks.cluster.run import GROWTH
+from etcd_pinwheel.server_stub.local import LocalCluster
 
 
 @pytest.mark.process
 def test_a_tiny_run_measures_every_row(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(report, "RESULTS", tmp_path)
+    # An election fails the requests in flight, so a stalled member must not cause one
+    stable = partial(LocalCluster, "--election-timeout=5000")
+    monkeypatch.setattr("benchmarks.cluster.sides.LocalCluster", stable)
     code = cluster.main(["--quick", "--rounds", "1", "--seconds", "0.05", "--sizes", "1000"])
     (written,) = tmp_path.glob("cluster-*.json")
     samples = json.loads(written.read_text())["samples"]
