@@ -27,7 +27,7 @@ def test_servers_that_do_not_serve_are_ended(
     java.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setattr(servers, "START_SECONDS", 0.0)
-    before = psutil.Process().children()
+    before = set(psutil.Process().children())  # those of earlier tests may exit meanwhile
     with pytest.raises(TimeoutError, match="does not serve"), servers.zookeeper(1):
         pass
-    assert psutil.Process().children() == before
+    assert set(psutil.Process().children()) <= before
