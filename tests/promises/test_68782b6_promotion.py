@@ -22,7 +22,7 @@ def test_a_promotion_and_a_write_survive_sigkill(tmp_path: Path) -> None:
     with running_cluster(data, processes=True) as cluster, root_client(voters(cluster)) as etcd:
         (learner,) = [member for member in etcd.members.list() if member.learner]
         eventually(lambda: etcd.members.promote(learner.id))
-        revision = etcd.put("last", "write").revision
+        revision = etcd.put("last", "write", retry="at_least_once").revision
         keys = all_keys(etcd, revision=revision)
     with running_cluster(data, processes=True) as cluster, root_client(voters(cluster)) as etcd:
         assert all_keys(etcd, revision=revision) == keys

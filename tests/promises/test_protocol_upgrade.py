@@ -40,8 +40,8 @@ def test_a_member_that_is_upgraded_alone_says_what_to_do(tmp_path):
     except (LookupError, FileNotFoundError) as error:
         pytest.skip(f"it needs the repository's history: {error}")
     with LocalCluster(*QUICK, binaries=[former] * 3) as cluster:
-        with Client(cluster.endpoints) as etcd:
-            etcd.put("kept", "yes")
+        with Client(cluster.endpoints, timeout=SECONDS) as etcd:
+            etcd.put("kept", "yes", retry="at_least_once")
         with pytest.raises(LocalMemberError, match=f"cannot join the member at .*{ADVICE}"):
             cluster.add_learner(binary=None)
         today = cluster[3]._command
@@ -56,5 +56,5 @@ def test_a_member_that_is_upgraded_alone_says_what_to_do(tmp_path):
         for member in cluster:
             member.kill()
             member._command = today
-        with Client(cluster.start().endpoints) as etcd:
+        with Client(cluster.start().endpoints, timeout=SECONDS) as etcd:
             assert etcd.get("kept").text == "yes"
