@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -17,8 +18,9 @@ CHECKED = Path(__file__).with_name("typing_of_both_faces.py")
 @pytest.mark.timeout(300)
 def test_mypy_sees_the_signatures() -> None:
     """A signature that became Any would leave the file's ``type: ignore`` unused: an error."""
+    no_cache = f"--cache-dir={os.devnull}"  # a concurrent mypy may have locked the shared one
     done = subprocess.run(
-        [sys.executable, "-m", "mypy", "--strict", "--config-file", "", str(CHECKED)],
+        [sys.executable, "-m", "mypy", "--strict", "--config-file", "", no_cache, str(CHECKED)],
         cwd=ROOT,
         env={"MYPYPATH": str(ROOT / "src"), "PATH": "/usr/bin:/bin"},
         capture_output=True,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import json
+import os
 import subprocess
 import sys
 from functools import cache
@@ -147,8 +148,18 @@ def test_type_checkers_accept_the_calls_of_each_release(tmp_path: Path) -> None:
         (tmp_path / f"uses_{release}.py").write_text(typed_program(promised))
     broken = {"Member": {"id": "str", "of": "(name: str) -> Member"}, "get": "(key: int) -> Op"}
     (tmp_path / "broken.py").write_text(typed_program({"etcd_pinwheel": broken}))
+    no_cache = f"--cache-dir={os.devnull}"  # a concurrent mypy may have locked the shared one
     done = subprocess.run(
-        [sys.executable, "-m", "mypy", "--strict", "--config-file", "", *tmp_path.iterdir()],
+        [
+            sys.executable,
+            "-m",
+            "mypy",
+            "--strict",
+            "--config-file",
+            "",
+            no_cache,
+            *tmp_path.iterdir(),
+        ],
         cwd=ROOT,
         env={"MYPYPATH": str(ROOT / "src"), "PATH": "/usr/bin:/bin"},
         capture_output=True,
