@@ -56,10 +56,10 @@ def bench(place, *options, **variables):
 
 
 def wait_for(condition):
-    deadline = time.monotonic() + 60
+    deadline = time.monotonic() + 100
     while not condition():
         assert time.monotonic() < deadline
-        time.sleep(0.05)
+        time.sleep(0.5)  # listing children reads every process, and a hang lasts for seconds
 
 
 def statuses(processes):
