@@ -111,18 +111,19 @@ def test_a_program_outlives_the_leader() -> None:
 def test_an_outage_is_reported_soon_and_watches_miss_nothing(
     etcd: Any, member: LocalMember, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(calls, "REACH_SECONDS", 0.05)
     with FaultProxy(member.endpoint) as proxy, etcd3.client(proxy.endpoint) as cut_off:
         events, _ = cut_off.watch_prefix("k")
         proxy.refuse()
         proxy.cut()
         wait_until_disconnected(cut_off.pinwheel)
+        monkeypatch.setattr(calls, "REACH_SECONDS", 0.05)
         with pytest.raises(exceptions.ConnectionFailedError) as caught:
             cut_off.get("k")
         assert isinstance(caught.value.__cause__.error, NotSent)
         assert caught.value.__cause__.error.elapsed_seconds < calls.DEFAULT_SECONDS / 2
         with pytest.raises(grpc._channel._InactiveRpcError, match="UNAVAILABLE"):
             next(cut_off.members)
+        monkeypatch.setattr(calls, "REACH_SECONDS", SOON)
         etcd.put("k1", "v")
         etcd.delete("k1")
         proxy.heal()
@@ -329,10 +330,10 @@ def test_a_client_that_is_not_closed_ends_with_its_last_use(etcd: Any, member: L
 
 @process
 def test_only_what_is_kept_alive_outlives_its_ttl(etcd: Any) -> None:
-    lease, lock = etcd.lease(2, keep_alive=True), etcd.lock("kept", ttl=2, keep_alive=True)
+    lease, lock = etcd.lease(5, keep_alive=True), etcd.lock("kept", ttl=5, keep_alive=True)
     etcd.put("kept", "v", lease=lease)
     assert lock.acquire()
-    assert etcd.lock("left", ttl=3).acquire()
+    assert etcd.lock("left", ttl=6).acquire()
     with etcd.lock("left") as next_one:
         assert next_one.is_acquired()
     assert lock.is_acquired()

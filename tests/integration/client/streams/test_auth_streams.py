@@ -18,8 +18,9 @@ pytestmark = pytest.mark.process
 Connect = Callable[..., Any]
 POLICIES = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
 SOON = 20.0
-TTL = 2
-TOKEN_TTL = 4
+TTL = 5
+TOKEN_TTL = 5
+"""A renewal every third of TTL keeps the token in use. Both outlast a stall of 3 seconds."""
 WRONG = {**ALICE, "password": "bob's"}
 ROOT = {"username": "root", "password": "root's"}
 

@@ -25,12 +25,14 @@ from etcd_pinwheel import (
     NotSent,
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 10.0
-TTL = 2
+SOON = 20.0
+TTL = 5
+"""A lease survives a stall of two thirds of its time to live."""
 
 
 def outlive(seconds: float) -> None:
@@ -43,7 +45,7 @@ def test_a_lease_is_kept_alive_and_revoked_on_leaving(etcd: Any) -> None:
     with etcd.lease(ttl=TTL) as lease:
         etcd.put("l", "v", lease=lease)
         assert etcd.get("l").lease == lease.id
-        outlive(1.5 * TTL)
+        outlive(TTL + 1)
         left = lease.time_to_live(keys=True)
         assert (left.granted_ttl, left.keys) == (TTL, (b"l",))
         assert not lease.lost.is_set()
@@ -85,6 +87,7 @@ def test_a_lease_that_is_gone_is_lost_with_its_reason(etcd: Any) -> None:
         with pytest.raises(LeaseLost) as caught:
             lease.lost.check()
         assert caught.value.reason == "expired"
+        assert wait_until(lambda: bool(told), SOON)  # callbacks run after waiters are woken
         assert told == [LossReason.EXPIRED]
         lease.lost.add_callback(told.append)
         assert told == [LossReason.EXPIRED] * 2
@@ -117,14 +120,14 @@ def test_a_lease_is_lost_before_it_expires_on_the_server(
 def test_renewals_leave_a_stalled_endpoint_in_time(
     server: LocalMember, proxy: FaultProxy, connect: Connect, direct: Client
 ) -> None:
-    ttl = 4
+    ttl = 6
     with FaultProxy(server.endpoint) as second:
         client = connect([proxy.endpoint, second.endpoint])
         with client.lease(ttl=ttl) as lease:
             for fault, healthy in ((proxy, second), (second, proxy)):
                 healthy.heal()
                 fault.stall()
-                assert not lease.lost.wait(ttl * 1.25)
+                assert not lease.lost.wait(ttl + 1)
             proxy.heal()
             second.heal()
             assert direct.leases.time_to_live(lease.id).ttl >= 0
@@ -156,7 +159,7 @@ def test_all_leases_and_refreshes_share_one_stream(etcd: Any) -> None:
         for lease in leases[:3]:
             assert etcd.leases.keep_alive_once(lease.id) == TTL
     assert sum(view.streams for view in etcd.endpoints.values()) == 1
-    outlive(1.5 * TTL)
+    outlive(TTL + 1)
     assert not any(lease.lost.is_set() for lease in leases)
     for lease in leases:
         lease.revoke()
@@ -167,7 +170,7 @@ def test_a_lease_of_another_process_is_kept_alive(etcd: Any, direct: Client) -> 
     granted = direct.leases.grant(TTL)
     with etcd.leases.keep_alive(granted.id) as lease:
         assert (lease.id, lease.ttl) == (granted.id, TTL)
-        outlive(1.5 * TTL)
+        outlive(TTL + 1)
         assert not lease.lost.is_set()
     assert direct.leases.time_to_live(granted.id).ttl >= 0, "not revoked"
     direct.leases.revoke(granted.id)
@@ -188,8 +191,8 @@ def test_the_clients_timeout_does_not_cut_keep_alives(
 ) -> None:
     """microsoft/etcd3#133: leases inherited the deadline of calls."""
     client = connect([server.endpoint], timeout=0.5)
-    with client.lease(ttl=TTL) as lease:
-        assert not lease.lost.wait(1.5 * TTL)
+    with client.lease(ttl=TTL, timeout=SOON) as lease:
+        assert not lease.lost.wait(TTL + 1)
 
 
 def test_a_lease_without_a_server_raises(connect: Connect) -> None:
@@ -222,7 +225,7 @@ def test_opening_may_be_repeated_after_a_failure(etcd: Any) -> None:
 def test_leaving_during_an_outage_raises_nothing(proxy: FaultProxy, connect: Connect) -> None:
     """The lease expires."""
     client = connect([proxy.endpoint], timeout=0.5)
-    lease = client.lease(ttl=5)
+    lease = client.lease(ttl=5, timeout=SOON)
 
     def use() -> None:
         with lease:

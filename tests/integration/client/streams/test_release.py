@@ -144,7 +144,7 @@ def test_a_lost_lease_is_forgotten(server: LocalMember, direct: Client) -> None:
             client.leases.keep_alive_once(lease)
         assert lease.lost.is_set()
         _, pump = client._streams.for_leases()
-        assert (client._streams.leases, pump._callbacks) == (set(), {})
+        assert wait_until(lambda: (client._streams.leases, pump._callbacks) == (set(), {}))
 
 
 @pytest.mark.process

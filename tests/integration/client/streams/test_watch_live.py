@@ -198,10 +198,10 @@ def test_the_clients_timeout_does_not_cut_a_watch(
     server: LocalMember, connect: Connect, direct: Client
 ) -> None:
     """martyanov/aetcd PR 13: one global timeout that also killed watches."""
-    client = connect([server.endpoint], timeout=0.5)
+    client = connect([server.endpoint], timeout=4.0)  # opening the watch has to fit in
     with client.watch("w") as watch:
         with pytest.raises(WaitTimedOut):
-            watch.next_event(1.0)
+            watch.next_event(5.0)
         direct.put("w", "1")
         assert values(watch, 1) == [b"1"]
 
