@@ -7,6 +7,7 @@ A watch always delivers each event once and in order.
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import replace
@@ -138,7 +139,8 @@ class Counting:
 
     def write(self, client: Client, count: int) -> None:
         for _ in range(count):
-            client.put("counting/n", str(self._written), timeout=SOON)
+            # An unplanned election may drop a write
+            client.put("counting/n", str(self._written), retry="exactly_once", timeout=SOON)
             self._written += 1
 
     def all_arrive(self) -> None:
@@ -190,7 +192,8 @@ def test_a_lease(fault: Fault, policy: str, moves: bool, stage: Stage, connect: 
         if moves:
             with stage.writer(struck) as others:
                 eventually(lambda: is_renewed(others, lease), "renewed elsewhere")
-            assert stream_of(client) != stage.url_of(struck)
+            # An election also resets the time to live, possibly before the stream has moved
+            eventually(lambda: stream_of(client) != stage.url_of(struck), "the stream has moved")
             assert not lease.lost.is_set()
         else:
             assert lease.lost.wait(SOON)
@@ -198,13 +201,14 @@ def test_a_lease(fault: Fault, policy: str, moves: bool, stage: Stage, connect: 
         fault.undo(stage, struck)
         settle(stage.cluster)
         if moves:
-            client.put("leased", "v", lease=lease.id, timeout=SOON)
+            client.put("leased", "v", lease=lease.id, retry="at_least_once", timeout=SOON)
             assert not lease.lost.is_set()
     client.close()
 
 
 def is_renewed(others: Client, lease: Any) -> bool:
     """Return whether the lease's time to live has risen since the last call."""
+    time.sleep(0.2)  # the time to live is in whole seconds
     left = others.leases.time_to_live(lease.id, timeout=SOON).ttl
     assert left >= 0, "expired"
     lowest = min(left, getattr(others, "lowest", left))
@@ -213,44 +217,6 @@ def is_renewed(others: Client, lease: Any) -> bool:
 
 
 # Snapshots
-
-
-@pytest.fixture
-def filled(cluster: LocalCluster) -> Iterator[Stage]:
-    """The cluster behind proxies, with more data than a connection buffers."""
-    with behind_proxies(cluster) as stage:
-        with stage.writer() as writer:
-            if not writer.get("large/39", timeout=SOON):
-                for number in range(40):
-                    writer.put(f"large/{number}", os.urandom(200_000), timeout=SOON)
-        yield stage
-
-
-@pytest.mark.parametrize("policy", POLICIES)
-@pytest.mark.parametrize("face", ["async"], indirect=True)
-def test_a_snapshot_that_has_begun_is_not_restarted(
-    policy: str, filled: Stage, connect: Connect, tmp_path: Path
-) -> None:
-    client = connect(filled.endpoints, **settings_of(policy))
-    warm(client, policy)
-
-    def each(do: Callable[[Any], None]) -> None:
-        for proxy in filled.proxies.values():
-            do(proxy)
-
-    with pytest.raises(ConnectionLost):
-        client.maintenance.snapshot(
-            tmp_path / "s.db", progress=lambda *_: each(lambda proxy: proxy.cut())
-        )
-    assert os.listdir(tmp_path) == []
-    with pytest.raises(TimedOut):
-        client.maintenance.snapshot(
-            tmp_path / "s.db", timeout=5.0, progress=lambda *_: each(lambda proxy: proxy.stall())
-        )
-    assert os.listdir(tmp_path) == []
-    each(lambda proxy: proxy.heal())
-    client.maintenance.snapshot(tmp_path / "s.db")
-    client.close()
 
 
 SNAPSHOTS: dict[Fault, tuple[bool, bool, bool, bool]] = {
@@ -278,4 +244,45 @@ def test_a_snapshot_that_has_not_begun(
                 client.maintenance.snapshot(tmp_path / f"{number}.db")
             break
     assert len(os.listdir(tmp_path)) == (3 if moves else 0)
+    client.close()
+
+
+# This test comes last, because its data stays in the cluster and enlarges every later snapshot
+
+
+@pytest.fixture
+def filled(cluster: LocalCluster) -> Iterator[Stage]:
+    """The cluster behind proxies, with more data than a connection buffers."""
+    with behind_proxies(cluster) as stage:
+        with stage.writer() as writer:
+            if not writer.get("large/39", timeout=SOON):
+                for number in range(40):
+                    writer.put(f"large/{number}", os.urandom(200_000), retry="at_least_once")
+        yield stage
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+@pytest.mark.parametrize("face", ["async"], indirect=True)
+def test_a_snapshot_that_has_begun_is_not_restarted(
+    policy: str, filled: Stage, connect: Connect, tmp_path: Path
+) -> None:
+    client = connect(filled.endpoints, **settings_of(policy))
+    warm(client, policy)
+
+    def each(do: Callable[[Any], None]) -> None:
+        for proxy in filled.proxies.values():
+            do(proxy)
+
+    with pytest.raises(ConnectionLost):
+        client.maintenance.snapshot(
+            tmp_path / "s.db", progress=lambda *_: each(lambda proxy: proxy.cut())
+        )
+    assert os.listdir(tmp_path) == []
+    with pytest.raises(TimedOut):
+        client.maintenance.snapshot(
+            tmp_path / "s.db", timeout=5.0, progress=lambda *_: each(lambda proxy: proxy.stall())
+        )
+    assert os.listdir(tmp_path) == []
+    each(lambda proxy: proxy.heal())
+    client.maintenance.snapshot(tmp_path / "s.db")
     client.close()
