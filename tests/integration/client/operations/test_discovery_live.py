@@ -215,8 +215,11 @@ def test_calls_wait_until_dns_has_records(server: LocalMember, connect: Connect)
     assert list(client.endpoints) == [url_of(server)]
 
 
-def test_the_error_names_the_dns_failure(connect: Connect) -> None:
+def test_the_error_names_the_dns_failure(logged: list[dict[str, Any]], connect: Connect) -> None:
     client = connect(discovery_srv="example.com", srv_resolver=lambda name: [])
+    with pytest.raises(NotSent):
+        client.get("k", timeout=0.05)  # starts the lookup in the background
+    assert wait_until(lambda: "DNS knows no members" in str(failures_told(logged)), SOON)
     with pytest.raises(NotSent) as caught:
         client.get("k", timeout=0.5)
     assert "DNS knows no members of example.com" in caught.value.reasons["discovery_srv"]
@@ -294,8 +297,6 @@ def test_endpoints_come_from_a_dns_server(server: LocalMember, connect: Connect)
         client.put("k", "v", timeout=SOON)
         assert list(client.endpoints) == ["http://127.0.0.1:1", f"http://localhost:{port}"]
         for domain, problem in (("empty.example", "no members"), ("broken.example", "looked up")):
-            lost = connect(
-                discovery_srv=domain, srv_resolver=dns_resolver(0.5, name_server.address)
-            )
+            lost = connect(discovery_srv=domain, srv_resolver=resolve)
             with pytest.raises(DiscoveryFailed, match=problem):
                 lost.sync_endpoints()

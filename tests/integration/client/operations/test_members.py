@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -21,7 +22,9 @@ PATIENCE_SECONDS = 20.0
 @pytest.fixture
 def trio(make: str) -> Iterator[LocalCluster]:
     """Three members, without the 5 seconds that etcd waits before it adds a member."""
-    with LocalCluster(QUICK, "--strict-reconfig-check=false", binary=BINARIES[make]) as cluster:
+    stable_leader = "--election-timeout=4000"  # a stalled leader must not cause an election
+    flags = (QUICK, "--strict-reconfig-check=false", stable_leader)
+    with LocalCluster(*flags, binary=BINARIES[make]) as cluster:
         yield cluster
 
 
@@ -73,10 +76,11 @@ def until_promoted(etcd: Any, member_id: int) -> Any:
         except Refused as refused:
             if "in sync with leader" not in refused.text:
                 raise
+        time.sleep(0.05)
 
 
 def test_the_peer_urls_of_a_member_change(trio: LocalCluster, connect: Connect) -> None:
-    etcd = connect(trio.endpoints)
+    etcd = connect(trio.endpoints, timeout=PATIENCE_SECONDS)
     nobody, nobody_either = ReservedPorts(2), ReservedPorts(2)
     added = etcd.members.add(peer_url_of(nobody))
     url = peer_url_of(nobody_either)
@@ -88,7 +92,7 @@ def test_the_peer_urls_of_a_member_change(trio: LocalCluster, connect: Connect) 
 
 
 def test_leadership_is_moved(trio: LocalCluster, connect: Connect) -> None:
-    etcd = connect(trio.endpoints)
+    etcd = connect(trio.endpoints, timeout=PATIENCE_SECONDS)
     leader = etcd.maintenance.status(trio.wait_for_leader().endpoint).leader
     other = next(each for each in etcd.members.list() if each.id != leader)
     etcd.maintenance.move_leader(other)
@@ -100,22 +104,22 @@ def test_leadership_is_moved(trio: LocalCluster, connect: Connect) -> None:
 def test_only_the_leader_can_move_leadership(trio: LocalCluster, connect: Connect) -> None:
     leader = trio.wait_for_leader()
     follower = next(each for each in trio if each is not leader)
-    etcd = connect(trio.endpoints)
+    etcd = connect(trio.endpoints, timeout=PATIENCE_SECONDS)
     target = etcd.maintenance.status(follower.endpoint).header.member_id
     with pytest.raises(Refused, match="not leader"):
         etcd.maintenance.move_leader(target, endpoint=follower.endpoint)
 
 
 @pytest.mark.parametrize("urls", [[], [""], ["10.0.0.1:2380"], ["http://10.0.0.1:2380/path"]])
-def test_a_wrong_url_is_refused(trio: LocalCluster, connect: Connect, urls: list[str]) -> None:
-    etcd = connect(trio.endpoints)
+def test_a_wrong_url_is_refused(own_server: LocalMember, connect: Connect, urls: list[str]) -> None:
+    etcd = connect(own_server.endpoint)
     with pytest.raises((InvalidArgument, Refused)):
         etcd.members.add(urls)
-    assert len(etcd.members.list()) == 3
+    assert len(etcd.members.list()) == 1
 
 
 def test_a_wrong_id_raises_invalid_argument(connect: Connect) -> None:
-    etcd = connect(["127.0.0.1:1"])
+    etcd = connect(["127.0.0.1:1"], timeout=0.3)
     with pytest.raises(InvalidArgument):
         etcd.members.remove(-1)
     with pytest.raises(EtcdError):

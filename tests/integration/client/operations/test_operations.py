@@ -30,6 +30,7 @@ from etcd_pinwheel import (
     version,
 )
 from tests.support.real_etcds import CURRENT, since
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -294,8 +295,11 @@ def test_status(etcd: Any, server: Any) -> None:
 
 
 @since("3.7")
-def test_a_downgrade_is_checked_begun_and_cancelled(etcd: Any, server: Any) -> None:
-    maintenance = etcd.maintenance
+def test_a_downgrade_is_checked_begun_and_cancelled(own_server: Any, connect: Any) -> None:
+    """Every 4 seconds etcd acts on an enabled downgrade. On a new member the test ends earlier."""
+    server = own_server
+    maintenance = connect([server.endpoint]).maintenance
+    assert wait_until(lambda: bool(maintenance.status().storage_version))
     status = maintenance.status(server.endpoint)
     assert status.downgrade == DowngradeInfo(enabled=False, target_version="")
     assert status.storage_version == "3.7.0"

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.process
 Connect = Callable[..., Any]
 PROBED_OFTEN = {
     "balancer": "health_aware",
-    "balancer_options": {"probe_interval": 0.05, "reprobe_first": 0.05},
+    "balancer_options": {"probe_interval": 0.05, "reprobe_first": 0.05, "probe_timeout": 10.0},
 }
 NOBODY = "etcdserver: user name is empty"
 FORGOTTEN = "etcdserver: invalid auth token"
