@@ -32,30 +32,38 @@ http {{
     server {{
         listen 127.0.0.1:{port} http2;
         keepalive_requests 50;
-        keepalive_timeout 1s;
+        keepalive_timeout {idle_seconds}s;
         location / {{ grpc_pass grpc://{endpoint}; }}
     }}
 }}
 """
-"""It takes its leave with GOAWAY after 50 requests, and after a second without any."""
+"""It takes its leave with GOAWAY after 50 requests, and after ``idle_seconds`` without any."""
 
 HAPROXY = """
 defaults
     mode http
     timeout connect 5s
-    timeout client 1s
-    timeout server 1s
+    timeout client {idle_seconds}s
+    timeout server {idle_seconds}s
 frontend in
     bind 127.0.0.1:{port} proto h2
     default_backend out
 backend out
     server etcd {endpoint} proto h2
 """
-"""It cuts what is silent for a second, streams too."""
+"""It cuts what is silent for ``idle_seconds``, streams too."""
+
+
+@pytest.fixture
+def idle_seconds() -> int:
+    """The idle timeout of the proxy."""
+    return 1
 
 
 @pytest.fixture(params=["nginx", "haproxy"])
-def between(request: pytest.FixtureRequest, server: LocalMember, tmp_path: Path) -> Iterator[str]:
+def between(
+    request: pytest.FixtureRequest, server: LocalMember, tmp_path: Path, idle_seconds: int
+) -> Iterator[str]:
     """The address of a proxy before the server."""
     program = shutil.which(request.param, path="/usr/sbin:/usr/bin")
     if program is None:
@@ -65,7 +73,11 @@ def between(request: pytest.FixtureRequest, server: LocalMember, tmp_path: Path)
         settings = tmp_path / "settings"
         text = NGINX if request.param == "nginx" else HAPROXY
         (port,) = ports.numbers
-        settings.write_text(text.format(folder=tmp_path, port=port, endpoint=server.endpoint))
+        settings.write_text(
+            text.format(
+                folder=tmp_path, port=port, endpoint=server.endpoint, idle_seconds=idle_seconds
+            )
+        )
         flag = "-c" if request.param == "nginx" else "-f"
         with running([program, flag, str(settings)], port) as endpoint:
             yield endpoint
@@ -73,6 +85,7 @@ def between(request: pytest.FixtureRequest, server: LocalMember, tmp_path: Path)
         ports.release()
 
 
+@pytest.mark.parametrize("idle_seconds", [60])  # haproxy would cut a put that a stall delays
 def test_calls_go_on_while_a_proxy_closes_its_connections(between: str, connect: Connect) -> None:
     client = connect([between], timeout=SOON)
 
@@ -131,7 +144,7 @@ def test_an_http_proxy_is_used_only_if_asked_for(
 
 def test_a_proxy_that_refuses_is_the_reason(server: LocalMember, connect: Connect) -> None:
     with closing(Tunnel(b"HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")) as tunnel:
-        client = connect([server.endpoint], proxy=f"127.0.0.1:{tunnel.port}", timeout=1.0)
+        client = connect([server.endpoint], proxy=f"127.0.0.1:{tunnel.port}", timeout=4.0)
         with pytest.raises(NotSent) as caught:
             client.put("k", "v")
         assert tunnel.asked

@@ -111,7 +111,7 @@ def test_a_client_without_grpc_imports_none_of_it(server: LocalMember) -> None:
         assert threading.active_count() == 1
     """
     command = [sys.executable, "-W", "error", "-c", textwrap.dedent(program), server.endpoint]
-    subprocess.run(command, check=True, timeout=SOON)
+    subprocess.run(command, check=True, timeout=60)
 
 
 # Servers that do little

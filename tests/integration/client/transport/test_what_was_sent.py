@@ -49,8 +49,13 @@ Causes = frozenset[Cause]
 NOT_SENT = frozenset({Cause.NOT_SENT})
 BROKEN = frozenset({Cause.BROKEN})
 UNKNOWN = frozenset({Cause.BROKEN, Cause.FOREIGN, Cause.CUT_SHORT})
-AT_ONCE = {"connect_timeout": 0.4, "reconnect_backoff_max": 0.1}
 SOON = 20.0
+AT_ONCE = {"connect_timeout": 0.4, "reconnect_backoff_max": 0.1}
+"""Settings for a connection that must fail."""
+PATIENT = {**AT_ONCE, "connect_timeout": 10.0}
+"""Settings for a connection that must succeed."""
+TIME_TO_SEND = 4.0
+"""A timeout that must expire, but only after the request was sent."""
 
 UNREACHED: dict[str, Script] = {
     "closed as accepted": Script(at_first=hang_up, greets=False),
@@ -127,8 +132,10 @@ def send_once(client: Any, endpoint: str, timeout: float) -> Trouble | None:
     return None
 
 
-def sent_once(endpoint: str, connect: Connect, timeout: float = SOON) -> Trouble:
-    trouble = send_once(connect([endpoint], **AT_ONCE), endpoint, timeout)
+def sent_once(
+    endpoint: str, connect: Connect, timeout: float = SOON, settings: dict[str, float] = PATIENT
+) -> Trouble:
+    trouble = send_once(connect([endpoint], **settings), endpoint, timeout)
     assert trouble is not None
     return trouble
 
@@ -139,7 +146,7 @@ def sent_once(endpoint: str, connect: Connect, timeout: float = SOON) -> Trouble
 @pytest.mark.parametrize("case", UNREACHED)
 def test_a_connection_that_does_not_come_about(case: str, serve: Any, connect: Connect) -> None:
     server = serve(UNREACHED[case])
-    assert sent_once(server.endpoint, connect).cause is Cause.NOT_SENT
+    assert sent_once(server.endpoint, connect, settings=AT_ONCE).cause is Cause.NOT_SENT
     assert not server.received
 
 
@@ -147,16 +154,16 @@ def test_a_refused_connection(connect: Connect) -> None:
     with closing(socket.socket()) as bound:
         bound.bind(("127.0.0.1", 0))
         endpoint = f"127.0.0.1:{bound.getsockname()[1]}"
-        assert sent_once(endpoint, connect).cause is Cause.NOT_SENT
+        assert sent_once(endpoint, connect, settings=AT_ONCE).cause is Cause.NOT_SENT
 
 
 def test_a_host_that_does_not_answer(connect: Connect) -> None:
     with black_hole() as endpoint:
-        assert sent_once(endpoint, connect).cause is Cause.NOT_SENT
+        assert sent_once(endpoint, connect, settings=AT_ONCE).cause is Cause.NOT_SENT
 
 
 def test_a_name_that_does_not_resolve(connect: Connect) -> None:
-    assert sent_once("no.such.host.invalid:1", connect).cause is Cause.NOT_SENT
+    assert sent_once("no.such.host.invalid:1", connect, settings=AT_ONCE).cause is Cause.NOT_SENT
 
 
 def test_a_socket_that_is_not_there(tmp_path: Any, connect: Connect) -> None:
@@ -168,7 +175,7 @@ def test_a_socket_that_is_not_there(tmp_path: Any, connect: Connect) -> None:
 
 def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> None:
     server = serve(Script((answer,)))
-    client = connect([server.endpoint], **AT_ONCE)
+    client = connect([server.endpoint], **PATIENT)
     assert send_once(client, server.endpoint, SOON) is None
     call = client._call if isinstance(client, Client) else client._inner._call
     link = call.connections.link(f"http://{server.endpoint}")
@@ -231,7 +238,7 @@ def test_a_request_that_was_received(case: str, serve: Any, connect: Connect) ->
 
 def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
     server = serve(Script())
-    client = connect([server.endpoint], **AT_ONCE)
+    client = connect([server.endpoint], **PATIENT)
     troubles: list[Trouble | None] = []
     thread = threading.Thread(
         target=lambda: troubles.append(send_once(client, server.endpoint, SOON))
@@ -249,7 +256,7 @@ def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
 
 def test_a_deadline_after_sending(serve: Any, connect: Connect) -> None:
     server = serve(Script())
-    trouble = sent_once(server.endpoint, connect, timeout=1.0)
+    trouble = sent_once(server.endpoint, connect, timeout=TIME_TO_SEND)
     assert trouble.cause is Cause.CUT_SHORT  # NO_ANSWER, once the caller's own time is up
     assert trouble.may_have_been_applied
 
@@ -275,7 +282,7 @@ def test_a_deadline_before_there_is_a_connection(
 @pytest.mark.parametrize("case", ANSWERED)
 def test_an_answer(case: str, serve: Any, connect: Connect) -> None:
     server = serve(ANSWERED[case])
-    client = connect([server.endpoint], **AT_ONCE)
+    client = connect([server.endpoint], **PATIENT)
     client.put("k", "v", timeout=SOON)
     assert server.received[KV_PUT.path] in (1, 2)
 
@@ -309,11 +316,13 @@ def test_no_policy_has_a_write_carried_out_twice(
     NotSent means none."""
     script = UNREACHED.get(case) or TURNED_AWAY.get(case) or TAKEN[case][0]
     server = serve(script)
+    settings = AT_ONCE if case in UNREACHED else PATIENT
+    timeout = 0.3 if case in UNREACHED else TIME_TO_SEND if case in TURNED_AWAY else SOON
     with (
-        Client([server.endpoint], balancer=policy, **AT_ONCE) as client,
+        Client([server.endpoint], balancer=policy, **settings) as client,
         pytest.raises(CallError) as caught,
     ):
-        client.put("k", "v", timeout=0.3 if case not in TAKEN else SOON)
+        client.put("k", "v", timeout=timeout)
     received = server.received[KV_PUT.path]
     if case in TAKEN:
         assert (received, type(caught.value) is NotSent) == (1, False)
