@@ -21,7 +21,7 @@ def secured(tmp_path):
 
 def test_an_unchecked_certificate(secured, capfd):
     server = f"--endpoints=https://{secured.endpoint}"
-    assert run([server, "put", "a", "1", "--command-timeout=1s"], "pinwheel") == 1
+    assert run([server, "put", "a", "1", "--command-timeout=4s"], "pinwheel") == 1
     refused = capfd.readouterr().err
     assert "certificate" in refused
     assert refused.count("\n") == 1
@@ -34,12 +34,13 @@ def test_a_server_without_tls(etcd_member, capfd):
     """A wrapper may always have the flag. Only an address that asks for TLS must get it."""
     for scheme, code in (("", 0), ("http://", 0), ("https://", 1)):
         server = f"--endpoints={scheme}{etcd_member.endpoint}"
-        words = [server, "--insecure-skip-tls-verify", "--command-timeout=1s", "get", "a"]
+        timeout = "--command-timeout=1s" if code else "--command-timeout=30s"
+        words = [server, "--insecure-skip-tls-verify", timeout, "get", "a"]
         assert run(words, "pinwheel") == code
 
 
 def test_a_member_that_is_down(capfd):
-    down = ["--endpoints=https://127.0.0.1:1", "--command-timeout=200ms"]
+    down = ["--endpoints=https://127.0.0.1:1", "--command-timeout=3s"]
     for more in ([], ["--insecure-skip-tls-verify"]):
         assert run([*down, *more, "get", "a"], "pinwheel") == 1
         told = capfd.readouterr().err

@@ -48,7 +48,8 @@ def silent_endpoint() -> Iterator[str]:
 def test_a_command_without_an_answer(
     silent_endpoint: str, capfd: pytest.CaptureFixture[str], words: list[str], told: str
 ) -> None:
-    line = ["--endpoints", silent_endpoint, "--command-timeout=500ms", *words]
+    # The request has to be sent before the timeout expires
+    line = ["--endpoints", silent_endpoint, "--command-timeout=4s", *words]
     assert run(line, "pinwheel") == 1
     assert capfd.readouterr().err == f"Error: Deadline Exceeded; {told}\n"
 

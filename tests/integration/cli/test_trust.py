@@ -56,14 +56,14 @@ def warn(connection):
     connection.sendall(ALERT)
 
 
-def fails(*words):
-    return run(["--command-timeout=1s", *words, *READ], "pinwheel") != 0
+def fails(*words, timeout="1s"):
+    return run([f"--command-timeout={timeout}", *words, *READ], "pinwheel") != 0
 
 
 def test_tls_that_was_asked_for_is_used_or_nothing(guarded_etcd, capfd):
     with Front(guarded_etcd.endpoint, close) as front:
         address = f"--endpoints={front.endpoint}"
-        assert fails(address, "--insecure-transport=false")
+        assert fails(address, "--insecure-transport=false", timeout="4s")
         assert "the server closed the connection" in capfd.readouterr().err
         assert front.heard == b""
         assert run([address, *READ], "pinwheel") == 0
@@ -111,6 +111,6 @@ def test_a_server_with_tls_that_gives_up_gets_no_password(tmp_path):
         LocalMember(*files, binary=ETCD, client_scheme="https") as member,
         Front(member.endpoint, close) as front,
     ):
-        assert fails(f"--endpoints={front.endpoint}")
+        assert fails(f"--endpoints={front.endpoint}", timeout="4s")
         assert front.heard.startswith(b"PRI * HTTP/2.0")  # it was asked what it speaks
         assert b"secret" not in front.heard

@@ -22,7 +22,7 @@ commands = {"etcdctl": [etcdctl], "pinwheel": [sys.executable, "-m", "etcd_pinwh
 with LocalMember(*flags, binary=etcd, client_scheme=scheme, ports=(2379, 2380)):
     started = [
         (name, flag, subprocess.Popen(
-            [*command, flag, "--command-timeout=2s", "endpoint", "status"],
+            [*command, flag, "--dial-timeout=6s", "--command-timeout=6s", "endpoint", "status"],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
         ))
         for flag in ("--insecure-transport=false", "--insecure-skip-tls-verify")

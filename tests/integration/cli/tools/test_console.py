@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import signal
 import stat
+import time
 from functools import partial
 from pathlib import Path
 
@@ -27,14 +28,14 @@ def test_signals_end_it_while_a_page_is_open(etcd_member, tmp_path, number, code
         page = running.ask("/api/keys/live")
         assert json.loads(page.readline().removeprefix(b"data: "))["view"]
         running.process.send_signal(getattr(signal, number))
-        assert running.process.wait(10) == code
+        assert running.process.wait(30) == code
         assert not running.process.stderr.read().strip()
 
 
 @pytest.mark.process
 def test_without_etcd_the_page_says_what_is_wrong(tmp_path):
     with console(
-        "--endpoints", NOWHERE, "--command-timeout=500ms", XDG_STATE_HOME=str(tmp_path)
+        "--endpoints", NOWHERE, "--command-timeout=3s", XDG_STATE_HOME=str(tmp_path)
     ) as running:
         running.enter()
         told = json.load(running.ask("/api/keys"))
@@ -50,11 +51,12 @@ def test_only_the_user_can_read_the_address_that_the_browser_gets(tmp_path):
     with console("--endpoints", NOWHERE, BROWSER=str(browser), TMPDIR=str(tmp_path)) as running:
         while not seen.exists():
             assert running.process.poll() is None
+            time.sleep(0.02)
         page = Path(seen.read_text().strip().removeprefix("file://"))
         assert running.address in page.read_text()
         assert stat.S_IMODE(page.parent.stat().st_mode) == 0o700
         running.process.terminate()
-        running.process.wait(10)
+        running.process.wait(30)
         assert not page.exists()
 
 

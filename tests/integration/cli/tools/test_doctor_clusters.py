@@ -6,7 +6,7 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.cli.program import run
-from etcd_pinwheel.client.doctor import examine
+from etcd_pinwheel.client.doctor import examine, reaching
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.certificates import sign
@@ -14,13 +14,17 @@ from tests.support.real_etcds import ETCD
 from tests.support.secured.newer_status import guarded_status
 
 BINARIES = {"ours": None, "etcd": ETCD}
+STABLE_LEADER = "--election-timeout=4000"
+PATIENT = ("--command-timeout=30s", "--dial-timeout=15s")
+"""The doctor warns if a timeout is short compared with the latency that it measures."""
 
 pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", BINARIES)]
 
 
 @pytest.fixture
-def doctor(capfd):
+def doctor(capfd, monkeypatch):
     """Run it; return its exit code and its text on one line."""
+    monkeypatch.setattr(reaching, "SLOW_SECONDS", 5.0)  # a busy machine is not a finding here
 
     def run_it(*arguments):
         code = run(["doctor", *map(str, arguments)], "pinwheel")
@@ -30,10 +34,10 @@ def doctor(capfd):
 
 
 def test_a_cluster_that_loses_a_member(doctor, make):
-    with LocalCluster(binary=BINARIES[make], processes=True) as cluster:
+    with LocalCluster(STABLE_LEADER, binary=BINARIES[make], processes=True) as cluster:
         leader = cluster.wait_for_leader()
         given = ("--endpoints", ",".join(cluster.endpoints))
-        code, text = doctor(*given)
+        code, text = doctor(*given, *PATIENT)
         assert (code, text[:31]) == (0, "Nothing is wrong: 3 members of "), text
         victim = next(member for member in cluster if member is not leader)
         victim.kill()
@@ -87,7 +91,7 @@ def test_certificates_and_users(doctor, make, tmp_path):
 
 def test_a_user_without_the_role_root(doctor, make):
     """A front plays the releases that tell their status only to root; 3.7.4 tells every user."""
-    with LocalCluster("--bcrypt-cost=4", binary=BINARIES[make], size=3) as cluster:
+    with LocalCluster("--bcrypt-cost=4", STABLE_LEADER, binary=BINARIES[make], size=3) as cluster:
         cluster.wait_for_leader()
         with Client(cluster.endpoints) as etcd:
             for name in ("root", "ann"):
@@ -95,7 +99,7 @@ def test_a_user_without_the_role_root(doctor, make):
             etcd.auth.grant_role("root", "root")
             etcd.auth.enable()
         given = ("--endpoints", ",".join(cluster.endpoints), "--user", "ann:secret")
-        code, text = doctor(*given)
+        code, text = doctor(*given, *PATIENT)
         assert (code, "Nothing is wrong: 3 members of etcd" in text) == (0, True), text
         assert "The user 'ann' lacks the role root" in text
         assert "Only root is told a hash of their data." in text

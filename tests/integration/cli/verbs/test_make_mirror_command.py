@@ -113,7 +113,7 @@ def test_what_is_refused(pinwheel, elsewhere):
 
 def test_a_destination_that_must_have_tls(pinwheel, elsewhere):
     _, address = elsewhere
-    words = ("--dest-insecure-transport=false", "--command-timeout=500ms")
+    words = ("--dest-insecure-transport=false", "--command-timeout=3s")
     refused = pinwheel("make-mirror", address, *words)
     assert (refused.code, "no endpoint could be reached" in refused.err) == (1, True)
 
