@@ -40,7 +40,7 @@ def pinwheel(etcd_member, capfd, monkeypatch):
 @pytest.fixture(scope="module")
 def guarded_etcd():
     """A real etcd without TLS, where root has the password "secret"."""
-    with LocalMember(binary=ETCD) as member:
+    with LocalMember("--bcrypt-cost=4", binary=ETCD) as member:
         with Client(member.endpoint) as client:
             client.auth.add_user("root", "secret")
             client.auth.grant_role("root", "root")

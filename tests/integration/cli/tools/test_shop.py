@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import signal
+import time
 from collections import Counter
 
 import pytest
@@ -41,8 +43,10 @@ async def test_its_history(config):
         wanted = {trial.release: 2, latest: SERVICES["checkout"] - 3, latest - 1: 1}
         reports = {}
         while Counter(each.releases[f"checkout/{ENV}"] for each in reports.values()) != wanted:
+            await asyncio.sleep(0.05)
             reports = {user.instance: user for user in await releases.users()}  # a second later
         while not reports[SMALL].trouble:
+            await asyncio.sleep(0.05)
             reports = {user.instance: user for user in await releases.users()}
         assert "pool_size" in reports[SMALL].trouble
 
@@ -66,6 +70,7 @@ def test_the_demo(tmp_path):
         assert (about["name"], about["write"]) == ("shop", True)
         missing = None
         while missing != len(PROMOTION_KEYS):
+            time.sleep(0.1)
             told = json.load(running.ask(f"/api/keys?thing={PROMOTION}"))
             missing = told.get("view", {}).get("missing")
         running.process.send_signal(signal.SIGTERM)

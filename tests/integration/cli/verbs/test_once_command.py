@@ -22,6 +22,7 @@ def test_sigterm_leaves_it_to_another_machine(pinwheel, etcd_member):
         deadline = time.monotonic() + SOON
         while etcd.election("report.once/turn").leader() is None:
             assert time.monotonic() < deadline
+            time.sleep(0.02)
         first.send_signal(signal.SIGTERM)
         assert first.wait(SOON) == 143
     assert pinwheel("once", "report", "echo", "sent").out == "sent\n"
@@ -38,6 +39,7 @@ def test_a_lost_turn_stops_the_command_and_begins_it_again(pinwheel, etcd_member
             deadline = time.monotonic() + SOON
             while not begun.exists():
                 assert time.monotonic() < deadline
+                time.sleep(0.02)
             etcd.delete("report.once/turn/", prefix=True)
 
         interfering = pool.submit(interfere)
