@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import re
 import signal
+import socket
 import subprocess
 import time
 from collections.abc import Iterator, Mapping
@@ -48,7 +49,7 @@ def capturing(cluster: LocalCluster) -> Iterator[Capture]:
     """Record all messages of the block. The connections must exist until its end."""
     members = [each for each in cluster if isinstance(each, LocalMember)]
     ports = [port for each in members for port in (each.client_port, each.peer_port)]
-    command = ["tcpdump", "-i", "lo", "-n", "-q", "-tt", "--immediate-mode"]
+    command = ["tcpdump", "-i", "lo", "-l", "-n", "-q", "-tt", "--immediate-mode"]
     condition = f"tcp and ({' or '.join(f'port {port}' for port in ports)})"
     capture = Capture()
     with TemporaryDirectory() as folder:
@@ -56,20 +57,23 @@ def capturing(cluster: LocalCluster) -> Iterator[Capture]:
         with output.open("w") as packets, said.open("w") as words:
             tcpdump = subprocess.Popen([*command, condition], stdout=packets, stderr=words)
         try:
-            _wait_for(said)
+            _wait_for(said, "listening on")
             yield capture
             owners = _owners(members)
+            # tcpdump discards its unread packets at SIGINT, so wait until it prints a last one
+            with socket.create_connection(("127.0.0.1", ports[0])) as last:
+                _wait_for(output, f".{last.getsockname()[1]} > 127.0.0.1.{ports[0]}:")
         finally:
             tcpdump.send_signal(signal.SIGINT)
             tcpdump.wait(READY_SECONDS)
         capture.messages += _messages(output.read_text(), owners)
 
 
-def _wait_for(said: Path) -> None:
+def _wait_for(output: Path, expected: str) -> None:
     deadline = time.monotonic() + READY_SECONDS
-    while "listening on" not in (text := said.read_text()):
+    while expected not in (text := output.read_text()):
         if time.monotonic() > deadline:
-            raise TimeoutError(f"tcpdump does not listen: {text}")
+            raise TimeoutError(f"tcpdump did not print {expected!r}; last output: {text[-500:]}")
         time.sleep(0.05)
 
 

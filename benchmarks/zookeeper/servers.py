@@ -162,7 +162,14 @@ class ZooKeeperServers:
         self._start()
 
     def _leader(self) -> ZooKeeperServer:
-        return next(each for each in self._members if each.mode() == "leader")
+        deadline = time.monotonic() + START_SECONDS
+        while True:
+            for each in self._members:
+                if each.mode() == "leader":
+                    return each
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"ZooKeeper has no leader after {START_SECONDS} s")
+            time.sleep(0.1)
 
     def _start(self) -> None:
         """Start those that do not run, and wait until all serve."""
