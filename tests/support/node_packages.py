@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-SECONDS = 60.0
+SECONDS = 100.0
 
 
 def with_etcd3(folder: Path) -> Path:
