@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 
@@ -16,20 +17,36 @@ QUICK = "--unsafe-no-fsync"
 
 
 @pytest.fixture(scope="session")
-def members() -> Iterator[Callable[[str], LocalMember]]:
-    """The long-lived member of each make; a dead one is started again."""
-    alive: dict[str, LocalMember] = {}
-
-    def living(make: str) -> LocalMember:
-        if make not in alive:
-            alive[make] = LocalMember(QUICK, binary=BINARIES[make])
-        if not alive[make].is_alive:
-            alive[make].start()
-        return alive[make]
-
-    yield living
-    for member in alive.values():
+def _shared_members() -> Iterator[dict[str, LocalMember]]:
+    started: dict[str, LocalMember] = {}
+    yield started
+    for member in started.values():
         member.close()
+
+
+@pytest.fixture(scope="session")
+def members(_shared_members: dict[str, LocalMember]) -> Callable[[str], LocalMember]:
+    """Return a function for the shared member of each make. It restarts a dead member."""
+
+    def running(make: str) -> LocalMember:
+        if make not in _shared_members:
+            _shared_members[make] = LocalMember(QUICK, binary=BINARIES[make])
+        member = _shared_members[make]
+        member.resume()
+        return member if member.is_alive else member.start()
+
+    return running
+
+
+@pytest.fixture(autouse=True)
+def _pause_unused_members(
+    request: pytest.FixtureRequest, _shared_members: dict[str, LocalMember]
+) -> None:
+    """Pause the shared members while no test needs them. Each idle one takes 1% of a core."""
+    if "members" not in request.fixturenames and hasattr(signal, "SIGSTOP"):
+        for member in _shared_members.values():
+            if member.is_alive:
+                member.pause()
 
 
 @pytest.fixture(params=list(BINARIES))
@@ -47,7 +64,8 @@ def sweepers() -> Iterator[Callable[[LocalMember], Client]]:
         def sweeper(member: LocalMember) -> Client:
             url = member.endpoint
             if url not in clients:
-                client = Client([url], balancer="round_robin")  # nothing of it in the background
+                # No probes and no pings, because the member may be paused
+                client = Client([url], balancer="round_robin", keepalive_time=None, timeout=30)
                 clients[url] = stack.enter_context(client)
             return clients[url]
 
