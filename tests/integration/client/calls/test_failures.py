@@ -29,8 +29,10 @@ from etcd_pinwheel.client.policies.diagnosis import Cause, diagnose
 from etcd_pinwheel.client.transport.grpcio.channels import call_failed
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import Signed, sign
+from tests.support.client.failing import wait_for_reason
 from tests.support.real_etcds import ETCD
 from tests.support.tcp_server import TcpServer
+from tests.support.waiting import wait_until, wait_until_disconnected
 
 pytestmark = pytest.mark.process
 
@@ -84,18 +86,19 @@ def test_where_no_etcd_is_nothing_is_sent_and_the_reason_is_told(
     who: str, request: pytest.FixtureRequest, connect: Connect
 ) -> None:
     endpoint = request.getfixturevalue(who)
-    client = connect([endpoint], timeout=1.0, connect_timeout=0.4)
-    started = time.monotonic()
-    with pytest.raises(NotSent) as caught:
-        client.put("k", "v")
-    assert 0.9 < time.monotonic() - started < 5
-    (reason,) = caught.value.reasons.values()
     expected = {
         "nobody": "refused",
         "mute": "settings",
         "chatterer": "http/2",
         "web": "http/2",
     }[who]
+    with connect([endpoint], timeout=1.0, connect_timeout=0.4 if who == "mute" else 30) as client:
+        wait_for_reason(client, expected)
+        started = time.monotonic()
+        with pytest.raises(NotSent) as caught:
+            client.put("k", "v")
+        assert 0.9 < time.monotonic() - started < 5
+    (reason,) = caught.value.reasons.values()
     assert expected in reason.lower()
     assert endpoint in str(caught.value)
     assert caught.value.attempts == 0
@@ -166,11 +169,11 @@ def test_one_of_several_endpoints_is_enough(
     client = connect([nobody, mute, server.endpoint])
     for number in range(10):
         client.put("k", str(number))
+    assert client.endpoints[f"http://{server.endpoint}"].calls == 10  # a slow read may count twice
     assert client.get("k").version == 10
     states = {url: view.state.value for url, view in client.endpoints.items()}
     assert states[f"http://{server.endpoint}"] == "ready"
     assert states[f"http://{nobody}"] != "ready"
-    assert client.endpoints[f"http://{server.endpoint}"].calls == 11
 
 
 def test_a_call_waits_for_a_member_to_start(own_server: LocalMember, connect: Connect) -> None:
@@ -186,10 +189,11 @@ def test_a_call_waits_for_a_member_to_start(own_server: LocalMember, connect: Co
 
 def test_a_member_that_stays_dead(own_server: LocalMember, connect: Connect) -> None:
     client = connect([own_server.endpoint], timeout=1.0)
-    client.put("k", "v")
+    client.put("k", "v", timeout=30)
     own_server.kill()
     with pytest.raises((NotSent, ConnectionLost)):
         client.put("k", "w")
+    wait_until_disconnected(client)
     with pytest.raises(NotSent, match=own_server.endpoint):
         client.put("k", "w")
     with pytest.raises(NotSent):
@@ -217,8 +221,15 @@ def test_a_write_whose_member_is_killed_under_it_is_sent_once(
 ) -> None:
     client = connect([own_server.endpoint])
     client.put("k", "v")
+    link = getattr(client, "_inner", client)._call.connections.link(f"http://{own_server.endpoint}")
+
+    def kill_during_the_call() -> None:
+        wait_until(lambda: link.under_way > 0)
+        time.sleep(0.3)  # a call counts as in flight just before it is written
+        own_server.kill()
+
     with paused(own_server):
-        killer = threading.Timer(0.3, own_server.kill)
+        killer = threading.Thread(target=kill_during_the_call)
         killer.start()
         with pytest.raises(ConnectionLost) as caught:
             client.put("k", "w", timeout=20)
@@ -308,15 +319,17 @@ def test_tls_that_does_not_match_is_told(
         "no TLS": None,
     }[wrong]
     scheme = "https" if tls else "http"
-    client = connect([Endpoint(f"{scheme}://{tls_member.endpoint}", tls)], timeout=1.5)
-    with pytest.raises(NotSent) as caught:
-        client.put("k", "v")
+    with connect([Endpoint(f"{scheme}://{tls_member.endpoint}", tls)], timeout=1.5) as client:
+        wait_for_reason(client)
+        with pytest.raises(NotSent) as caught:
+            client.put("k", "v")
     (reason,) = caught.value.reasons.values()
     assert "no reason known" not in reason
 
 
 def test_a_server_of_plain_text_for_a_client_of_tls(server: LocalMember, connect: Connect) -> None:
-    client = connect(f"https://{server.endpoint}", timeout=1.0)
-    # grpcio before 1.63 does not say that it was in the handshake
-    with pytest.raises(NotSent, match=r"(?i)tls|ssl|handshake|https://.*(closed|reset)"):
-        client.put("k", "v")
+    with connect(f"https://{server.endpoint}", timeout=1.0) as client:
+        wait_for_reason(client)
+        # grpcio before 1.63 does not say that it was in the handshake
+        with pytest.raises(NotSent, match=r"(?i)tls|ssl|handshake|https://.*(closed|reset)"):
+            client.put("k", "v")

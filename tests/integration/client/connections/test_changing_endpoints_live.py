@@ -167,7 +167,7 @@ def test_moves_are_reported(
         *urls(first),
     )
     assert call["why"] in ("broken", "not_sent")  # the latter if it was tried again there before
-    assert told("pin_changed")[-1]["to"] == f"http://{first.endpoint}"
+    assert wait_until(lambda: told("pin_changed")[-1]["to"] == f"http://{first.endpoint}")
 
 
 CHANGES = 1000

@@ -18,6 +18,7 @@ from etcd_pinwheel.client.connections.link import QUIET_SECONDS
 from etcd_pinwheel.client.connections.pool import Connections
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign
+from tests.support.client.failing import wait_for_reason
 from tests.support.client.forwarder import Forwarder
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.tcp_server import TcpServer
@@ -154,9 +155,10 @@ def test_a_certificate_for_another_name_is_told_with_the_way_out(
     flags = f"--cert-file={own.certificate_file}", f"--key-file={own.key_file}"
     with LocalMember(QUICK, *flags, client_scheme="https") as member:
         url = f"https://{member.endpoint}"
-        client = connect([url], ca=own.certificate_file)
-        with pytest.raises(NotSent) as caught:
-            client.put("k", "v", timeout=2.0)
+        with connect([url], ca=own.certificate_file) as client:
+            wait_for_reason(client, "server_name")
+            with pytest.raises(NotSent) as caught:
+                client.put("k", "v", timeout=0.5)
         assert "'127.0.0.1'" in caught.value.reasons[url]
         assert "server_name" in caught.value.reasons[url]
         connect([url], ca=own.certificate_file, server_name="other.example").put("k", "v")
@@ -168,9 +170,10 @@ def test_the_latest_reason_is_told(tmp_path: Path, connect: Connect) -> None:
     with LocalMember(QUICK, *flags, client_scheme="https") as member:
         url = f"https://{member.endpoint}"
         member.kill()
-        client = connect([url], ca=other.certificate_file)
-        with pytest.raises(NotSent) as caught:
-            client.put("k", "v", timeout=0.5)
-        assert "refused" in caught.value.reasons[url]
-        member.start()
-        assert wait_until(lambda: "certificate" in client.endpoints[url].reason.lower())
+        with connect([url], ca=other.certificate_file) as client:
+            wait_for_reason(client, "refused")
+            with pytest.raises(NotSent) as caught:
+                client.put("k", "v", timeout=0.5)
+            assert "refused" in caught.value.reasons[url]
+            member.start()
+            wait_for_reason(client, "certificate")
