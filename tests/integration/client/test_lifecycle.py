@@ -167,11 +167,11 @@ INTERRUPTED = """
     client = Client([sys.argv[1]])
     if sys.argv[2] == "sent":
         client.put("k", "v")
-    print("calling", flush=True)
-    if sys.argv[2] == "sent":
-        sys.stdin.readline()  # the server is paused now
-        print("going", flush=True)
     try:
+        print("calling", flush=True)
+        if sys.argv[2] == "sent":
+            sys.stdin.readline()  # the server is paused now
+            print("going", flush=True)
         client.get("k", timeout=60)
     except KeyboardInterrupt:
         print("interrupted", flush=True)
@@ -217,7 +217,7 @@ def test_ctrl_c_interrupts_a_call_that_waits_for_an_answer(own_server: LocalMemb
     assert said == "interrupted\n"
 
 
-def test_the_library_is_silent(own_server: LocalMember) -> None:
+def test_the_library_is_silent(server: LocalMember) -> None:
     script = """
         import sys
         from etcd_pinwheel import Client, NotSent
@@ -229,7 +229,7 @@ def test_the_library_is_silent(own_server: LocalMember) -> None:
         except NotSent:
             pass
     """
-    done = run_script(script, own_server.endpoint)
+    done = run_script(script, server.endpoint)
     assert (done.stdout, done.stderr, done.returncode) == ("", "", 0)
 
 
@@ -261,11 +261,10 @@ def test_events_are_logged_once_configured_and_throttled() -> None:
     capture = structlog.testing.LogCapture()
     structlog.configure(processors=[capture])
     try:
-        with (
-            pytest.raises(NotSent),
-            Client(["127.0.0.1:1"], timeout=1.0, reconnect_backoff_max=0.05) as client,
-        ):
-            client.put("k", "v")
+        with Client(["127.0.0.1:1"], timeout=1.0, reconnect_backoff_max=0.05) as client:
+            assert wait_until(lambda: "endpoint_failing" in str(capture.entries))
+            with pytest.raises(NotSent):
+                client.put("k", "v")
     finally:
         structlog.reset_defaults()
     failing = [entry for entry in capture.entries if entry["event"] == "endpoint_failing"]
@@ -288,9 +287,9 @@ def test_logging_that_fails_does_not_keep_a_client_from_connecting(
     structlog.configure(processors=[fail])
     try:
         assert connect([server.endpoint]).put("k", "v")
+        assert wait_until(lambda: "endpoint_connected" in told)
     finally:
         structlog.reset_defaults()
-    assert "endpoint_connected" in told
 
 
 def test_the_throttle_counts_what_it_keeps_back() -> None:

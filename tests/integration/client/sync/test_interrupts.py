@@ -104,8 +104,8 @@ EXITS = """
             while True:
                 client.put("w", "x")
         threading.Thread(target=call, daemon=True).start()
-        print("calling", flush=True)
         try:
+            print("calling", flush=True)
             while True:
                 client.get("w")
         except KeyboardInterrupt:
@@ -160,30 +160,30 @@ LIMITS = """
                         client.get("n")
                         # Python runs no handler between the event's return and its being kept
                         seen += [watch.next_event(timeout=20)]
+                    signal.setitimer(signal.ITIMER_REAL, 0)
                 except TimeLimit:
                     limits += 1
-            signal.setitimer(signal.ITIMER_REAL, 0)
             counting.join()
     print([int(event.value) for event in seen] == list(range(300)), limits > 0, flush=True)
 """
 
 
 @pytest.mark.process
-def test_time_limits_lose_no_event_and_hold_up_no_other_thread(own_server: LocalMember) -> None:
+def test_time_limits_lose_no_event_and_hold_up_no_other_thread(server: LocalMember) -> None:
     seed = random.randrange(2**32)
     print("seed", seed)
-    program = [sys.executable, "-c", textwrap.dedent(LIMITS), own_server.endpoint, str(seed)]
+    program = [sys.executable, "-c", textwrap.dedent(LIMITS), server.endpoint, str(seed)]
     done = subprocess.run(program, capture_output=True, text=True, timeout=90, check=False)
     assert done.stdout == "True True\n", done.stderr
 
 
 @pytest.mark.process
 def test_a_leader_that_nobody_has_received_is_told_again(
-    own_server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch
+    server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     on_alarm(reach_limit)
     limits = [alarm]
-    with Client([own_server.endpoint]) as client, client.election("job").observe() as leaders:
+    with Client([server.endpoint]) as client, client.election("job").observe() as leaders:
 
         def leader(leaders: Any) -> None:
             if limits:
@@ -198,7 +198,7 @@ def test_a_leader_that_nobody_has_received_is_told_again(
 @pytest.mark.process
 @pytest.mark.parametrize("kind", ["lease", "lock"])
 def test_a_signal_before_anything_is_released_does_not_prevent_that(
-    own_server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch, kind: str
+    server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     on_alarm(reach_limit)
     limits, take = [alarm], Helpers.take
@@ -208,7 +208,7 @@ def test_a_signal_before_anything_is_released_does_not_prevent_that(
             limits.pop()()
         take(helpers, job)
 
-    with Client([own_server.endpoint]) as client, client.watch("door/", prefix=True) as watch:
+    with Client([server.endpoint]) as client, client.watch("door/", prefix=True) as watch:
         held: Any = client.lock("door", ttl=60) if kind == "lock" else client.lease(60)
         held.open()
         if kind == "lease":
@@ -241,9 +241,9 @@ BEATS = """
 
 
 @pytest.mark.process
-def test_a_signal_handler_may_call_the_client(own_server: LocalMember) -> None:
+def test_a_signal_handler_may_call_the_client(server: LocalMember) -> None:
     seed = random.randrange(2**32)
     print("seed", seed)
-    program = [sys.executable, "-c", textwrap.dedent(BEATS), own_server.endpoint, str(seed)]
+    program = [sys.executable, "-c", textwrap.dedent(BEATS), server.endpoint, str(seed)]
     done = subprocess.run(program, capture_output=True, text=True, timeout=90, check=False)
     assert done.stdout == "300\n", done.stderr
