@@ -10,22 +10,23 @@ from typing import Any, Final
 
 from etcd_pinwheel import Client, EtcdError
 from etcd_pinwheel.client.endpoint_view import EndpointView, LinkState
+from etcd_pinwheel.client.policies.retries import is_temporary
 from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
 from tests.support.real_etcds import ETCD
 
-FLAGS: Final = ("--unsafe-no-fsync", "--election-timeout=500")
 SOON: Final = 25.0
 """Far longer than any expected event takes, even on a busy machine."""
 POLICIES: Final = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
 PINNED: Final = POLICIES[:2]
 
 
-def new_cluster(make: str = "ours") -> LocalCluster:
+def new_cluster(make: str = "ours", *, election_ms: int = 500) -> LocalCluster:
     """Return three members, ours or real etcds, which can be cut off from each other."""
+    flags = ("--unsafe-no-fsync", f"--election-timeout={election_ms}")
     if make == "etcd":
         # Pre-vote is off by default in 3.4, where a member that resumes then forces an election
-        return LocalCluster(*FLAGS, "--pre-vote=true", partitions=True, binary=ETCD)
-    return LocalCluster(*FLAGS, partitions=True, processes=True)
+        return LocalCluster(*flags, "--pre-vote=true", partitions=True, binary=ETCD)
+    return LocalCluster(*flags, partitions=True, processes=True)
 
 
 def restore_cluster(cluster: LocalCluster) -> None:
@@ -175,7 +176,17 @@ def settings_of(policy: str, **more: Any) -> dict[str, Any]:
 
 def warm(client: Any, policy: str) -> None:
     """Use a client, and wait until it has the connections that its policy wants."""
-    client.put("warm", "", timeout=SOON)
+
+    def is_written() -> bool:
+        try:
+            client.put("warm", "", timeout=SOON)
+        except EtcdError as error:
+            if not is_temporary(error):
+                raise
+            return False  # an unplanned election fails the writes in flight
+        return True
+
+    eventually(is_written, "the first write")
     count = 1 if policy == "pinned_single" else len(client.endpoints)
 
     def views() -> Collection[EndpointView]:

@@ -31,7 +31,8 @@ def make(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture(scope="module")
 def three(make: str) -> Iterator[Secured]:
-    with secured(size=3, make=make) as etcds:
+    """Three members with a long election timeout, since an unplanned election fails writes."""
+    with secured("--election-timeout=2000", size=3, make=make) as etcds:
         etcds.cluster.wait_for_leader()
         yield etcds
 
@@ -42,7 +43,7 @@ def keys_of(watch: Any, count: int) -> list[str]:
 
 @pytest.mark.parametrize("policy", POLICIES)
 def test_all_members_forget_the_token(three: Secured, connect: Connect, policy: str) -> None:
-    alice = connect(three.endpoints, balancer=policy, **ALICE)
+    alice = connect(three.endpoints, balancer=policy, timeout=SOON, **ALICE)
     with alice.watch("a", prefix=True) as watch, alice.lease(ttl=TTL) as lease:
         for round_ in range(3):
             three.outdate_tokens()

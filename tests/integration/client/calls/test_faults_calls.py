@@ -184,11 +184,16 @@ def play(stage: Stage, client: Any, policy: str, fault: Fault) -> bool:
         assert not any(later), later
         assert pinned == (loss is Loss.ALL)
     fault.undo(stage, member)
-    settle(stage.cluster)
+    term = settle(stage.cluster)
     # A member that has just resumed can report its leader and still lose a forwarded write
     with Client([member.endpoint]) as probe:
         probe.put("faults/probe", "v", retry="at_least_once", timeout=SOON)
-    client.put("faults/end", "v", timeout=SOON)
+    try:
+        client.put("faults/end", "v", timeout=SOON)
+    except CallError:
+        if settle(stage.cluster) == term:
+            raise
+        return False
     assert client.get("faults/end", timeout=SOON).value == b"v"
     return undisturbed
 

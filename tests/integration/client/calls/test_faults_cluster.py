@@ -55,7 +55,8 @@ OTHER_TURNS = [
 
 @pytest.fixture(scope="module")
 def clusters() -> Iterator[LocalCluster]:
-    with new_cluster() as cluster:
+    """Three members with a longer election timeout, since an unplanned election fails writes."""
+    with new_cluster(election_ms=1500) as cluster:
         yield cluster
 
 
@@ -212,8 +213,9 @@ def test_a_rolling_defragment(policy: str, cluster: LocalCluster, connect: Conne
 # A learner among the endpoints
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def with_learner(clusters: LocalCluster) -> Iterator[tuple[LocalCluster, AnyMember]]:
+    """Add a learner for one test only. The other tests may run later, and expect three voters."""
     restore_cluster(clusters)
     learner = clusters.add_learner()
     yield clusters, learner

@@ -23,7 +23,7 @@ from tests.support.plugins.servers import BINARIES
 
 Connect = Callable[..., Any]
 EVERY_SECONDS = 0.02
-TIMEOUT_SECONDS = 10.0
+TIMEOUT_SECONDS = 30.0
 PATIENCE_SECONDS = 20.0
 
 

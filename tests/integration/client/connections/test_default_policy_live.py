@@ -23,7 +23,8 @@ SETTLED_SECONDS = 30.0
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
-    with LocalCluster(QUICK, binary=ETCD) as made:
+    """Three members with a long election timeout, since an unplanned election fails writes."""
+    with LocalCluster(QUICK, "--election-timeout=3000", binary=ETCD) as made:
         yield made
 
 
@@ -35,7 +36,7 @@ def wait_until(true: Callable[[], bool], what: str) -> None:
 
 
 def connected(connect: Connect, cluster: LocalCluster, **settings: Any) -> Any:
-    client = connect(cluster.endpoints, **settings)
+    client = connect(cluster.endpoints, timeout=SETTLED_SECONDS, **settings)
     client.put("k", "v")
     wait_until(lambda: all(view.standing.eligible for view in client.endpoints.values()), "serve")
     return client
@@ -81,7 +82,8 @@ def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect)
     """All members report the alarm, and one about space, which ejects no member."""
     struck, other = follower(cluster), cluster.wait_for_leader()
     url = f"http://{struck.endpoint}"
-    client = connected(connect, cluster, balancer_options={"probe_interval": 0.05})
+    options = {"probe_interval": 0.05, "probe_timeout": SETTLED_SECONDS}  # slow is not unhealthy
+    client = connected(connect, cluster, balancer_options=options)
     ids = {each: client.maintenance.status(each.endpoint).header.member_id for each in cluster}
     with grpc.insecure_channel(other.endpoint) as channel:
         alarm = channel.unary_unary(

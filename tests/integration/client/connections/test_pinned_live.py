@@ -17,6 +17,7 @@ import pytest
 from etcd_pinwheel import TimedOut
 from etcd_pinwheel.client.endpoint_view import LinkState
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember
+from tests.support.faults.staging import settle
 from tests.support.real_etcds import ETCD
 
 pytestmark = pytest.mark.process
@@ -24,10 +25,13 @@ pytestmark = pytest.mark.process
 Connect = Callable[..., Any]
 SOON = 20.0
 PINNED = ("pinned_multi", "pinned_single")
+LONG_HOLD = {"dial_timeout_seconds": 60}
+"""Options of pinned_single that keep an endpoint on the unhealthy list until the test ends."""
 
 
 def real_etcds() -> LocalCluster:
-    return LocalCluster("--unsafe-no-fsync", size=3, binary=ETCD)
+    """Three etcds that keep their leader on a busy machine, and when it hangs briefly."""
+    return LocalCluster("--unsafe-no-fsync", "--election-timeout=3000", size=3, binary=ETCD)
 
 
 def in_this_process() -> LocalCluster:
@@ -45,7 +49,7 @@ def clusters(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
 def cluster(clusters: LocalCluster) -> LocalCluster:
     """A cluster of which all members are alive and well."""
     clusters.start()
-    clusters.wait_for_leader()
+    settle(clusters)
     return clusters
 
 
@@ -115,7 +119,8 @@ def test_everything_goes_to_the_pin(policy: str, cluster: LocalCluster, connect:
 
 @pytest.mark.parametrize("policy", PINNED)
 def test_a_killed_pin_is_left_at_once(policy: str, cluster: LocalCluster, connect: Connect) -> None:
-    client = connect(cluster.endpoints, balancer=policy)
+    options = LONG_HOLD if policy == "pinned_single" else {}
+    client = connect(cluster.endpoints, balancer=policy, balancer_options=options)
     client.put("w/k", "before", timeout=SOON)
     with client.watch("w/", prefix=True) as watch:
         killed = pin_of(client)
@@ -159,7 +164,9 @@ def test_multi_moves_on_errors_if_asked(cluster: LocalCluster, connect: Connect)
 
 
 def test_single_a_call_that_times_out_switches(cluster: LocalCluster, connect: Connect) -> None:
-    client = connect(cluster.endpoints, balancer="pinned_single", keepalive_time=None)
+    client = connect(
+        cluster.endpoints, balancer="pinned_single", balancer_options=LONG_HOLD, keepalive_time=None
+    )
     client.put("k", "v", timeout=SOON)
     pin = pin_of(client)
     with Hung(cluster, member := member_at(cluster, pin)):
@@ -175,9 +182,7 @@ def test_single_a_member_that_is_well_again_is_refused_for_the_hold_time(
     cluster: LocalCluster, connect: Connect
 ) -> None:
     """Its known weakness, the false positive."""
-    client = connect(
-        cluster.endpoints, balancer="pinned_single", balancer_options={"dial_timeout_seconds": 60}
-    )
+    client = connect(cluster.endpoints, balancer="pinned_single", balancer_options=LONG_HOLD)
     client.put("k", "v", timeout=SOON)
     pin = pin_of(client)
     with Hung(cluster, member_at(cluster, pin)), pytest.raises(TimedOut):
