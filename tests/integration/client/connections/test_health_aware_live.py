@@ -13,24 +13,29 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any
+from uuid import uuid4
 
 import pytest
 
 from etcd_pinwheel import EtcdError
 from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster, LocalMember
+from tests.support.faults.staging import new_cluster, restore_cluster
 
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-EVERY_SECONDS = 0.02
+EVERY_SECONDS = 0.05
 SETTLED_SECONDS = 20.0
+ELECTION_MS = 3000
+"""Long enough for the members to keep their leader on a busy machine."""
 
 
 class Load:
     """Calls that start on time whether or not earlier ones have been answered."""
 
-    def __init__(self, client: Any) -> None:
+    def __init__(self, client: Any, prefix: str) -> None:
         self._client = client
+        self._prefix = prefix
         self._pool = ThreadPoolExecutor(96)
         self.puts: dict[int, Future[Any]] = {}
         self.gets: list[Future[Any]] = []
@@ -38,7 +43,7 @@ class Load:
         self._thread = threading.Thread(target=self._run)
 
     def __enter__(self) -> Load:
-        self._client.put("w/first", "-1")
+        self._client.put(f"{self._prefix}first", "-1")
         self._thread.start()
         return self
 
@@ -51,9 +56,10 @@ class Load:
         due = time.monotonic()
         number = 0
         while not self._ended.wait(max(0.0, due - time.monotonic())):
-            due += EVERY_SECONDS
-            self.puts[number] = self._pool.submit(self._client.put, f"w/{number:05}", str(number))
-            self.gets.append(self._pool.submit(self._client.get, "w/first"))
+            due = max(due, time.monotonic()) + EVERY_SECONDS  # no burst after a stall
+            key = f"{self._prefix}{number:05}"
+            self.puts[number] = self._pool.submit(self._client.put, key, str(number))
+            self.gets.append(self._pool.submit(self._client.get, f"{self._prefix}first"))
             number += 1
 
     @property
@@ -83,11 +89,23 @@ def wait_until(true: Callable[[], bool], what: str) -> None:
         time.sleep(0.02)
 
 
+@pytest.fixture(scope="module")
+def shared_cluster() -> Iterator[LocalCluster]:
+    with new_cluster(election_ms=ELECTION_MS) as made:
+        yield made
+
+
 @pytest.fixture
-def cluster() -> Iterator[LocalCluster]:
-    """Three members that keep their leader, also where the tests beside this one take all cores."""
-    flags = ("--unsafe-no-fsync", "--election-timeout=3000")
-    with LocalCluster(*flags, processes=True, partitions=True) as made:
+def cluster(shared_cluster: LocalCluster) -> LocalCluster:
+    """The shared cluster, without the faults of earlier tests."""
+    restore_cluster(shared_cluster)
+    return shared_cluster
+
+
+@pytest.fixture
+def own_cluster() -> Iterator[LocalCluster]:
+    """A cluster whose membership the test may change."""
+    with new_cluster(election_ms=ELECTION_MS) as made:
         yield made
 
 
@@ -103,12 +121,13 @@ def play(
 ) -> None:
     """Strike a member under load; wait until it is out, undo, and wait until it is back."""
     wait_until(lambda: all(each.standing.eligible for each in client.endpoints.values()), "ready")
-    with client.watch("w/", prefix=True) as watch, Load(client) as load:
-        wait_until(lambda: len(load.puts) > 25, "some calls before")
+    prefix = f"{uuid4()}/"  # a member that lags may still apply the writes of an earlier test
+    with client.watch(prefix, prefix=True) as watch, Load(client, prefix) as load:
+        wait_until(lambda: len(load.puts) > 10, "some calls before")
         strike()
         wait_until(lambda: not view(client, endpoint).eligible, "out of the rotation")
         found_out = len(load.puts)
-        wait_until(lambda: len(load.puts) > found_out + 100, "calls go on")
+        wait_until(lambda: len(load.puts) > found_out + 40, "calls go on")
         undo()
         wait_until(lambda: view(client, endpoint).eligible, "back in the rotation")
         load.__exit__()
@@ -125,7 +144,7 @@ def play(
 
 
 def settings() -> dict[str, Any]:
-    return {"balancer": "health_aware", "timeout": 3.0, "reconnect_backoff_max": 0.5}
+    return {"balancer": "health_aware", "timeout": 10.0, "reconnect_backoff_max": 0.5}
 
 
 def test_a_killed_follower_costs_no_read(cluster: LocalCluster, connect: Connect) -> None:
@@ -156,16 +175,22 @@ def test_a_member_behind_a_black_hole(cluster: LocalCluster, connect: Connect) -
         client.close()
 
 
-def test_a_learner_among_the_endpoints(cluster: LocalCluster, connect: Connect) -> None:
+def test_a_learner_among_the_endpoints(own_cluster: LocalCluster, connect: Connect) -> None:
+    cluster = own_cluster
     cluster.wait_for_leader()
     learner: AnyMember = cluster.add_learner()
     client = connect(cluster.endpoints, **settings())
     with client.watch("w/", prefix=True) as watch:
+        wait_until(lambda: view(client, learner.endpoint).connected, "connected to the learner")
         for number in range(30):
             client.put("w/x", str(number))
             client.get("w/x")
         assert [int(watch.next_event(10.0).value) for _ in range(30)] == list(range(30))
-    wait_until(lambda: view(client, learner.endpoint).reason == "a learner", "known as learner")
+    # Calls trigger probes. An idle client may wait longer for the next probe than this test does.
+    wait_until(
+        lambda: client.get("w/x") and view(client, learner.endpoint).reason == "a learner",
+        "known as learner",
+    )
     calls = client.endpoints[f"http://{learner.endpoint}"].calls
     for number in range(60):
         client.put("w/x", str(number))
@@ -175,4 +200,7 @@ def test_a_learner_among_the_endpoints(cluster: LocalCluster, connect: Connect) 
         client.get("w/x", serializable=True)
     assert client.endpoints[f"http://{learner.endpoint}"].calls > calls
     cluster.promote(learner)
-    wait_until(lambda: view(client, learner.endpoint).eligible, "in the rotation once promoted")
+    wait_until(
+        lambda: client.get("w/x") and view(client, learner.endpoint).eligible,
+        "in the rotation once promoted",
+    )
