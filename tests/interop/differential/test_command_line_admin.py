@@ -43,7 +43,8 @@ def test_output_of_each_release(programs: Programs, minor: str, flags: tuple[str
 
 def test_endpoints_of_the_cluster(etcds: Pair) -> None:
     """The flag may be before the subcommand, and the members advertise another address."""
-    words = ("endpoint", "--cluster", "health", "--command-timeout=100ms")
+    # The timeout also applies to listing the members, which must succeed.
+    words = ("endpoint", "--cluster", "health", "--command-timeout=4s")
     for ended in (run_one(etcds.etcd, *words), run_pinwheel(etcds.etcd, *words)):
         assert ended.returncode == 1
         assert "http://127.0.0.1:1 is unhealthy: failed to commit proposal" in ended.stderr

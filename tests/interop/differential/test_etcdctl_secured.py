@@ -166,6 +166,7 @@ def secured(
         )
 
 
+@pytest.mark.timeout(170)  # it starts more than a hundred processes
 def test_every_group_of_commands(secured: tuple[Ctl, tuple[str, ...]]) -> None:
     ctl, tls = secured
     for line in SETUP:

@@ -258,7 +258,7 @@ get a --max-recv-bytes=10
 get a --max-recv-bytes=1000
 get a --max-recv-bytes=0 --max-request-bytes=-1
 get a --max-recv-bytes=x
-get a --dial-timeout=1s --keepalive-time=1m --keepalive-timeout=1s --command-timeout=3s
+get a --dial-timeout=10s --keepalive-time=1m --keepalive-timeout=10s --command-timeout=20s
 get a --command-timeout=5
 get a --debug=false --insecure-discovery=false --insecure-transport=true --hex=false
 get a --discovery-srv-name=x
@@ -284,6 +284,7 @@ def programs(etcds: Pair) -> Iterator[Programs]:
 
 
 @since("3.7")
+@pytest.mark.timeout(170)  # a session starts up to a hundred processes
 @pytest.mark.parametrize("session", SESSIONS)
 def test_both_programs_do_the_same(
     programs: Programs, start_servers: Callable[..., Servers], tmp_path: Path, session: str

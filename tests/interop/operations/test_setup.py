@@ -62,6 +62,8 @@ class Machines:
         (folder / "etcdctl").symlink_to(TOOLS / "etcdctl")
         inherited = {name: value for name, value in os.environ.items() if name[:4] != "ETCD"}
         self._variables = {**inherited, "PATH": f"{folder}:{os.environ['PATH']}"}
+        # The default timeouts are too short for an election on a busy machine.
+        self._variables |= {"ETCDCTL_DIAL_TIMEOUT": "20s", "ETCDCTL_COMMAND_TIMEOUT": "20s"}
 
     def on(self, machine: str, typed: str) -> str:
         """Return what is on the page with this test's network and folders."""

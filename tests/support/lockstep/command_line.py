@@ -16,7 +16,7 @@ from etcd_pinwheel.cli.program import ETCDCTL, run
 from tests.support.real_etcds import CURRENT
 
 from .etcdctl import ETCDCTL as BINARY
-from .etcdctl import Ctl, masked_output, run_one
+from .etcdctl import Ctl, masked_output, run_one, timeout_flags
 from .pair import Disagreement
 from .remote import Remote
 
@@ -58,7 +58,7 @@ def run_pinwheel(
     side: Remote, *words: str, stdin: str = "", release: str = RELEASE
 ) -> subprocess.CompletedProcess[str]:
     """Run ``pinwheel`` against one server, with the output of a release of etcdctl."""
-    flags = ("--endpoints", side.endpoint, "--output-version", release)
+    flags = ("--endpoints", side.endpoint, "--output-version", release, *timeout_flags(words))
     return run_here(*flags, *words, stdin=stdin)
 
 

@@ -34,17 +34,33 @@ MASKS = (
 MASKED_JSON = {"took", "dbSize", "dbSizeInUse", "raftIndex", "raftAppliedIndex"}
 
 
+def timeout_flags(words: Sequence[str]) -> tuple[str, ...]:
+    """Return generous timeouts for a command, unless it sets a timeout of its own.
+
+    A busy machine can exceed the defaults, which are 2 s to connect and 5 s for the command.
+    """
+    if any(word.startswith(("--dial-timeout", "--command-timeout")) for word in words):
+        return ()
+    if "snapshot" in words:  # has no command timeout by default
+        return ("--dial-timeout=20s",)
+    return ("--dial-timeout=20s", "--command-timeout=20s")
+
+
 def run_one(
-    side: Remote, *words: str, stdin: str = "", binary: str = ETCDCTL
+    side: Remote,
+    *words: str,
+    stdin: str = "",
+    binary: str = ETCDCTL,
+    timeout_seconds: float = COMMAND_SECONDS,
 ) -> subprocess.CompletedProcess[str]:
     """Run etcdctl against one server; ``binary``: that of another release."""
     return subprocess.run(
-        [binary, "--endpoints", side.endpoint, *words],
+        [binary, "--endpoints", side.endpoint, *timeout_flags(words), *words],
         input=stdin,
         capture_output=True,
         text=True,
         errors="surrogateescape",  # -w protobuf
-        timeout=COMMAND_SECONDS,
+        timeout=timeout_seconds,
         env=ENVIRONMENT,
         check=False,
     )
@@ -155,8 +171,10 @@ class Background:
         self._process.send_signal(signal.SIGINT)
 
     def wait(self, timeout_seconds: float = COMMAND_SECONDS) -> int:
-        """Wait until it has ended; return its exit code."""
-        return self._process.wait(timeout_seconds)
+        """Wait until it has ended and all its output has been read; return its exit code."""
+        code = self._process.wait(timeout_seconds)
+        self._reader.join(COMMAND_SECONDS)
+        return code
 
     def stop(self) -> None:
         self._process.kill()

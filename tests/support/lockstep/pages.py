@@ -25,7 +25,7 @@ class Page:
 
 
 def fetch(endpoint: str, method: str, path: str, body: str) -> Page:
-    connection = http.client.HTTPConnection(endpoint, timeout=10)
+    connection = http.client.HTTPConnection(endpoint, timeout=60)
     try:
         connection.request(method, path, body)
         answer = connection.getresponse()

@@ -104,8 +104,9 @@ class Stream:
 class Remote:
     """A channel to one member and the calls over it."""
 
-    def __init__(self, name: str, endpoint: str) -> None:
+    def __init__(self, name: str, endpoint: str, call_seconds: float = CALL_SECONDS) -> None:
         self.name = name
+        self._call_seconds = call_seconds
         self.endpoint = endpoint
         self.token = ""
         """Of the user who calls; :meth:`log_in` gets one."""
@@ -130,9 +131,9 @@ class Remote:
         kinds = (rpc.path, rpc.request.SerializeToString, rpc.reply.FromString)
         if rpc.server_streaming:
             stream = self.channel.unary_stream(*kinds)
-            return _all_of(stream(request, timeout=CALL_SECONDS, metadata=metadata))
+            return _all_of(stream(request, timeout=self._call_seconds, metadata=metadata))
         one = self.channel.unary_unary(*kinds)
-        return _one_of(lambda: one(request, timeout=CALL_SECONDS, metadata=metadata))
+        return _one_of(lambda: one(request, timeout=self._call_seconds, metadata=metadata))
 
     def begin(self, rpc: Rpc[Any, Any], request: Message) -> Callable[[], Outcome]:
         """Start a unary call; return a function that waits for its outcome.
@@ -142,13 +143,15 @@ class Remote:
         one = self.channel.unary_unary(
             rpc.path, rpc.request.SerializeToString, rpc.reply.FromString
         )
-        future = one.future(request, timeout=CALL_SECONDS)
+        future = one.future(request, timeout=self._call_seconds)
         return lambda: _one_of(future.result)
 
     def call_raw(self, path: str, payload: bytes, **options: Any) -> Outcome:
         """Send raw bytes to a path."""
         try:
-            self.channel.unary_unary(path, None, None)(payload, timeout=CALL_SECONDS, **options)
+            self.channel.unary_unary(path, None, None)(
+                payload, timeout=self._call_seconds, **options
+            )
         except grpc.RpcError as error:
             return Outcome.of_error(error)
         return Outcome("OK")

@@ -45,7 +45,7 @@ class Server:
 
     def __init__(self, member: LocalMember) -> None:
         self.member = member
-        self.remote = Remote(member.name, member.endpoint)
+        self.remote = Remote(member.name, member.endpoint, COMMAND_SECONDS)
         self.token: tuple[tuple[str, str], ...] = ()
 
     def __call__(self, rpc: Rpc[Any, Any], **fields: Any) -> Any:
@@ -125,7 +125,9 @@ def run(*words: object) -> str:
 def save(server: Server, path: Path) -> Path:
     """Save a snapshot, and check what etcd's tool reads in it."""
     user = ("--user", ROOT) if server.token else ()
-    ended = run_one(server.remote, *user, "snapshot", "save", str(path))
+    ended = run_one(
+        server.remote, *user, "snapshot", "save", str(path), timeout_seconds=COMMAND_SECONDS
+    )
     assert ended.returncode == 0, ended
     status = json.loads(run(BINARIES / "etcdutl", "snapshot", "status", path, "-w", "json"))
     revision = server(rpcs.KV_RANGE, key=b"a").header.revision

@@ -21,6 +21,8 @@ ENVIRONMENT: Final = {
 ROOT: Final = "root:root's"
 ALICE: Final = {"username": "alice", "password": "alice's"}
 COMMAND_SECONDS: Final = 30.0
+TIMEOUTS: Final = ("--dial-timeout=20s", "--command-timeout=20s")
+"""By default etcdctl has only 2 s to connect and log in."""
 PATIENCE_SECONDS: Final = 30.0
 
 
@@ -39,7 +41,7 @@ class Secured:
         endpoint = endpoint or self._alive()[0]
         as_user = ["--user", user] if user else []
         ended = subprocess.run(
-            [BINARIES / "etcdctl", "--endpoints", endpoint, *as_user, *words],
+            [BINARIES / "etcdctl", "--endpoints", endpoint, *TIMEOUTS, *as_user, *words],
             input=stdin,
             capture_output=True,
             text=True,
