@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -26,8 +27,8 @@ def ctl(pair: Pair) -> Ctl:
 @pytest.fixture
 def fruit(ctl: Ctl) -> Ctl:
     """A few keys."""
-    for key, value in (("pear", "3"), ("apple", "1"), ("fig", "2"), ("apple", "4")):
-        ctl("put", key, value)
+    for key, value in ((b"pear", b"3"), (b"apple", b"1"), (b"fig", b"2"), (b"apple", b"4")):
+        ctl.pair.call(rpcs.KV_PUT, key=key, value=value)
     return ctl
 
 
@@ -115,10 +116,11 @@ def test_watch(fruit: Ctl, pair: Pair, start_both: Start) -> None:
     revision = str(pair.base_revision + 1)
     watches = start_both("watch", "--prefix", "", "--prev-kv", f"--rev={revision}")
     for watch in watches:
-        assert len(watch.lines(12)) >= 12
+        assert len(watch.lines(14)) == 14
     fruit("put", "kiwi", "7")
     fruit("del", "--prefix", "a")
-    etcd, ours = (watch.lines(12 + 3 + 5) for watch in watches)
+    etcd, ours = (watch.lines(14 + 3 + 5) for watch in watches)
+    assert len(etcd) == 14 + 3 + 5
     assert etcd == ours
     assert "DELETE" in etcd
 
@@ -163,15 +165,19 @@ def test_leases(ctl: Ctl, pair: Pair) -> None:
 
 
 def test_lease_kept_alive_until_it_is_revoked(pair: Pair) -> None:
-    for side in pair.sides:
-        lease = lease_of(side, 2)
-        keeper = Background(side, "lease", "keep-alive", lease)
-        try:
-            assert all("keepalived with TTL(2)" in line for line in keeper.lines(3))
+    """The TTL must cover the start of etcdctl, which then renews after each third of it."""
+    with ExitStack() as started:
+        keepers = []
+        for side in pair.sides:
+            lease = lease_of(side, 10)
+            keeper = Background(side, "lease", "keep-alive", lease)
+            started.callback(keeper.stop)
+            keepers.append((side, lease, keeper))
+        for side, lease, keeper in keepers:
+            assert all("keepalived with TTL(10)" in line for line in keeper.lines(3))
             assert run_one(side, "lease", "revoke", lease).returncode == 0
+        for _, _, keeper in keepers:
             assert keeper.wait() == 0
-        finally:
-            keeper.stop()
 
 
 def test_compaction(fruit: Ctl, pair: Pair) -> None:

@@ -13,7 +13,9 @@ from tests.support.lockstep.program import keep_alive
 from tests.support.lockstep.remote import Remote
 from tests.support.lockstep.watches import by_watcher
 
-EXPIRY_SECONDS = 20.0
+EXPIRY_SECONDS = 30.0
+SHORT_TTL = 6
+"""Long enough for the next call to arrive in time on a busy machine."""
 
 
 def test_a_lease_expires(pair: Pair) -> None:
@@ -22,7 +24,8 @@ def test_a_lease_expires(pair: Pair) -> None:
     create = {**EVERYTHING, "prev_kv": True}
     for stream in streams:
         stream.send(pb.WatchRequest(create_request=create))
-    pair.call(rpcs.LEASE_LEASE_GRANT, ID=5, TTL=1)
+        assert stream.wait_for(lambda s: bool(s.replies), pair.settle_seconds)
+    pair.call(rpcs.LEASE_LEASE_GRANT, ID=5, TTL=SHORT_TTL)
     for key in (b"b", b"a", b"c"):
         pair.call(rpcs.KV_PUT, key=key, lease=5)
 
@@ -65,8 +68,8 @@ def test_each_write_has_a_revision_of_its_own(pair: Pair) -> None:
 
 
 def test_keep_alive_prevents_expiry(pair: Pair) -> None:
-    pair.call(rpcs.LEASE_LEASE_GRANT, ID=5, TTL=2)
-    pair.call(rpcs.LEASE_LEASE_GRANT, ID=6, TTL=2)
+    pair.call(rpcs.LEASE_LEASE_GRANT, ID=5, TTL=SHORT_TTL)
+    pair.call(rpcs.LEASE_LEASE_GRANT, ID=6, TTL=SHORT_TTL)
     pair.call(rpcs.KV_PUT, key=b"kept", lease=5)
     pair.call(rpcs.KV_PUT, key=b"lost", lease=6)
     watches = pair.on_each(lambda side: side.stream(rpcs.WATCH_WATCH))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -172,6 +173,7 @@ def test_a_kill_loses_nothing(start_servers: Callable[..., Servers]) -> None:
     """Acknowledged changes survive SIGKILL: keys, revisions, leases, alarms, hashes."""
     servers = start_servers()
     pair = servers.pair
+    granted_at = time.monotonic()
     for lease in (1, 2):
         pair.call(rpcs.LEASE_LEASE_GRANT, ID=lease, TTL=1000 * lease)
     for number in range(50):
@@ -182,15 +184,27 @@ def test_a_kill_loses_nothing(start_servers: Callable[..., Servers]) -> None:
     pair.call(rpcs.MAINTENANCE_ALARM, action=DEACTIVATE, memberID=7, alarm=CORRUPT)
     for _ in range(2):
         servers.kill_and_restart()
-        compare_everything(servers.pair)
+        compare_everything(servers.pair, granted_at)
         pair.call(rpcs.KV_PUT, key=b"k1", value=b"afterwards", prev_kv=True)
 
 
-def compare_everything(pair: Pair) -> None:
+def compare_lease(pair: Pair, lease: int, granted_at: float) -> None:
+    """Compare a lease after a restart, which may take one server much longer than the other."""
+    asked = pb.LeaseTimeToLiveRequest(ID=lease, keys=True)
+    replies = pair.on_each(lambda side: side.call(rpcs.LEASE_LEASE_TIME_TO_LIVE, asked).reply)
+    elapsed = time.monotonic() - granted_at
+    for reply in replies:
+        # The remaining TTL is rounded down, and a new leader adds an election timeout.
+        assert reply.grantedTTL - elapsed - 1 <= reply.TTL <= reply.grantedTTL + 1
+        reply.ClearField("TTL")
+    pair.compare_replies("LeaseTimeToLive", asked, *replies)
+
+
+def compare_everything(pair: Pair, granted_at: float) -> None:
     pair.call(rpcs.KV_RANGE, **EVERYTHING)
     pair.call(rpcs.LEASE_LEASE_LEASES)
     for lease in (1, 2):
-        pair.call(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=lease, keys=True)
+        compare_lease(pair, lease, granted_at)
     pair.call(rpcs.MAINTENANCE_ALARM)
     pair.call(rpcs.CLUSTER_MEMBER_LIST)
     for revision in range(pair.compacted_revision, pair.revision + 1):

@@ -13,6 +13,7 @@ import warnings
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -71,7 +72,7 @@ def test_pifpaf(programs: Path, options: tuple[str, ...], members: int) -> None:
         env={**ENVIRONMENT, "PATH": f"{programs}:{os.environ['PATH']}"},
         capture_output=True,
         text=True,
-        timeout=SECONDS,
+        timeout=3 * SECONDS,  # it starts up to four Python processes
         check=False,
     )
     assert ran.returncode == 0, ran.stderr
@@ -146,7 +147,7 @@ class Recipe:
 
     def __init__(self, side: Remote, pool: ThreadPoolExecutor) -> None:
         self._client = Client([side.endpoint])
-        self._lock = self._client.lock("door", ttl=60, timeout=SECONDS)
+        self._lock = self._client.lock("door", ttl=60, timeout=2 * SECONDS)
         self.wait = pool.submit(self._lock.open).result
         self.release, self.end = self._lock.release, self._client.close
 
@@ -171,8 +172,8 @@ class OverJson:
 class Etcdctl:
     """``etcdctl lock``, which holds it until Ctrl-C."""
 
-    def __init__(self, side: Remote, pool: ThreadPoolExecutor) -> None:
-        self._process = Background(side, "lock", "--ttl=2", "door")
+    def __init__(self, side: Remote, pool: ThreadPoolExecutor, ttl: int = 60) -> None:
+        self._process = Background(side, "lock", f"--ttl={ttl}", "door")
         self.end = self._process.stop
 
     def wait(self) -> None:
@@ -246,7 +247,7 @@ def test_all_clients_wait_in_one_queue(pair: Pair, kinds: list[Start]) -> None:
             started.callback(caller.end)
             return watch.next_event(timeout=SECONDS).key, caller
 
-        first, (_, doomed) = queued(Recipe), queued(Etcdctl)
+        first, (_, doomed) = queued(Recipe), queued(partial(Etcdctl, ttl=6))
         callers = [first, *map(queued, kinds), queued(Recipe)]
         doomed.end()
         for key, caller in callers:
