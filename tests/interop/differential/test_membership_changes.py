@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
-from tests.support.lockstep.etcdctl import COMMAND_SECONDS, ENVIRONMENT, ETCDCTL
+from tests.support.lockstep.etcdctl import COMMAND_SECONDS, ENVIRONMENT, ETCDCTL, timeout_flags
 from tests.support.lockstep.servers import ETCD
 
 HEALTHY_SECONDS = 5.5
@@ -22,7 +22,10 @@ CODE = re.compile(r"rpc error: code = \w+ desc = [^\"\\]*")
 LEARNER_CODE = "code = {} desc = etcdserver: rpc not supported for learner"
 OLD_CODE, NEW_CODE = LEARNER_CODE.format("Unavailable"), LEARNER_CODE.format("FailedPrecondition")
 """Before and since 3.6: a known difference."""
-ANY_ID = re.compile(r" *\b[0-9a-f]{14,16}\b")
+ANY_ID = re.compile(r" *\b[0-9a-f]{8,16}\b")
+"""IDs are random, and etcdctl omits their leading zeros."""
+STEADY = "--election-timeout=3000"
+"""Keeps a stalled leader from being replaced, which would lose the change in flight."""
 
 Words = Callable[["Side"], list[str]]
 
@@ -36,7 +39,7 @@ class Side:
 
     def run(self, *words: str, at: int = 0) -> str:
         """Run etcdctl at a member; return its output and the code of a refusal."""
-        command = [ETCDCTL, "--endpoints", self.cluster[at].endpoint, *words]
+        command = [ETCDCTL, "--endpoints", self.cluster[at].endpoint, *timeout_flags(words), *words]
         ended = subprocess.run(
             command,
             capture_output=True,
@@ -54,6 +57,18 @@ class Side:
     def id_of(self, url: str) -> str:
         """Return the id of the member with this peer URL, in hex."""
         return self._rows()[url][0]
+
+    def wait_for_health(self, *, healthy: bool, at: int = 0) -> None:
+        """Wait until a member considers all its peers connected, or no longer does.
+
+        The probe adds a peer URL that is taken, so it never changes the membership.
+        """
+        probe = ("member", "add", "probe", "--learner", f"--peer-urls={self.cluster[0].peer_url}")
+        wanted = "already exists" if healthy else "unhealthy cluster"
+        deadline = time.monotonic() + COMMAND_SECONDS
+        while wanted not in (said := self.run(*probe, at=at)):
+            assert time.monotonic() < deadline, said
+            time.sleep(0.2)
 
     def _rows(self) -> dict[str, list[str]]:
         """Return the rows of ``member list`` by peer URL."""
@@ -107,8 +122,8 @@ class Sides:
 @pytest.fixture
 def three() -> Iterator[Sides]:
     with (
-        LocalCluster(size=3, binary=ETCD) as etcd,
-        LocalCluster(size=3, processes=True) as ours,
+        LocalCluster(STEADY, size=3, binary=ETCD) as etcd,
+        LocalCluster(STEADY, size=3, processes=True) as ours,
     ):
         yield Sides(etcd, ours)
 
@@ -127,10 +142,13 @@ def own(position: int) -> Callable[[Side], str]:
     return lambda side: side.id_of(side.cluster[position].peer_url)
 
 
+@pytest.mark.timeout(170)  # it starts eight servers and about a hundred commands
 def test_three_members(three: Sides) -> None:
     """A learner joins and is promoted, a voter is removed; and all refusals on the way."""
     add = ("member", "add", "d", f"--peer-urls={NOWHERE}")
     time.sleep(HEALTHY_SECONDS)
+    three.on_each(lambda side: side.wait_for_health(healthy=True))
+    three.on_each(lambda side: side.wait_for_health(healthy=True, at=1))
     three.each(lambda side: ["member", "update", own(0)(side), "--peer-urls", peer(side, 1)])
     assert "code = NotFound" in three("member", "remove", "abc")
     assert "code = NotFound" in three("member", "promote", "abc")
@@ -189,9 +207,10 @@ def test_members_with_new_addresses_where_nobody_listens_yet(three: Sides) -> No
 def test_one_of_three_is_down(three: Sides) -> None:
     """Changes that would lose the quorum are refused; the failed member can be removed."""
     time.sleep(HEALTHY_SECONDS)
+    three.on_each(lambda side: side.wait_for_health(healthy=True))
     three.on_each(lambda side: side.cluster[2].kill())
     three.on_each(lambda side: side.cluster.wait_for_leader(other_than=side.cluster[2]))
-    time.sleep(1.0)  # until the connections are known to be lost
+    three.on_each(lambda side: side.wait_for_health(healthy=False))
     add = ("member", "add", "d", f"--peer-urls={NOWHERE}")
     assert "unhealthy cluster" in three(*add)
     assert "unhealthy cluster" in three(*add, "--learner")
@@ -217,5 +236,5 @@ def test_one_member(one: Sides) -> None:
     time.sleep(ANOTHER_ID_SECONDS)
     added = one("member", "add", "b", f"--peer-urls={NOWHERE}")
     assert "added to cluster" in added
-    third = one("member", "add", "c", "--peer-urls=http://127.0.0.1:3", "--command-timeout=3s")
+    third = one("member", "add", "c", "--peer-urls=http://127.0.0.1:3")
     assert "not enough started members" in third
