@@ -14,10 +14,15 @@ KEYS = 3000
 BATCH = 100
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def full(living_pair: Callable[[], Pair]) -> Pair:
-    """A store with a few thousand keys in several versions, partly compacted."""
+    """A store with a few thousand keys in several versions, partly compacted.
+
+    It is filled once, and again only after a test has deleted the keys.
+    """
     pair = living_pair()
+    if pair.call(rpcs.KV_RANGE, key=b"k%05d" % (KEYS - 1)).reply.count:
+        return pair
     pair.reset()
     for version in range(3):
         for start in range(0, KEYS, BATCH * (version + 1)):
