@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from etcd_pinwheel.protos import rpcs
 from tests.support.lockstep.command_line import Programs
 from tests.support.lockstep.pair import Pair
 
@@ -16,8 +17,8 @@ def programs(etcds: Pair) -> Programs:
 @pytest.fixture
 def fruit(programs: Programs) -> Programs:
     """A few keys."""
-    for key, value in (("pear", "3"), ("apple", "1"), ("fig", "2"), ("apple", "4")):
-        programs("put", key, value)
+    for key, value in ((b"pear", b"3"), (b"apple", b"1"), (b"fig", b"2"), (b"apple", b"4")):
+        programs.pair.call(rpcs.KV_PUT, key=key, value=value)
     return programs
 
 

@@ -46,7 +46,7 @@ def writer(etcd: Client) -> Iterator[list[int]]:
             if number % 3 == 0:
                 etcd.delete(f"app/{number}")
             written.append(number)
-            if stop.wait(0.001):
+            if stop.wait(0.01):
                 return
 
     thread = Thread(target=write)
