@@ -6,9 +6,10 @@ OLD and NEW are addresses of members, with commas between them.
 """
 
 import sys
+import time
 from argparse import ArgumentParser
 
-from etcd_pinwheel import Client, EtcdError, WaitTimedOut
+from etcd_pinwheel import Client, EtcdError
 
 
 def main() -> None:
@@ -33,14 +34,18 @@ def main() -> None:
             for kv in page:
                 if kv.lease:
                     new.delete(kv.key)
-        with old.watch(prefix, prefix=True, start_revision=progress.revision + 1) as later:
-            try:
-                event = later.next_event(timeout=1)
-            except WaitTimedOut:
-                print("Start the writers with the new cluster. Nothing was lost.")
-                return
-        key = event.key.decode() if event else prefix
-        sys.exit(f"{key} was written too late: stop that writer, and repeat this with --overwrite")
+        time.sleep(1)  # gives a forgotten writer time to show itself
+        if late := versions(old, prefix, progress.revision) ^ versions(old, prefix):
+            key = min(late)[0].decode()
+            advice = "stop that writer, and repeat this with --overwrite"
+            sys.exit(f"{key} was written too late: {advice}")
+        print("Start the writers with the new cluster. Nothing was lost.")
+
+
+def versions(etcd: Client, prefix: str, revision: int | None = None) -> set[tuple[bytes, int]]:
+    """Return each key with its modification revision, as of ``revision`` or now."""
+    pages = etcd.pages(prefix, prefix=True, keys_only=True, revision=revision)
+    return {(kv.key, kv.mod_revision) for page in pages for kv in page}
 
 
 def ask(step: str) -> None:
