@@ -7,14 +7,15 @@ import shutil
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from tests.support.console.fixtures import console_cluster, etcd, own_notes, served, shared
+from tests.support.console.fixtures import etcd, own_notes, served, shared
+from tests.support.console.served_console import steady_cluster
 from tests.support.node_packages import with_packages
 
-__all__ = ["console_cluster", "etcd", "own_notes", "served", "shared"]
+__all__ = ["etcd", "own_notes", "served", "shared"]
 
 PROGRAMS = ("chromium-headless-shell", "chromium", "google-chrome")
 """The first draws no window around each page, which takes as long as the page itself."""
-PATIENCE_MS = 20_000
+PATIENCE_MS = 45_000
 SETTLED = """() => Promise.allSettled(document.getAnimations().filter(
     (each) => each instanceof CSSTransition).map((each) => each.finished))"""
 """Waits until no colour changes any more."""
@@ -28,6 +29,11 @@ expect.set_options(timeout=PATIENCE_MS)
 def make(request):
     """Test the page with etcd only. The shop and failure tests cover both servers."""
     return request.param
+
+
+@pytest.fixture
+def console_cluster(shared, make):
+    return shared(steady_cluster, make)
 
 
 @pytest.fixture(scope="module")

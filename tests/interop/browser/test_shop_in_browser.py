@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 from etcd_pinwheel.cli.tools.console.shop.goods import ENV, PROMOTION, PROMOTION_KEYS
 from etcd_pinwheel.cli.tools.console.shop.models import MODELS
 from etcd_pinwheel.cli.tools.console.shop.shop import Shop
-from tests.support.console.served_console import ServedConsole, new_cluster
+from tests.support.console.served_console import ServedConsole, steady_cluster
 
 pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etcd"])]
 
@@ -50,7 +50,7 @@ class ServedShop(ServedConsole):
 
 @pytest.fixture
 def console_cluster(make):
-    with new_cluster(make) as cluster:
+    with steady_cluster(make) as cluster:
         yield cluster
 
 

@@ -23,6 +23,11 @@ def new_cluster(make, *flags, **options):
     return LocalCluster("--unsafe-no-fsync", *flags, binary=binary, **options)
 
 
+def steady_cluster(make):
+    """Return a cluster that keeps its leader when a member is descheduled for a few seconds."""
+    return new_cluster(make, "--heartbeat-interval=250", "--election-timeout=4000")
+
+
 class ServedConsole:
     """A context manager that serves the console of a cluster on a free port."""
 
