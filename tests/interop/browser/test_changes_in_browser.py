@@ -30,7 +30,8 @@ def test_the_search_finds_services_and_former_keys(open_page, etcd):
     revision = etcd.put("former/basket", "full").revision
     etcd.delete("former/basket")
     page = open_page(f"users?at={revision}")
-    page.get_by_role("button", name="Find").wait_for()
+    # The header is drawn before the page listens for keys; the first view comes after that
+    expect(page.get_by_role("heading", level=1)).to_be_visible()
     page.keyboard.press("/")
     page.keyboard.type("basket")
     results = page.get_by_role("listbox", name="Results").get_by_role("option")

@@ -20,11 +20,13 @@ def test_a_lock_is_freed(open_page, etcd, axe):
         claim(etcd, "locks/nightly", who)
     with etcd.lock("locks/other", ttl=10, value="worker-4"):
         page = open_page("locks")
-        row = page.get_by_role("row").filter(has_text="nightly")
+        # The table of leases may briefly have a row with a lock's key, too
+        rows = page.get_by_role("region", name="Locks", exact=True).get_by_role("row")
+        row = rows.filter(has_text="nightly")
         expect(row.get_by_role("cell").nth(1)).to_have_text("backup-1")
         expect(row.get_by_role("cell").nth(4)).to_have_text("backup-2")
         expect(row.get_by_role("img", name="seconds left")).to_be_visible()
-        expect(page.get_by_role("row").filter(has_text="other")).to_contain_text("worker-4")
+        expect(rows.filter(has_text="other")).to_contain_text("worker-4")
         assert axe(page) == []
         page.get_by_role("button", name="Dark").click()
         assert axe(page) == []

@@ -53,7 +53,8 @@ def test_each_person_sees_and_changes_what_etcd_allows_them(open_page, served, a
         page.get_by_role("treeitem", name=key).click()
         expect(page.get_by_role("heading", level=1)).to_have_text(folder + key)
         expect(page.get_by_role("button", name="Edit")).to_have_count(buttons)
-    page.get_by_role("button", name="Log out ann").click()
+    with page.expect_event("load"):  # the old page may show the form before it reloads
+        page.get_by_role("button", name="Log out ann").click()
     log_in(page, "root", "secret")
     expect(page.get_by_role("treeitem", name="salaries/")).to_be_visible()
     assert "token" not in page.url

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 from playwright.sync_api import expect
 
@@ -14,6 +12,12 @@ pytestmark = pytest.mark.process
 
 MANY = 100_000
 AT_ONCE = 125
+RECORD_NOTICES = """place => {
+    window.notices = [];
+    const changes = {childList: true, characterData: true, subtree: true};
+    new MutationObserver(() => notices.push(place.textContent)).observe(place, changes);
+}"""
+"""Polling can miss a progress notice, because the next one replaces it within milliseconds."""
 
 
 @pytest.fixture
@@ -62,13 +66,14 @@ def test_a_large_folder_is_deleted_and_brought_back_in_parts(open_page, etcd, mo
     monkeypatch.setattr("etcd_pinwheel.console.screens.keys.actions.PART_KEYS", 500)
     fill(etcd, 2_500)
     page = open_page("keys/carts/")
+    page.locator(".notice-place").evaluate(RECORD_NOTICES)
     page.get_by_role("button", name="Delete all 2,500").click()
     page.get_by_role("dialog").get_by_role("button", name="Delete").click()
-    expect(page.get_by_text(re.compile("of 2,500 keys deleted…"))).to_be_visible()
     expect(page.get_by_text("2,500 keys deleted.")).to_be_visible()
+    assert "of 2,500 keys deleted…" in page.evaluate("notices.join()")
     assert etcd.count("carts/", prefix=True) == 0
     page.get_by_role("button", name="Bring back 2,500 keys").click()
-    expect(page.get_by_text(re.compile("of 2,500 keys are back…"))).to_be_visible()
     expect(page.get_by_text("2,500 keys are as they were.")).to_be_visible()
+    assert "of 2,500 keys are back…" in page.evaluate("notices.join()")
     assert etcd.count("carts/", prefix=True) == 2_500
     assert etcd.get("carts/002222").text == "cart 2222"

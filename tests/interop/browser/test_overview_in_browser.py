@@ -7,7 +7,7 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from tests.support.faults.staging import eventually
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -16,11 +16,11 @@ def test_what_would_happen_if_members_stopped(open_page, console_cluster):
     leader = console_cluster.wait_for_leader().name
     page = open_page()
     stops = page.locator(".ifs .if")
-    stops.filter(has_text=leader).click()
+    stops.filter(has_text=f"{leader} stops").click()
     caption = page.locator("figcaption")
     expect(caption).to_contain_text("takes over in a second or two. The next stop would end all")
     expect(page).to_have_url(re.compile(f"#/overview/{leader}$"))
-    stops.filter(has_not_text=leader).first.focus()
+    stops.filter(has_not_text=f"{leader} stops").first.focus()
     page.keyboard.press("Enter")
     expect(caption).to_contain_text("Nothing can be changed any more")
     caption.get_by_role("button", name="Back to how it is").click()
@@ -36,7 +36,7 @@ def test_the_dots_move_while_writes_arrive(open_page, etcd):
         seen.add(str(dots.evaluate_all("all => all.map((each) => each.getAttribute('cx'))")))
         return len(seen) > 10
 
-    eventually(has_moved, "the dots move")
+    assert wait_until(has_moved, 45), seen
 
 
 def test_another_member_leads_and_the_past_shows_the_former_one(open_page, console_cluster):
@@ -46,7 +46,7 @@ def test_another_member_leads_and_the_past_shows_the_former_one(open_page, conso
     expect(leads).to_have_text(former)
     button = page.get_by_role("button", name=re.compile("^Let .* lead$")).first
     successor = button.inner_text().split()[1]
-    button.click()
+    page.get_by_role("button", name=f"Let {successor} lead").click()  # another may be first by now
     expect(page.get_by_text(f"{successor.capitalize()} leads.")).to_be_visible()
     expect(leads).to_have_text(successor)
     expect(page.locator(".lately")).to_contain_text(f"{successor.capitalize()} took over")

@@ -13,6 +13,10 @@ from tests.support.console.served_console import ServedConsole
 pytestmark = pytest.mark.process
 
 
+AFTER_PAINT = "() => new Promise((done) => requestAnimationFrame(() => setTimeout(done)))"
+"""Waits until Preact has run the effects of the last render."""
+
+
 class Sale(BaseModel):
     banner: str = Field("", description="Text on the banner")
     discount: int = Field(0, description="Discount", le=60, json_schema_extra={"unit": "%"})
@@ -98,12 +102,15 @@ def test_a_trial_is_pulled_over_more_instances(open_page, etcd):
     page.get_by_role("button", name="Try it first").click()
     handle = page.get_by_role("slider", name="Instances that try release 2")
     expect(handle).to_have_value("3")
+    page.evaluate(AFTER_PAINT)  # an effect resets the new slider to the trial's count
     handle.press("ArrowRight")
     page.get_by_role("button", name="Try on 4").click()
-    expect(page.get_by_text("2 is being tried on 4 of 12.")).to_be_visible()
+    expect(page.get_by_role("heading", level=1)).to_contain_text("2 is being tried on 4 of 12.")
     page.get_by_role("button", name="Use for all 12").click()
     expect(page.get_by_role("heading", name="Trial uses release 2.")).to_be_visible()
     assert releases.trials() == ()
+    # The previous notice, with its own Undo, stays until the response arrives
+    expect(page.get_by_text("Release 2 is now in force for all.")).to_be_visible()
     page.get_by_role("button", name="Undo").click()
     expect(page.get_by_role("heading", level=1)).to_have_text(
         "Trial uses release 3. 2 is being tried on 4 of 12."
