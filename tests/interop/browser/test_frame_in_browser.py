@@ -7,6 +7,7 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 from contextlib import contextmanager
 from urllib.parse import urlsplit
 
@@ -152,6 +153,7 @@ def nginx_before(console_port, folder):
     try:
         while not (folder / "pid").exists():  # which it writes once it listens
             assert running.poll() is None
+            time.sleep(0.01)
         yield port
     finally:
         running.terminate()
