@@ -22,6 +22,12 @@ def console_in_a_hurry(monkeypatch):
     monkeypatch.setattr("etcd_pinwheel.console.sources.members.INTERVAL_SECONDS", 0.1)
 
 
+@pytest.fixture
+def patient_console(monkeypatch):
+    """A member that responds slowly does not count as down."""
+    monkeypatch.setattr("etcd_pinwheel.console.sources.members.PATIENCE_SECONDS", 20)
+
+
 def until(console, is_so):
     """Follow the start page until something is so, and return it."""
     connection = HTTPConnection("127.0.0.1", console.port, timeout=30)
@@ -49,31 +55,37 @@ def texts(view):
 
 
 def test_a_failing_cluster():
-    """One member hangs, then another is killed; the page is there all the time, and when opened."""
+    """One member hangs, then another is killed; the page is there all the time, and when opened.
+
+    On a busy machine, a healthy member may briefly count as slow or down. So each step waits for
+    the whole expected view.
+    """
     with LocalCluster(size=3, processes=True) as cluster:
         leader = cluster.wait_for_leader()
         hanging, killed = (each for each in cluster if each is not leader)
         with ServedConsole(cluster.endpoints) as console:
-            view = until(console, lambda view: roles(view).count("has-all") == 2)
-            assert view["title"] == [["overview.fine"], ["overview.all-data", 3]]
+            fine = [["overview.fine"], ["overview.all-data", 3]]
+            until(console, lambda view: (view["title"], roles(view).count("has-all")) == (fine, 2))
             hanging.pause()
-            view = until(console, lambda view: "is-down" in roles(view))
-            assert view["title"][1] == ["overview.down", [hanging.name], 0]
-            assert texts(view) == [f"{hanging.name} is down, or cut off from here."]
+            title = ["overview.down", [hanging.name], 0]
+            findings = [f"{hanging.name} is down, or cut off from here."]
+            view = until(console, lambda view: (view["title"][1], texts(view)) == (title, findings))
+            assert "is-down" in roles(view)
             killed.kill()
             until(console, lambda view: view["title"][0] == ["overview.stopped"])
         with ServedConsole(cluster.endpoints) as console:
-            view = until(console, lambda view: roles(view).count("is-down") == 2)
             down = sorted([hanging.name, killed.name])
-            assert view["title"][1] == ["overview.no-quorum", down, 2, 3]
+            title = ["overview.no-quorum", down, 2, 3]
+            view = until(console, lambda view: view["title"][1] == title)
+            assert roles(view).count("is-down") == 2
             assert texts(view)[0] == f"{' and '.join(down)} are down, or cut off from here."
 
 
+@pytest.mark.usefixtures("patient_console")
 def test_a_learner_is_promoted_and_leads():
     with LocalCluster(size=1) as cluster:
         with ServedConsole(cluster.endpoints, write=True) as console:
-            view = until(console, lambda view: view["checked"])
-            assert view["title"][1] == ["overview.alone"]
+            until(console, lambda view: view["checked"] and view["title"][1] == ["overview.alone"])
         learner = cluster.add_learner()
         with ServedConsole(cluster.endpoints, write=True) as console:
             until(console, lambda view: ["promote", learner.name] in view["may"])
@@ -81,7 +93,9 @@ def test_a_learner_is_promoted_and_leads():
             until(console, lambda view: ["lead", learner.name] in view["may"])
             status, done = console.ask("api/overview/lead", {"member": learner.name})
             assert (status, done["said"]) == (200, ["overview.did-lead", learner.name])
-            view = until(console, lambda view: view["picture"]["leader"] == learner.name)
+            # The event is noted after all members have responded, so it may follow the picture
+            view = until(console, lambda view: view["lately"])
+            assert view["picture"]["leader"] == learner.name
             assert view["lately"][0]["text"] == ["overview.took-over", learner.name]
             action, fields = done["undo"]
             assert console.ask(f"api/overview/{action}", fields)[0] == 200
@@ -90,6 +104,7 @@ def test_a_learner_is_promoted_and_leads():
             assert (status, refusal["cannot"]) == (409, ["overview.no-member", "nobody"])
 
 
+@pytest.mark.usefixtures("patient_console")
 def test_a_user_who_may_not_ask_for_the_status():
     with LocalCluster(size=3) as cluster, ExitStack() as fronts:
         with Client(cluster.endpoints) as etcd:

@@ -43,7 +43,9 @@ async def read(past):
 
 
 @pytest.mark.process
-async def test_an_etcd_that_tells_no_progress():
+async def test_an_etcd_that_tells_no_progress(monkeypatch):
+    # Silence ends the history, so a stalled member must not count as silent
+    monkeypatch.setattr("etcd_pinwheel.console.sources.past.SILENT_SECONDS", 5)
     with LocalMember(binary=release("3.4").etcd) as member:
         async with AsyncClient(member.endpoint) as etcd:
             await etcd.put("sale/boots", "1")
