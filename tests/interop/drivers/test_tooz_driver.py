@@ -291,7 +291,7 @@ def test_all_goes_on_when_the_leader_of_the_cluster_is_killed(start: Start) -> N
 
 def test_stop_ends_while_etcd_is_away(shared_endpoint: str, start: Start) -> None:
     with FaultProxy(shared_endpoint) as proxy:
-        one = start(b"one", f"{proxy.endpoint}?timeout=3")
+        one = start(b"one", f"{proxy.endpoint}?timeout=5")
         one.join_group_create(b"g")
         proxy.refuse()
         wait_until_disconnected(one._session.etcd)

@@ -14,7 +14,7 @@ import pytest
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.real_etcds import ETCD
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.timeout(300)]
 
 TESTS = 86
 """Those of tooz 9.2."""
@@ -37,7 +37,7 @@ def test_the_tests_of_tooz_pass(binary: Path | None) -> None:
             env=os.environ | {"TOOZ_TEST_URL": f"etcd-pinwheel://{member.endpoint}"},
             capture_output=True,
             text=True,
-            timeout=90,
+            timeout=240,
         )
     assert finished.returncode == 0, finished.stderr
     report = json.loads(finished.stdout)

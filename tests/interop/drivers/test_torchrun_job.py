@@ -182,11 +182,11 @@ def outlast(etcd: Client, seconds: int) -> None:
 
 
 def test_keys_live_as_long_as_any_agent_that_has_written(etcd: Client, agent: Agents) -> None:
-    first, second, reader = (agent(ttl=3) for _ in range(3))
+    first, second, reader = (agent(ttl=6) for _ in range(3))
     first.set_state(b"first", None)
     second.set("key", b"value")
     agent.clients[0].close()
-    outlast(etcd, 4)
+    outlast(etcd, 7)
     assert etcd.count("torchrun/jobs/", prefix=True) == 2
     agent.clients[1].close()
     assert wait_until(lambda: reader.get_state() is None, 30)

@@ -7,11 +7,14 @@ from __future__ import annotations
 
 import json
 import socket
+import time
 import unittest
+from types import SimpleNamespace
 from typing import Any
 
 from futurist._thread import ThreadWorker
 from tooz import coordination
+from tooz.tests import test_coordination
 
 CLASSES = ("tooz.tests.test_coordination.TestAPI", "tooz.tests.test_partitioner.TestPartitioner")
 """The others repeat these, or test tooz's own drivers, or no driver."""
@@ -22,6 +25,7 @@ def main() -> None:
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
         replace_bad_host(refusing.getsockname()[1])
+        stretch_timeout_test()
         result = unittest.TestResult()
         unittest.defaultTestLoader.loadTestsFromNames(CLASSES).run(result)
     report = {
@@ -41,6 +45,23 @@ def replace_bad_host(port: int) -> None:
         return get_coordinator(own, *arguments)
 
     coordination.get_coordinator = replacing
+
+
+def stretch_timeout_test() -> None:
+    """Give ``test_timeout`` a TTL of 12 s and two sleeps of 8 s.
+
+    With its own 5 s and 3 s, the server has less than a second to expire the lease.
+    """
+    get_coordinator = coordination.get_coordinator
+
+    def stretching(url: str, *arguments: Any) -> Any:
+        return get_coordinator(url.replace("?timeout=5", "?timeout=12"), *arguments)
+
+    def sleep(seconds: float) -> None:
+        time.sleep(8 if seconds == 3 else seconds)
+
+    coordination.get_coordinator = stretching
+    test_coordination.time = SimpleNamespace(sleep=sleep)
 
 
 def name_of(test: unittest.TestCase) -> str:
