@@ -26,6 +26,8 @@ pytestmark = [
 ]
 
 PATIENCE_SECONDS = 90
+HEARTBEATS = "--rdzv-conf=keep_alive_interval=2,keep_alive_max_attempt=7"
+"""The page's interval. With three attempts, a slow election makes live agents count as dead."""
 TRAINING = re.compile(r"^rank (\d) of 2 trains in process (\d+)$", re.MULTILINE)
 
 
@@ -116,7 +118,7 @@ def test_a_job_outlives_a_member_a_worker_and_an_agent(launch: Launch, tmp_path:
         def state_revision() -> int:
             return etcd.range("torchrun/jobs/job-42/state", timeout=30)[0].mod_revision
 
-        agents = [launch(cluster.endpoints) for _ in range(2)]
+        agents = [launch(cluster.endpoints, HEARTBEATS) for _ in range(2)]
         workers = next_round(*agents)
 
         cluster.wait_for_leader().kill()  # and it stays dead
@@ -130,7 +132,7 @@ def test_a_job_outlives_a_member_a_worker_and_an_agent(launch: Launch, tmp_path:
         # Rank 0 stays: it is the one that has to tell the newcomer its address
         survivor, victim = sorted(agents, key=lambda agent: agent.workers[-1].rank)
         victim.kill()
-        agents = [survivor, launch(cluster.endpoints)]
+        agents = [survivor, launch(cluster.endpoints, HEARTBEATS)]
         next_round(*agents, after=workers)
 
         (tmp_path / "done").touch()

@@ -16,7 +16,7 @@ from torch.distributed.elastic.rendezvous import RendezvousParameters, registry
 
 
 def results(store: Any) -> list[object]:
-    store.set_timeout(timedelta(seconds=0.1))
+    store.set_timeout(timedelta(seconds=30))  # a TCPStore applies it to existing keys, too
     calls = [
         lambda: store.set("text", "é"),
         lambda: store.get("text"),
@@ -31,7 +31,7 @@ def results(store: Any) -> list[object]:
         lambda: -store.num_keys() + store.add("one more", 1) + store.num_keys(),
         lambda: store.wait(["a", "b"]),
         lambda: store.wait(["a", "missing"], timedelta(seconds=0.01)),
-        lambda: store.get("missing"),
+        lambda: (store.set_timeout(timedelta(seconds=0.1)), store.get("missing")),
     ]
     found: list[object] = []
     for call in calls:
