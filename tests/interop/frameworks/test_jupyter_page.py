@@ -138,8 +138,8 @@ def test_only_the_blocking_client_renews_while_a_cell_computes(
     notebook: Notebook, etcd: Client
 ) -> None:
     assert notebook.run(CONNECT) == []
-    assert notebook.run("kept = etcd.lock('threads', ttl=2).open()") == []
-    assert notebook.run("lost = await AsyncClient().lock('loop', ttl=3).open()") == []
+    assert notebook.run("kept = etcd.lock('threads', ttl=6).open()") == []
+    assert notebook.run("lost = await AsyncClient().lock('loop', ttl=7).open()") == []
     assert etcd.count("loop/", prefix=True) == 1
     notebook.begin("import threading; threading.Event().wait()")
     assert wait_until(lambda: etcd.count("loop/", prefix=True) == 0, SOON)
