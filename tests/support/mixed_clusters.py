@@ -15,6 +15,8 @@ SECONDS = 60
 ROOT = {"username": "root", "password": "secret"}
 QUICK = ("--strict-reconfig-check=false", "--election-timeout=1000")
 """Members can be changed at once, not only after five seconds."""
+STEADY = ("--strict-reconfig-check=false", "--election-timeout=3000")
+"""Like ``QUICK``, but a briefly descheduled member causes no election. The minimum TTL is 5 s."""
 
 
 def client_of(member: AnyMember, **settings) -> Client:
@@ -34,7 +36,7 @@ def let_lead(cluster: LocalCluster, member: AnyMember, **login: str) -> None:
         leader = cluster.wait_for_leader()
         if leader is not member:
             with suppress(CallError), client_of(leader, **login) as client:
-                client.maintenance.move_leader(cluster.statuses()[member.name].member_id)
+                client.maintenance.move_leader(cluster.statuses(20)[member.name].member_id)
         return leader is member
 
     assert wait_until(leads, SECONDS)

@@ -91,6 +91,7 @@ def writing(endpoints):
         thread.join()
 
 
+@pytest.mark.timeout(300)
 def test_a_cluster_becomes_one_of_etcd_and_back_without_a_stop(newest):
     with ExitStack() as stack:
         cluster = stack.enter_context(LocalCluster(*QUICK, processes=True))

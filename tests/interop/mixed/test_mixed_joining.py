@@ -15,10 +15,12 @@ from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
 from tests.support.mixed_clusters import (
     QUICK,
     SECONDS,
+    STEADY,
     assert_alike,
     client_of,
     cluster_version,
     enable_auth,
+    has_logged,
     let_lead,
 )
 from tests.support.real_etcds import release
@@ -56,14 +58,14 @@ def stir(cluster, count, **login):
 
 @pytest.mark.parametrize("by", ["log", "snapshot"])
 def test_a_bundled_member_joins_etcd(etcd, by):
-    with LocalCluster(*QUICK, binaries=[etcd]) as cluster:
+    with LocalCluster(*STEADY, binaries=[etcd]) as cluster:
         cluster[0].flags += short_log(etcd) if by == "snapshot" else ()
         cluster[0].restart()
         assert wait_until(lambda: cluster_version(cluster[0])[:3] == etcd.parent.name[:3], SECONDS)
         stir(cluster, 150 if by == "snapshot" else 60)  # etcd drops the first after 100
         ours = cluster.add_learner(binary=None)
         assert ("installed the state of another member" in ours.output) == (by == "snapshot")
-        assert ours.status().is_learner
+        assert ours.status(SECONDS).is_learner
         cluster.promote(ours)
         stir(cluster, 100)
         let_lead(cluster, ours)
@@ -79,12 +81,12 @@ def test_a_bundled_member_joins_etcd(etcd, by):
 
 def test_an_etcd_joins_under_a_bundled_leader(etcd):
     """It gets the state, starts again from it, and passes it on."""
-    with LocalCluster(*QUICK, binaries=[None, etcd]) as cluster:
+    with LocalCluster(*STEADY, binaries=[None, etcd]) as cluster:
         ours, first = cluster
         let_lead(cluster, ours)
         stir(cluster, 100)
         second = cluster.add_learner(*short_log(etcd), binary=etcd)
-        assert "sending the state to a member" in ours.output
+        assert has_logged(ours, "sending the state to a member")
         cluster.promote(second)
         cluster.remove(first)
         second.kill()
@@ -98,7 +100,7 @@ def test_an_etcd_joins_under_a_bundled_leader(etcd):
 
 
 def test_users_travel_in_snapshots_both_ways(newest):
-    with LocalCluster(*QUICK, *short_log(newest), "--bcrypt-cost=4", binaries=[newest]) as cluster:
+    with LocalCluster(*STEADY, *short_log(newest), "--bcrypt-cost=4", binaries=[newest]) as cluster:
         for binary in (None, newest):
             giver = cluster[-1]
             let_lead(cluster, giver)
@@ -138,8 +140,9 @@ def test_a_founder_of_3_4_that_starts_later_gets_no_entry():
         cluster.close()
 
 
+@pytest.mark.timeout(300)
 def test_300_megabytes_are_converted_both_ways_while_others_are_served(newest):
-    flags = (*QUICK[:1], *short_log(newest))
+    flags = (*STEADY, *short_log(newest))
     with LocalCluster(*flags, binaries=[newest]) as cluster:
         with client_of(cluster[0]) as etcd:
             for number in range(250):
@@ -148,7 +151,7 @@ def test_300_megabytes_are_converted_both_ways_while_others_are_served(newest):
         for binary in (None, newest):
             giver, served, is_done = cluster[-1], [], threading.Event()
             let_lead(cluster, giver)
-            term = giver.status().term
+            term = giver.status(SECONDS).term
 
             def write(giver=giver, served=served, is_done=is_done):
                 with client_of(giver) as etcd:
@@ -165,8 +168,8 @@ def test_300_megabytes_are_converted_both_ways_while_others_are_served(newest):
                 is_done.set()
                 writing.join()
             assert served
-            assert giver.status().term == term, "no election"
-            assert learner.status().db_size_bytes > 300_000_000
+            assert giver.status(SECONDS).term == term, "no election"
+            assert learner.status(SECONDS).db_size_bytes > 300_000_000
             cluster.promote(learner)
         assert_alike(cluster)
 

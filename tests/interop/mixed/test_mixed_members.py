@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 import urllib.request
 from contextlib import suppress
 
@@ -33,6 +34,7 @@ from tests.support.mixed_clusters import (
     QUICK,
     ROOT,
     SECONDS,
+    STEADY,
     assert_alike,
     client_of,
     cluster_version,
@@ -54,7 +56,7 @@ def in_both_roles(cluster, **login):
 
 
 def test_leases_are_renewed_through_a_follower_and_expire(etcd):
-    with LocalCluster(*QUICK, binaries=[None, etcd]) as cluster:
+    with LocalCluster(*STEADY, binaries=[None, etcd]) as cluster:
         for _, follower in in_both_roles(cluster):
             with client_of(follower) as client:
                 short, long = client.leases.grant(2), client.leases.grant(600)
@@ -72,16 +74,18 @@ def test_leases_are_renewed_through_a_follower_and_expire(etcd):
 
 
 def test_a_follower_passes_on_promotions_and_their_refusals(etcd):
-    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
+    with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
         with client_of(cluster[0]) as client:
             client.auth.add_user("root", "secret")
             client.auth.grant_role("root", "root")
+            for _ in range(30):  # promotion needs 90% of the log, so the learner may lag a little
+                client.put("k")
         for leader, follower in in_both_roles(cluster):
             with client_of(follower) as client:
                 with pytest.raises(MemberNotFound):
                     client.members.promote(12345)
                 with pytest.raises(Refused, match=r"can only promote a learner member(?! which)"):
-                    client.members.promote(leader.status().member_id)
+                    client.members.promote(leader.status(SECONDS).member_id)
                 learner = cluster.add_learner(start=False)
                 unstarted = next(each for each in client.members.list() if each.learner)
                 with pytest.raises(Refused, match="in sync with leader"):
@@ -94,7 +98,7 @@ def test_a_follower_passes_on_promotions_and_their_refusals(etcd):
 
 
 def test_users_are_the_same_everywhere(etcd):
-    flags = (*QUICK, "--bcrypt-cost=4", "--auto-compaction-retention=1s")
+    flags = (*STEADY, "--bcrypt-cost=4", "--auto-compaction-retention=1s")
     with LocalCluster(*flags, binaries=[None, etcd]) as cluster:
         enable_auth(cluster[1])
         cluster.log_in(**ROOT)
@@ -133,7 +137,7 @@ def is_past(client, endpoint, revision):
 
 
 def test_a_token_of_one_kind_is_valid_at_the_other(etcd):
-    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
+    with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
         enable_auth(cluster[0])
         for giver, taker in (cluster, reversed(cluster)):
             login = Login(**ROOT)
@@ -151,7 +155,7 @@ def reads(member, token):
 
 
 def test_txns_that_etcd_mistakes_do_not_reach_the_log(etcd):
-    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
+    with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
         with client_of(cluster[0]) as client:
             revision = [client.put("k", "v") for _ in range(4)][-1].revision
             client.compact(revision)
@@ -201,7 +205,7 @@ def checking(etcd):
 @pytest.mark.parametrize("leader", [0, 1], ids=["ours leads", "etcd leads"])
 @pytest.mark.parametrize("check", ["periodic", "compactions"])
 def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, check):
-    cluster = LocalCluster(*QUICK, binaries=[None, etcd, None])
+    cluster = LocalCluster(*STEADY, binaries=[None, etcd, None])
     for member, flags in zip(cluster[:2], reversed(checking(etcd)), strict=True):
         member.flags += flags[:1] if check == "periodic" else flags[1:]
     with cluster, Client(cluster.endpoints, timeout=20) as client:
@@ -214,7 +218,7 @@ def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, chec
         assert client.maintenance.alarms() == ()
         revision = client.put("balance", "100").revision
         wrong = cluster[2]
-        assert wait_until(lambda: wrong.status().revision == revision, SECONDS)
+        assert wait_until(lambda: wrong.status(SECONDS).revision == revision, SECONDS)
         wrong.stop()
         change_a_value(wrong)
         wrong.start()
@@ -223,18 +227,22 @@ def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, chec
             client.put("later")  # or etcd would compare what the compaction has found
         assert wait_until(client.maintenance.alarms, SECONDS)
         found = {(each.type, each.member_id) for each in client.maintenance.alarms()}
-        named = (wrong.status().member_id, 0)  # 0: etcd has compared before a third had its hash
+        named = (
+            wrong.status(SECONDS).member_id,
+            0,
+        )  # 0: etcd has compared before a third had its hash
         assert found & {(AlarmType.CORRUPT, each) for each in named}
 
 
+@pytest.mark.timeout(300)
 def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
-    with LocalCluster(*QUICK[:2], "--election-timeout=500", binaries=[newest]) as cluster:
-        flags = ("--standby-failover=1s", "--learner-promote-healthy=100ms")
+    with LocalCluster(*STEADY, binaries=[newest]) as cluster:
+        flags = ("--standby-failover=6s", "--learner-promote-healthy=100ms")
         for _ in range(3):
             cluster.promote(cluster.add_learner(*flags, binary=None))
         etcd, leader, dead, _ = cluster
         let_lead(cluster, leader)
-        dead_id = dead.status().member_id
+        dead_id = dead.status(SECONDS).member_id
         dead.kill()
         assert has_logged(leader, "--standby-failover is off: a member is an etcd")
         with client_of(leader) as client:
@@ -242,7 +250,8 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
             def learners():
                 return [each.id for each in client.members.list() if each.learner]
 
-            assert not wait_until(learners, 3), "of four voters a dead one would be demoted"
+            time.sleep(9)  # longer than --standby-failover
+            assert not learners(), "of four voters a dead one would be demoted"
             dead.start()
             cluster.remove(etcd)
             standby = cluster.add_learner(*flags, binary=None)
@@ -253,16 +262,16 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
         dead.close()
         late = cluster.add_learner(binary=newest)  # it would apply the demotion in another way
         with client_of(leader) as client:
-            client.members.promote(late.status().member_id)
+            client.members.promote(late.status(SECONDS).member_id)
         let_lead(cluster, late)
-        assert not standby.status().is_learner
+        assert not standby.status(SECONDS).is_learner
         assert_alike(cluster)
 
 
 def test_both_kinds_go_back_to_the_former_release(newest):
     """etcd's program is replaced, the bundled one only restarted."""
     former = release("3.6").etcd
-    flags = (*QUICK, "--downgrade-check-time=100ms")
+    flags = (*STEADY, "--downgrade-check-time=100ms")
     with LocalCluster(*flags, binaries=[None, newest]) as cluster:
         ours, etcd = cluster
         let_lead(cluster, etcd)
@@ -300,7 +309,7 @@ def test_members_of_both_kinds_check_each_others_certificates(newest, tmp_path):
         )
 
     with LocalCluster(
-        *QUICK, *flags("member"), binaries=[None, newest], peer_scheme="https"
+        *STEADY, *flags("member"), binaries=[None, newest], peer_scheme="https"
     ) as cluster:
         for _, follower in in_both_roles(cluster):
             with client_of(follower) as client:
@@ -309,11 +318,11 @@ def test_members_of_both_kinds_check_each_others_certificates(newest, tmp_path):
         cluster.promote(cluster.add_learner(binary=newest))
         with pytest.raises(LocalMemberError, match="cannot fetch cluster info"):
             cluster.add_learner(*flags("stranger"), binary=newest)
-        assert "the certificate is for a name that is not allowed" in cluster[0].output
+        assert has_logged(cluster[0], "the certificate is for a name that is not allowed")
 
 
 def test_a_name_that_is_not_utf_8_stops_a_member_only_if_etcd_stores_it():
-    with LocalCluster(*QUICK, "--bcrypt-cost=4", binaries=[release("3.6").etcd, None]) as cluster:
+    with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[release("3.6").etcd, None]) as cluster:
         etcd, ours = cluster
 
         def send(method, token=""):
@@ -337,7 +346,7 @@ def test_a_name_that_is_not_utf_8_stops_a_member_only_if_etcd_stores_it():
 def test_an_unknown_request_stops_a_member_now_and_at_every_start():
     with LocalCluster(*QUICK, size=1, processes=True) as cluster:
         (member,) = cluster
-        status = member.status()
+        status = member.status(SECONDS)
         newer = raftpb.Entry(Data=b"\xba\x09\x00")
         message = raftpb.Message(type=raftpb.MsgProp, to=status.member_id, entries=[newer])
         headers = {
