@@ -28,7 +28,7 @@ from tests.support.faults.torn_wal import tear, wal_of
 pytestmark = pytest.mark.process
 
 WRITERS = 6
-few_kills_and_many = pytest.mark.parametrize("kills", [3, 30])
+KILLS = 30
 
 
 @dataclass
@@ -117,14 +117,14 @@ def check(member: LocalMember, promised: Acknowledged) -> None:
     assert revision >= max(promised.revisions.values())
 
 
-@few_kills_and_many
-def test_kill_at_random_moments_loses_nothing(kills: int) -> None:
+@pytest.mark.timeout(300)
+def test_kill_at_random_moments_loses_nothing() -> None:
     seed = random.randrange(2**32)
     print(f"seed {seed}")
     moments = random.Random(seed)
     promised = Acknowledged()
     with LocalMember() as member:
-        for _ in range(kills):
+        for _ in range(KILLS):
             before = len(promised.revisions)
             with load(member, promised):
                 wait_for("the member serves", promised, before + moments.randrange(1, 150))
@@ -134,15 +134,15 @@ def test_kill_at_random_moments_loses_nothing(kills: int) -> None:
             check(member, promised)
 
 
-@few_kills_and_many
-def test_kill_while_snapshots_are_taken(kills: int) -> None:
+@pytest.mark.timeout(300)
+def test_kill_while_snapshots_are_taken() -> None:
     """One every 50 entries, so that most kills are near one."""
     seed = random.randrange(2**32)
     print(f"seed {seed}")
     moments = random.Random(seed)
     promised = Acknowledged()
     with LocalMember("--snapshot-count=50") as member:
-        for _ in range(kills):
+        for _ in range(KILLS):
             before = len(promised.revisions)
             with load(member, promised):
                 wait_for("the member serves", promised, before + moments.randrange(1, 300))
