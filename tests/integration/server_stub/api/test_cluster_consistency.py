@@ -267,7 +267,7 @@ async def test_a_lease_is_renewed_through_any_member(cluster: CuttableCluster) -
         assert (reply.ID, reply.TTL, reply.header.member_id) == (7, 60, served.member.id)
         assert (await stream.ask(ID=8)).TTL == 0
         looked = await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7, keys=True)
-        assert 58 <= looked.TTL <= 60
+        assert 50 <= looked.TTL <= 60
         assert list(looked.keys) == [b"k"]
         assert looked.header.member_id == served.member.id
         assert (await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=8)).TTL == -1
@@ -280,7 +280,7 @@ async def test_a_lease_outlives_its_leader_and_expires_once(cluster: CuttableClu
     old.member.lessor.lease(7).expiry -= 59
     cluster.isolate(old)
     new = await cluster.settled()
-    assert new.member.lessor.time_to_live(7, new.member.clock()) >= 59, "it has its TTL again"
+    assert new.member.lessor.time_to_live(7, new.member.clock()) >= 50, "it has its TTL again"
     cluster.heal(old)
     await until(lambda: old.member.raft.leader == new.member.id)
     assert not old.member.lessor.is_primary

@@ -28,7 +28,8 @@ class ConfiguredByEnvironment(LocalMember):
 
 
 def etcdctl(cluster: LocalCluster, *words: str) -> str:
-    command = [ETCDCTL, "--endpoints", cluster[0].endpoint, *words]
+    timeouts = ("--dial-timeout=30s", "--command-timeout=30s")
+    command = [ETCDCTL, *timeouts, "--endpoints", cluster[0].endpoint, *words]
     return subprocess.run(command, check=True, capture_output=True, text=True, timeout=60).stdout
 
 

@@ -150,8 +150,9 @@ def test_force_new_cluster_continues_with_one_member() -> None:
 
 def test_voters_that_hang_are_replaced() -> None:
     """A follower, then the leader: each returns as a learner, without an election."""
-    flags = ("--strict-reconfig-check=false", "--standby-failover=2s", *PROMPT)
-    with LocalCluster(*flags, size=3, processes=True) as cluster:
+    flags = ("--strict-reconfig-check=false", "--standby-failover=6s", *PROMPT)
+    timing = ("--heartbeat-interval=300", "--election-timeout=3000")  # outlasts a descheduling
+    with LocalCluster(*flags, *timing, size=3, processes=True) as cluster:
         cluster.add_learner()
         time.sleep(1.5)
         for hangs in (follower(cluster), cluster.wait_for_leader()):
@@ -159,11 +160,11 @@ def test_voters_that_hang_are_replaced() -> None:
             leader = cluster.wait_for_leader(other_than=hangs)
             with Client(leader.endpoint, timeout=PATIENCE_SECONDS) as etcd:
                 until_only_learner(etcd, hangs)
-                term = leader.status().term
+                term = leader.status(PATIENCE_SECONDS).term
                 hangs.resume()
                 until_learned(hangs)
-                time.sleep(1.5)  # more than an election timeout
-                assert leader.status().term == term
+                time.sleep(4.5)  # more than an election timeout
+                assert leader.status(PATIENCE_SECONDS).term == term
                 assert len(voters(etcd)) == 3
 
 
@@ -173,4 +174,4 @@ def until_only_learner(etcd: Client, member: AnyMember) -> None:
 
 def until_learned(member: AnyMember) -> None:
     """Wait until a member knows that it is a learner."""
-    until(lambda: member.status().is_learner)
+    until(lambda: member.status(PATIENCE_SECONDS).is_learner)

@@ -72,7 +72,7 @@ def test_an_empty_directory_is_refused_when_all_start_together(cluster: LocalClu
 
 
 def cluster_id_of(cluster: LocalCluster, member: LocalMember) -> int:
-    with Client(cluster[0].endpoint) as etcd:
+    with Client(cluster[0].endpoint, timeout=30) as etcd:
         (found,) = [each for each in etcd.members.list() if each.name == member.name]
     return found.id
 
@@ -80,7 +80,7 @@ def cluster_id_of(cluster: LocalCluster, member: LocalMember) -> int:
 def test_a_removed_member_stops_and_stays_out(cluster: LocalCluster) -> None:
     """Whether it knows from its log or from the others, and also with an empty directory."""
     removed, offline = process(cluster[1]), process(cluster[2])
-    with Client(cluster[0].endpoint) as etcd:
+    with Client(cluster[0].endpoint, timeout=30) as etcd:
         etcd.members.remove(cluster_id_of(cluster, removed))
         assert removed.wait() == STOPPED
         assert "permanently removed" in refusal(removed)

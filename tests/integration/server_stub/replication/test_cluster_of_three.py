@@ -27,6 +27,13 @@ async def trio(tmp_path: Path) -> AsyncIterator[Trio]:
         yield trio
 
 
+@pytest.fixture
+async def steady_trio(tmp_path: Path) -> AsyncIterator[Trio]:
+    """A cluster in which a slow disk or thread does not cause an election."""
+    async with Trio(tmp_path, election_timeout_ms=5000) as trio:
+        yield trio
+
+
 def others(name: str) -> list[str]:
     return [each for each in NAMES if each != name]
 
@@ -52,12 +59,14 @@ async def test_many_writers_at_once(trio: Trio) -> None:
     await trio.alike()
 
 
-async def test_the_founders_need_no_timeout(trio: Trio) -> None:
+async def test_the_founders_need_no_timeout(steady_trio: Trio) -> None:
+    trio = steady_trio
     assert {trio[name].member.raft.term for name in NAMES} == {2}
     assert trio[await trio.led()].member.id == min(trio[name].member.id for name in NAMES)
 
 
-async def test_a_leader_that_stops_transfers_its_leadership(trio: Trio) -> None:
+async def test_a_leader_that_stops_transfers_its_leadership(steady_trio: Trio) -> None:
+    trio = steady_trio
     leader = await trio.led()
     await trio[leader].put(b"k", b"1")
     term = trio[leader].member.raft.term

@@ -17,7 +17,7 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 
 pytestmark = pytest.mark.process
 
-TTL_SECONDS = 3
+TTL_SECONDS = 8
 
 
 @pytest.fixture(scope="module")
@@ -38,11 +38,11 @@ def test_its_reads_are_up_to_date(cluster: LocalCluster, round_number: int) -> N
         Client([stopped.endpoint], timeout=30) as there,
         Client(others_of(cluster, stopped), timeout=30) as elsewhere,
     ):
-        elsewhere.put("k", "old")
+        elsewhere.put("k", "old", retry="exactly_once")
         assert there.get("k").value == b"old"
         stopped.pause()
         cluster.wait_for_leader(other_than=stopped)
-        elsewhere.put("k", "new")
+        elsewhere.put("k", "new", retry="exactly_once")
         seen: list[bytes | None] = []
 
         def read() -> None:
@@ -68,12 +68,12 @@ def test_it_revokes_no_lease_that_its_successor_keeps_alive(cluster: LocalCluste
         Client(others_of(cluster, stopped), timeout=30) as etcd,
         etcd.lease(ttl=TTL_SECONDS) as lease,
     ):
-        etcd.put("k", "v", lease=lease)
+        etcd.put("k", "v", lease=lease, retry="exactly_once")
         stopped.pause()
         cluster.wait_for_leader(other_than=stopped)
-        assert not lease.lost.wait(2 * TTL_SECONDS)
+        assert not lease.lost.wait(TTL_SECONDS + 1)  # expired by the old leader's clock
         stopped.resume()
-        assert not lease.lost.wait(TTL_SECONDS)
+        assert not lease.lost.wait(TTL_SECONDS / 2)  # longer than a renewal interval
         assert etcd.get("k").value == b"v"
         with Client([stopped.endpoint], timeout=30) as there:
             assert there.get("k").value == b"v"
