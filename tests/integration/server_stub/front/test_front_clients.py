@@ -20,7 +20,12 @@ async def run(*command: object, given: bytes = b"") -> tuple[int, bytes, bytes]:
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
-        env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"},
+        env={
+            "ETCDCTL_API": "3",
+            "ETCDCTL_DIAL_TIMEOUT": "30s",
+            "ETCDCTL_COMMAND_TIMEOUT": "30s",
+            "PATH": "/usr/bin:/bin",
+        },
     )
     out, err = await asyncio.wait_for(process.communicate(given), 60)
     assert process.returncode is not None

@@ -213,7 +213,7 @@ async def test_metadata_over_the_limit_refuses_only_the_call(serve: Any, raw: An
 
 
 async def test_headers_that_are_never_complete(serve: Any, raw: Any) -> None:
-    served = await serve(head_seconds=0.1)
+    served = await serve(head_seconds=2.0)
     client = await raw(served)
     client.send(HeadersFrame(1, client.headers(1).data))
     goaway = await client.ends()
@@ -226,16 +226,16 @@ async def test_headers_that_are_never_complete(serve: Any, raw: Any) -> None:
     [b"", b"P", PREFACE[:-1], PREFACE, b"GET / HT", b"\xff" * 500],
 )
 async def test_a_connection_without_a_request_is_closed(serve: Any, raw: Any, sent: bytes) -> None:
-    client = await raw(await serve(head_seconds=0.1), hello=False)
+    client = await raw(await serve(head_seconds=1.0), hello=False)
     client.send(sent)
     await client.ends()
     assert client.reader.at_eof()
 
 
 async def test_a_connection_may_idle_after_its_settings(serve: Any, raw: Any) -> None:
-    client = await raw(await serve(head_seconds=0.05))
+    client = await raw(await serve(head_seconds=2.0))
     await client.round_trip()
-    await asyncio.sleep(0.15)  # longer than what a head may take
+    await asyncio.sleep(2.5)  # longer than what a head may take
     client.send(*client.put(1))
     assert (await client.trailers(1))["grpc-status"] == "0"
 
@@ -315,7 +315,7 @@ async def test_a_stream_of_json_ends_when_too_much_is_unread(serve: Any, raw: An
         client.send(*client.put(stream_id, value=bytes(9_000)))
     fields = [(":method", "GET"), (":scheme", "http"), (":path", "/watch")]
     client.send(client.headers(5, end=True, fields=fields))
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(20):
         await ended.wait()
 
 

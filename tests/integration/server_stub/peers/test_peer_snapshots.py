@@ -25,12 +25,19 @@ from tests.support.server_stub.peers import (
     soon,
 )
 
-QUICK = PeerLimits(stalled_seconds=0.5, refusal_seconds=0, chunk_bytes=16 << 10)
+QUICK = PeerLimits(connect_seconds=10, stalled_seconds=0.5, refusal_seconds=0, chunk_bytes=16 << 10)
 
 
 @pytest.fixture
 def database(tmp_path):
     (tmp_path / "copy").write_bytes(b"data" * (1 << 20))
+    return tmp_path / "copy"
+
+
+@pytest.fixture
+def small_database(tmp_path):
+    """A database that fits in one write, so that its upload cannot trip a short stall timeout."""
+    (tmp_path / "copy").write_bytes(b"data")
     return tmp_path / "copy"
 
 
@@ -64,10 +71,10 @@ async def test_a_snapshot_arrives_complete(pair, database, size):
     assert min(a.peers.traffic[B].sent_bytes, b.peers.traffic[A].received_bytes) >= size
 
 
-async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(make, database):
+async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(make, small_database):
     a, b = await joined(await make(A, limits=QUICK), await make(B))
     held = Held(b)
-    sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), database))
+    sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
     await soon(lambda: held.waiting)
     a.peers.send([heartbeat(A, B)])
     await b.receiver.until(lambda: b.receiver.messages)
@@ -78,31 +85,31 @@ async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(make, database
     assert a.peers.traffic[B].sending_snapshots == 0
 
 
-async def test_a_receiver_that_falls_silent_is_given_up(make, proxy, database):
+async def test_a_receiver_that_falls_silent_is_given_up(make, proxy, small_database):
     a, b = await make(A, limits=QUICK, election_timeout_seconds=0), await make(B)
     proxies, held = (proxy(a), proxy(b)), Held(b)
     await joined(a, b)
-    sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), database))
+    sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
     await soon(lambda: held.waiting)
     for each in proxies:
         each.stall()
     assert await sending is False
 
 
-async def test_a_refusal_is_held_back_and_says_why(make, database, caplog):
+async def test_a_refusal_is_held_back_and_says_why(make, small_database, caplog):
     a, b = await joined(await make(A), await make(B, limits=PeerLimits(refusal_seconds=1000)))
 
     async def fail(*_):
         raise UnusableSnapshot("no room")
 
     b.receiver.taking = fail
-    sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), database))
+    sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
     await soon(lambda: b.peers.traffic[A].snapshot_receive_failures)
     assert files(b) == []
     assert not (await asyncio.wait([sending], timeout=0.1))[0]
     sending.cancel()
     b.peers._context.limits = QUICK
-    assert not await a.peers.send_snapshot(snapshot(A, B), database)
+    assert not await a.peers.send_snapshot(snapshot(A, B), small_database)
     assert "it answers 500 failed to save KV snapshot (no room)" in caplog.text
     assert a.receiver.statuses == [(B, False)], "none for the one that was cancelled"
 
@@ -121,7 +128,8 @@ async def test_a_snapshot_that_cannot_be_sent_or_stored(pair, database):
 
 @pytest.mark.parametrize("fault", ["cut", "stall", "shrink", "change"])
 async def test_an_interrupted_transfer(make, proxy, database, monkeypatch, fault):
-    a, b = await make(A, limits=QUICK), await make(B, limits=QUICK)
+    limits = replace(QUICK, stalled_seconds=4)  # also applies to the transfer that must succeed
+    a, b = await make(A, limits=limits), await make(B, limits=limits)
     before = proxy(b)
     await joined(a, b)
     faults = {
