@@ -172,6 +172,7 @@ def test_the_second_signal_stops_at_once(open_watch: OpenWatch) -> None:
         member.signal(signal.SIGTERM)
         while "received signal; shutting down" not in member.output:
             assert member.is_alive
+            time.sleep(0.005)
         member.signal(signal.SIGTERM)
         assert member.wait() == 1
         assert "second signal" in member.output

@@ -10,6 +10,7 @@ from etcd_pinwheel import Client, NotSent
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember, LocalMemberError
 from tests.support.certificates import Signed, sign
 from tests.support.server_stub.inprocess.revocations import revocation_list
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -52,17 +53,21 @@ def test_a_client_is_revoked_while_the_server_runs(tmp_path: Path, authority: Si
         f"--client-crl-file={revoked}",
     )
 
-    def put(shown: Signed) -> None:
+    def connect(shown: Signed) -> Client:
         files = {"cert": shown.certificate_file, "key": shown.key_file}
-        with Client(member.client_url, ca=authority.certificate_file, timeout=2, **files) as etcd:
+        return Client(member.client_url, ca=authority.certificate_file, timeout=30, **files)
+
+    def put(shown: Signed) -> None:
+        with connect(shown) as etcd:
             etcd.put("k", "v")
 
     with LocalMember(*flags, client_scheme="https") as member:
         put(client)
         revoked.write_bytes(revocation_list(authority, client.certificate.serial_number))
-        with pytest.raises(NotSent):
-            put(client)
-        assert "the certificate is revoked" in member.output
+        with connect(client) as etcd:
+            with pytest.raises(NotSent):
+                etcd.put("k", "v", timeout=2)
+            assert wait_until(lambda: "the certificate is revoked" in member.output, 30)
         put(other)
 
 
@@ -107,13 +112,13 @@ def test_a_caller_without_a_certificate_is_logged(tmp_path: Path, authority: Sig
         f"--key-file={server.key_file}",
         f"--trusted-ca-file={authority.certificate_file}",
     )
-    with LocalMember(*flags, client_scheme="https") as member:
-        with (
-            pytest.raises(NotSent),
-            Client(member.client_url, ca=authority.certificate_file, timeout=1) as etcd,
-        ):
+    with (
+        LocalMember(*flags, client_scheme="https") as member,
+        Client(member.client_url, ca=authority.certificate_file, timeout=1) as etcd,
+    ):
+        with pytest.raises(NotSent):
             etcd.get("k")
-        assert "rejected connection on client endpoint" in member.output
+        assert wait_until(lambda: "rejected connection on client endpoint" in member.output, 30)
 
 
 def test_no_certificate_is_made_in_a_directory_of_others(tmp_path: Path) -> None:

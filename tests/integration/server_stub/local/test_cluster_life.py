@@ -30,20 +30,20 @@ pytestmark = pytest.mark.process
 
 
 def test_all_members_accept_writes_and_agree(start: Start) -> None:
-    cluster = start()
+    cluster = start("--election-timeout=3000")  # the leader must stay the same
     assert len(cluster) == len(set(cluster.endpoints)) == 3
     for member in cluster:
         assert put(member, member.name.encode())
     for member in cluster:
         assert all(has(member, other.name.encode()) for other in cluster)
-    statuses = cluster.statuses()
+    statuses = cluster.statuses(20)
     assert set(statuses) == {"m1", "m2", "m3"}
     assert len({status.member_id for status in statuses.values()}) == 3
     assert len({status.cluster_id for status in statuses.values()}) == 1
-    leader = cluster.leader()
+    leader = cluster.leader(20)
     assert leader is not None
     assert [name for name, status in statuses.items() if status.is_leader] == [leader.name]
-    assert leader.status().is_leader
+    assert leader.status(20).is_leader
 
 
 def test_members_listen_where_they_are_told_to() -> None:
@@ -118,24 +118,24 @@ def test_a_paused_leader_is_replaced(start: Start, kind: str) -> None:
 
 def test_an_exception_in_the_with_block_leaves_nothing(kind: str, etcd_binary: Path) -> None:
     binary = etcd_binary if kind == "etcd" else None
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     cluster = LocalCluster(size=2, binary=binary, processes=kind == "processes", partitions=True)
     with pytest.raises(KeyboardInterrupt), cluster:
         signal.raise_signal(signal.SIGINT)
     assert_nothing_is_left(cluster)
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads
 
 
 def test_a_failed_start_leaves_nothing_and_gives_the_reason(kind: str, etcd_binary: Path) -> None:
     binary = etcd_binary if kind == "etcd" else None
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     cluster = LocalCluster(
         "--bogus", size=2, binary=binary, processes=kind == "processes", partitions=True
     )
     with pytest.raises(LocalMemberError, match="bogus"), cluster:
         pass
     assert_nothing_is_left(cluster)
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads
 
 
 def test_the_member_that_blocks_the_others_is_reported(kind: str, etcd_binary: Path) -> None:
@@ -155,8 +155,8 @@ def test_an_interrupted_start_leaves_nothing(kind: str, etcd_binary: Path) -> No
     cluster = LocalCluster(size=3, binary=binary, processes=kind == "processes")
     cluster[1].launch()
     timer = threading.Timer(0.5, os.kill, (os.getpid(), signal.SIGINT))
-    timer.start()
-    with pytest.raises(KeyboardInterrupt):
+    with pytest.raises(KeyboardInterrupt):  # noqa: PT012 (the signal may precede the wait)
+        timer.start()
         cluster[1].wait_until_ready()
     timer.join()
     cluster.close()

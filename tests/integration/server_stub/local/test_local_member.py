@@ -27,6 +27,7 @@ from etcd_pinwheel.server_stub.local import (
 )
 from tests.support.plugins.skips import not_applicable
 from tests.support.real_etcds import ETCD
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -56,7 +57,7 @@ def binary(request: pytest.FixtureRequest) -> Path | None:
 
 
 def test_start_kill_stop_and_restart(binary: Path | None) -> None:
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     with LocalMember(binary=binary) as member:
         endpoint, pid = member.endpoint, member.pid
         assert put(endpoint) == 2
@@ -72,7 +73,7 @@ def test_start_kill_stop_and_restart(binary: Path | None) -> None:
         assert put(endpoint) == 4
     assert not psutil.pid_exists(member.pid)
     assert not member.data_dir.exists()
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads
     with socket.socket() as again:
         again.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         again.bind(("127.0.0.1", member.client_port))
@@ -140,6 +141,7 @@ def test_a_member_that_is_never_ready_is_killed() -> None:
     member = LocalMember(binary="/bin/sleep")
     member._command = ["/bin/sh", "-c", "echo waiting; exec sleep 60", "--"]
     member.launch()
+    assert wait_until(lambda: "waiting" in member.output, 30)
     with pytest.raises(LocalMemberError, match=r"not ready in 0\.5 s.*\n.*waiting"):
         member.wait_until_ready(timeout_seconds=0.5)
     assert not member.is_alive
@@ -194,7 +196,7 @@ def test_a_cluster_of_a_real_etcd() -> None:
                 MemberListRequest.SerializeToString,
                 CLUSTER_MEMBER_LIST.reply.FromString,
             )
-            members = stub(MemberListRequest(), timeout=10).members
+            members = stub(MemberListRequest(linearizable=True), timeout=10).members
         assert {member.name for member in members} == {"m1", "m2", "m3"}
         cluster[1].kill()
         before = put_in_the_end(cluster.endpoints[2])
