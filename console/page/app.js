@@ -1,5 +1,5 @@
 // The frame around all screens: names at the top, the line of time at the bottom, and an address for every view.
-import { html, render, useEffect, useRef, useState } from './ui.js';
+import { html, render, useEffect, useLayoutEffect, useRef, useState } from './ui.js';
 import { Refused, read, useView } from './connection.js';
 import { Finder } from './finder.js';
 import { Header } from './header.js';
@@ -33,7 +33,8 @@ function App({ place, enter }) {
   const latest = useRef();
   latest.current = { route, name, marks: timeline.marks ?? [], isFinding };
 
-  useEffect(() => {
+  // These listeners are layout effects: a passive effect runs after the first paint and would miss early input.
+  useLayoutEffect(() => {
     const follow = () => setRoute(readRoute());
     addEventListener('hashchange', follow);
     return () => removeEventListener('hashchange', follow);
@@ -54,7 +55,7 @@ function App({ place, enter }) {
     history.replaceState(null, '', href(latest.current.name, next.thing, next.at, next.options));
   };
 
-  useEffect(() => {
+  useLayoutEffect(() => {
     const press = (event) => {
       const isTyping = event.target.closest?.('input, textarea, select, dialog');
       const list = event.target.closest?.('ul, ol, .ifs');
