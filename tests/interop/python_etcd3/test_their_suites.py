@@ -41,6 +41,11 @@ NOT_KEPT = (
     "test_watch_timeout_on_establishment",
 )
 """The page has the reasons."""
+FLAGS = ("--unsafe-no-fsync", "--heartbeat-interval=300", "--election-timeout=3000")
+"""This election timeout also raises their TTLs of 1 to 3 s to 5 s, which outlasts a stall.
+
+A longer one would leave too little margin for test_lock_expire, which waits 9 s.
+"""
 
 
 class TheirCluster(LocalCluster):
@@ -93,11 +98,13 @@ def run_suite(tests: Path, binary: Path | None, folder: Path) -> str:
     shutil.copytree(tests, folder / "tests")
     shutil.copy(HERE / "their_conftest.py", folder / "conftest.py")
     (folder / "pytest.ini").touch()
-    with TheirCluster("--unsafe-no-fsync", processes=True, binary=binary) as cluster:
+    with TheirCluster(*FLAGS, processes=True, binary=binary) as cluster:
         write_programs(folder / "bin", cluster)
         environment = os.environ | {
             "PATH": f"{folder / 'bin'}{os.pathsep}{os.environ['PATH']}",
             "ETCDCTL_ENDPOINTS": ",".join(member.client_url for member in cluster),
+            "ETCDCTL_DIAL_TIMEOUT": "30s",
+            "ETCDCTL_COMMAND_TIMEOUT": "30s",
             "FIRST_PORT": str(cluster[0].client_port),
             "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
             "TEST_ETCD_VERSION": "v3.7",
