@@ -27,6 +27,8 @@ Reply = TypeVar("Reply", bound=Message)
 
 _WANTS_A_USER: Final = ("INVALID_ARGUMENT", "UNAUTHENTICATED")
 """The codes for a status without a user, and with a token that is not valid any more."""
+_LOGIN_SECONDS: Final = 5.0
+"""The minimum timeout of a login. Checking a password can take longer than a status poll allows."""
 
 
 class CallFailed(LocalMemberError):
@@ -108,7 +110,7 @@ def status_of(endpoint: str, timeout_seconds: float, login: Login | None = None)
     except CallFailed as failed:
         if login is None or failed.code not in _WANTS_A_USER:
             raise
-    login.renew(endpoint, timeout_seconds)
+    login.renew(endpoint, max(timeout_seconds, _LOGIN_SECONDS))
     return MemberStatus.of(call(endpoint, rpc, request, timeout_seconds, login.token))
 
 
