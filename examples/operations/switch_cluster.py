@@ -42,8 +42,8 @@ def main() -> None:
         print("Start the writers with the new cluster. Nothing was lost.")
 
 
-def versions(etcd: Client, prefix: str, revision: int | None = None) -> set[tuple[bytes, int]]:
-    """Return each key with its modification revision, as of ``revision`` or now."""
+def versions(etcd: Client, prefix: str, revision: int = 0) -> set[tuple[bytes, int]]:
+    """Return each key with its modification revision, as of ``revision`` (0 means now)."""
     pages = etcd.pages(prefix, prefix=True, keys_only=True, revision=revision)
     return {(kv.key, kv.mod_revision) for page in pages for kv in page}
 
