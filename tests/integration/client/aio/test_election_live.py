@@ -33,7 +33,6 @@ from etcd_pinwheel import (
     WaitTimedOut,
     put,
 )
-from etcd_pinwheel.client.clock import clock_that_counts_sleep
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.waiting import wait_until
 
@@ -233,19 +232,18 @@ def test_leadership_is_lost_before_another_candidate_leads(
 ) -> None:
     """microsoft/etcd3#110: the loss was not detected on a half-open connection."""
 
-    def take_over() -> tuple[int, float]:
+    def take_over() -> tuple[int, bool]:
         with direct.election("job").campaign("b", ttl=TTL, timeout=SOON) as next_one:
-            return next_one.fence, clock_that_counts_sleep()
+            return next_one.fence, leadership.lost.is_set()
 
     with connect([proxy.endpoint]).election("job").campaign("a", ttl=4) as leadership:
         proxy.stall()
         successor = beside(take_over)
         assert leadership.lost.wait(SOON)
         assert leadership.lost.reason is LossReason.UNANSWERED
-        fence, elected_at = successor.result(SOON)
+        fence, was_lost = successor.result(SOON)
         assert fence > leadership.fence
-        # Compare with the deadline, because this thread may wake up long after it.
-        assert leadership._lease._renewal.deadline <= elected_at
+        assert was_lost, "the loss must be reported by the time a successor leads"
         proxy.heal()
 
 
