@@ -227,10 +227,8 @@ def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, chec
             client.put("later")  # or etcd would compare what the compaction has found
         assert wait_until(client.maintenance.alarms, SECONDS)
         found = {(each.type, each.member_id) for each in client.maintenance.alarms()}
-        named = (
-            wrong.status(SECONDS).member_id,
-            0,
-        )  # 0: etcd has compared before a third had its hash
+        # etcd reports member 0 if it compared hashes before the third member had one
+        named = (wrong.status(SECONDS).member_id, 0)
         assert found & {(AlarmType.CORRUPT, each) for each in named}
 
 
