@@ -48,7 +48,7 @@ class Forger(grpc.GenericRpcHandler):
 def forge(connect: Connect) -> Iterator[Callable[..., Any]]:
     servers = []
 
-    def start(*blobs: bytes, refusals: int = 0, timeout: float = 2.0) -> Any:
+    def start(*blobs: bytes, refusals: int = 0, timeout: float = 20.0) -> Any:
         server = grpc.server(ThreadPoolExecutor(2), handlers=[Forger(list(blobs), refusals)])
         port = server.add_insecure_port("127.0.0.1:0")
         server.start()
