@@ -204,7 +204,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         elif message.watch_id == NO_ID:
             self._on_requested_progress(message, now)
         elif watcher := self._live.get(message.watch_id):
-            self._on_events(watcher, message)
+            self._on_events(watcher, message, now)
         else:
             self._cancel_on_server(message.watch_id)
 
@@ -331,21 +331,21 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         events of the watch that has that id.
         """
         if watcher := self._live.get(watch_id):
-            self._cancel_live(watcher)
-            watcher.interrupt()
-            self._mark_down(watcher, now)
-            self._enqueue(watcher, now)
+            self._recreate(watcher, now)
 
     def _on_requested_progress(self, response: WatchResponse, now: float) -> None:
         for watcher in self._progress.answered(response.header.revision):
             self._do(Notify(watcher))
         self._request_progress(now)
 
-    def _on_events(self, watcher: Watcher, response: WatchResponse) -> None:
+    def _on_events(self, watcher: Watcher, response: WatchResponse, now: float) -> None:
         if not response.events and not response.fragment:
             watcher.header = response.header
             watcher.progressed(response.header.revision)
             self._do(Notify(watcher))
+        elif watcher.retries_for_prev_kv(response.events):
+            self._recreate(watcher, now)
+            return
         elif watcher.append(response.events, response.header, complete=not response.fragment):
             self._do(Notify(watcher))
         if watcher.is_full:
@@ -389,6 +389,13 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._live.get(watcher.watch_id) is watcher:
             del self._live[watcher.watch_id]
             self._cancel_on_server(watcher.watch_id)
+
+    def _recreate(self, watcher: Watcher, now: float) -> None:
+        """Cancel a live watch on the server, and create it again at its position."""
+        self._cancel_live(watcher)
+        watcher.interrupt()
+        self._mark_down(watcher, now)
+        self._enqueue(watcher, now)
 
     def _pause(self, watcher: Watcher) -> None:
         self._cancel_live(watcher)

@@ -17,7 +17,7 @@ These rules keep a watch complete over any number of streams:
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import field
 from enum import Enum, auto
 from typing import Final
@@ -63,6 +63,7 @@ class Watcher:
     __slots__ = (
         "_buffered",
         "_incomplete",
+        "_prev_kv_retry_revision",
         "_queue",
         "attempts",
         "buffer_events",
@@ -123,6 +124,8 @@ class Watcher:
         self._incomplete: list[Event] = []
         """Events at or above ``next_revision`` whose revision may have more to come."""
         self._buffered = 0
+        self._prev_kv_retry_revision = 0
+        """The position at which events were last requested again for their ``prev_kv``."""
 
     # Creation
 
@@ -149,6 +152,26 @@ class Watcher:
         self.known_revision = max(self.known_revision, header.revision)
 
     # What the server sends
+
+    def retries_for_prev_kv(self, events: Sequence[Event]) -> bool:
+        """Return whether to drop these events and request them again, to get their ``prev_kv``.
+
+        etcd starts a watcher before it records the ``prev_kv`` option, so a busy server can ignore
+        the option for the first response. Only events up to the revision of the creation can be
+        affected. A compacted previous value looks the same, so each position is retried only once.
+        """
+        if not self.request.prev_kv or self._prev_kv_retry_revision == self.next_revision:
+            return False
+        if any(event.HasField("prev_kv") for event in events):
+            return False
+        if not any(
+            self.next_revision <= event.kv.mod_revision <= self.created_revision
+            and event.kv.create_revision != event.kv.mod_revision
+            for event in events
+        ):
+            return False
+        self._prev_kv_retry_revision = self.next_revision
+        return True
 
     def append(
         self, events: Iterable[Event], header: ResponseHeader | None = None, *, complete: bool

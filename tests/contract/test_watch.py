@@ -63,6 +63,16 @@ def test_compacted_start_revision(etcd):
     assert raised.value.compact_revision == last
 
 
+def test_prev_kv_is_none_if_it_was_compacted(etcd):
+    etcd.put("k", "1")
+    revision = etcd.put("k", "2").revision
+    etcd.compact(revision)
+    with etcd.watch("k", prev_kv=True, start_revision=revision) as watch:
+        assert watch.next_event(DEADLINE).prev_kv is None
+        etcd.put("k", "3")
+        assert watch.next_event(DEADLINE).prev_kv.value == b"2"
+
+
 def test_prev_kv(etcd):
     etcd.put("k", "old")
     with etcd.watch("k", prev_kv=True) as watch:

@@ -426,6 +426,83 @@ def test_a_response_that_stays_too_large_ends_the_watches(script, seconds_per_cr
         assert [watcher.error for watcher in watchers] == [OVERSIZED, OVERSIZED]
 
 
+def changes(watch_id, *revisions, kind=Event.PUT, previous=False, **more):
+    """Return a response with updates or deletions of a key that was created at revision 2."""
+    message = response(watch_id, 10, *revisions, **more)
+    for each in message.events:
+        each.type = kind
+        each.kv.create_revision = 2 if kind == Event.PUT else 0
+        if previous:
+            each.prev_kv.value = b"old"
+    return message
+
+
+@pytest.mark.parametrize("kind", [Event.PUT, Event.DELETE])
+def test_events_whose_prev_kv_etcd_omitted_are_requested_again(script, kind):
+    watcher = script.watch(start_revision=5, prev_kv=True)
+    script.created(0)
+    script.sent.clear()
+    script.hear(changes(0, 10, kind=kind))
+    cancel, create = script.sent
+    assert (cancel.WhichOneof("request_union"), cancel.cancel_request.watch_id) == (
+        "cancel_request",
+        0,
+    )
+    assert (create.create_request.start_revision, create.create_request.prev_kv) == (5, True)
+    script.hear(changes(0, 11, kind=kind, previous=True))  # was already in flight
+    script.hear(response(0, 11, canceled=True))
+    assert script.taken(watcher) == []
+    script.created(1, 11)
+    script.hear(changes(1, 10, 11, kind=kind, previous=True))
+    batches = iter(watcher.take, None)
+    assert [(b.revision, b.events[0].prev_kv.value) for b in batches] == [
+        (10, b"old"),
+        (11, b"old"),
+    ]
+
+
+def test_a_later_fragment_without_prev_kv_repeats_only_undelivered_revisions(script):
+    watcher = script.watch(start_revision=5, prev_kv=True)
+    script.created(0)
+    script.sent.clear()
+    script.hear(response(0, 10, 5, 6, fragment=True))
+    script.hear(changes(0, 6))
+    assert script.creations() == [6]
+    script.created(1)
+    script.hear(response(1, 10, 6, fragment=True))
+    script.hear(changes(1, 6, previous=True))
+    assert [(b.revision, len(b.events)) for b in iter(watcher.take, None)] == [(5, 1), (6, 2)]
+
+
+def test_a_compacted_prev_kv_is_requested_again_only_once(script):
+    watcher = script.watch(start_revision=5, prev_kv=True)
+    for watch_id in range(2):
+        script.created(watch_id)
+        script.hear(changes(watch_id, 5))
+    assert script.creations() == [5, 5]
+    assert script.taken(watcher) == [5]
+
+
+@pytest.mark.parametrize(
+    ("prev_kv", "events"),
+    [
+        pytest.param(False, changes(0, 5).events, id="not-requested"),
+        pytest.param(True, [event(5)], id="new-key"),
+        pytest.param(True, changes(0, 11).events, id="after-the-creation"),
+        pytest.param(True, [*changes(0, 4).events, event(5)], id="before-the-position"),
+        pytest.param(
+            True, [*changes(0, 5).events, *changes(0, 6, previous=True).events], id="option-honored"
+        ),
+    ],
+)
+def test_other_events_without_prev_kv_are_delivered_at_once(script, prev_kv, events):
+    watcher = script.watch(start_revision=5, prev_kv=prev_kv)
+    script.created(0)
+    script.hear(WatchResponse(events=events))
+    assert script.creations() == [5]
+    assert script.taken(watcher)[-1] == events[-1].kv.mod_revision
+
+
 def test_an_oversized_response_is_final_without_fragments(script: Script) -> None:
     watcher = script.watch(fragment=False)
     script.created()
