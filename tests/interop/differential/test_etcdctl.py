@@ -112,15 +112,19 @@ def test_interactive_txn(fruit: Ctl, script: str) -> None:
     fruit("get", "--prefix", "")
 
 
-def test_watch(fruit: Ctl, pair: Pair, start_both: Start) -> None:
+def test_watch(ctl: Ctl, pair: Pair, start_both: Start) -> None:
+    """Only new keys precede the watch, because a busy etcd can omit the prev_kv of past events."""
+    for key in (b"pear", b"apple", b"fig"):
+        pair.call(rpcs.KV_PUT, key=key, value=b"1")
     revision = str(pair.base_revision + 1)
     watches = start_both("watch", "--prefix", "", "--prev-kv", f"--rev={revision}")
     for watch in watches:
-        assert len(watch.lines(14)) == 14
-    fruit("put", "kiwi", "7")
-    fruit("del", "--prefix", "a")
-    etcd, ours = (watch.lines(14 + 3 + 5) for watch in watches)
-    assert len(etcd) == 14 + 3 + 5
+        assert len(watch.lines(9)) == 9
+    ctl("put", "apple", "4")
+    ctl("put", "kiwi", "7")
+    ctl("del", "--prefix", "a")
+    etcd, ours = (watch.lines(9 + 5 + 3 + 5) for watch in watches)
+    assert len(etcd) == 9 + 5 + 3 + 5
     assert etcd == ours
     assert "DELETE" in etcd
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing, nullcontext
 from typing import Any
 
 import pytest
@@ -189,6 +190,26 @@ def test_a_changed_answer_is_detected(pair: Pair, what: str) -> None:
             prepared(PROGRAM, hashes=True)
     finally:
         faulty.close()
+
+
+@pytest.mark.parametrize("side", ["etcd", "ours"])
+def test_only_etcd_may_omit_prev_kv_from_past_events(pair, side):
+    def omit(reply):
+        for event in reply.events:
+            event.ClearField("prev_kv")
+
+    sides = {"etcd": pair.etcd, "ours": pair.ours}
+    faulty = sides[side] = FaultyRemote(sides[side], "Watch", watch_response(omit))
+    prepared = Run(Pair(**sides))
+    faulty.is_faulty = True
+    program = [
+        *(Call("Put", {"key": b"a", "value": value}) for value in (b"1", b"2")),
+        Call("DeleteRange", {"key": b"a"}),
+        Watch(0, {"create_request": {"key": b"a", "start_revision": Rev(1), "prev_kv": True}}),
+    ]
+    expected = pytest.raises(Disagreement, match="prev_kv") if side == "ours" else nullcontext()
+    with closing(faulty), expected:
+        prepared(program, hashes=False)
 
 
 def test_a_missing_write_is_detected(pair: Pair) -> None:

@@ -80,6 +80,10 @@ class Programs(Ctl):
         theirs = _shown(one, run_one(one, *words(one), stdin=stdin), errors)
         command = words(other)
         ours = _shown(other, run_pinwheel(other, *command, stdin=stdin), errors)
+        if ours != theirs and "watch" in command and "--prev-kv" in command:
+            # A busy etcd can omit prev_kv from a watch's first response, and etcdctl does not
+            # notice. Only the expected output is read again; pinwheel's output stands.
+            theirs = _shown(one, run_one(one, *words(one), stdin=stdin), errors)
         return _same(command, theirs, ours)
 
     def on_one(self, *words: str, release: str = RELEASE, binary: str = BINARY) -> str:

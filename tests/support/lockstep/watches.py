@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
+from itertools import takewhile
 from typing import Any
 
 from etcd_pinwheel.protos import etcdserverpb as pb
@@ -113,6 +114,24 @@ class WatchPair:
         watcher = Watcher(asked, start, start < compacted, before[watch_id])
         self.cancels += watcher.compacted
         self.watchers[watch_id] = watcher
+        if asked.prev_kv and start <= current:
+            self._restore_prev_kv(watch_id, watcher)
+
+    def _restore_prev_kv(self, watch_id: int, watcher: Watcher) -> None:
+        """Add the previous values to a response in which etcd ignored the ``prev_kv`` option.
+
+        etcd starts a watcher before it records the option, so the first response with past events
+        occasionally has none. etcd itself gets the values with these Range calls.
+        """
+        self._wait_for_events()
+        replies = [reply for reply in self.etcd.replies if reply.watch_id == watch_id]
+        events = [event for reply in replies for event in reply.events][watcher.before :]
+        for event in takewhile(lambda event: not event.HasField("prev_kv"), events):
+            if event.kv.create_revision != event.kv.mod_revision:
+                read = pb.RangeRequest(key=event.kv.key, revision=event.kv.mod_revision - 1)
+                for reply in self.pair.etcd.call(rpcs.KV_RANGE, read).replies:  # none if compacted
+                    if reply.kvs:
+                        event.prev_kv.CopyFrom(reply.kvs[0])
 
     def _canceled(self, watch_id: int) -> None:
         """Expect one answer, also from a watcher whose start is compacted."""
@@ -123,15 +142,18 @@ class WatchPair:
 
     def settle(self) -> None:
         """Wait until each watcher has received its events, and compare them."""
+        self._wait_for_events()
+        _compare("the watch stream", self.etcd.replies, self.ours.replies, self.pair)
+        if not self._has_all(self.etcd):
+            raise Disagreement("etcd itself did not send what was expected of it", [])
+
+    def _wait_for_events(self) -> None:
         self.history.settle()
         for watcher in self.watchers.values():
             if not watcher.canceled:
                 watcher.due = watcher.before + sum(map(watcher.sees, self.history.events))
         for stream in (self.etcd, self.ours):
             stream.wait_for(self._has_all, self.pair.settle_seconds)
-        _compare("the watch stream", self.etcd.replies, self.ours.replies, self.pair)
-        if not self._has_all(self.etcd):
-            raise Disagreement("etcd itself did not send what was expected of it", [])
 
     def _all_created(self, stream: Stream) -> bool:
         return sum(reply.created for reply in stream.replies) >= self.creates
