@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 import threading
 import time
 from collections.abc import Iterator
@@ -191,8 +192,9 @@ def test_a_disk_that_is_full_stops_the_member_and_loses_nothing() -> None:
             wait_for("the member serves", promised, 50)
             psutil.Process(member.pid).rlimit(psutil.RLIMIT_FSIZE, (4096, 4096))
             assert member.wait() == 1
-        assert "cannot write the write-ahead log" in member.output
-        assert "File too large" in member.output
+        # The limit applies to both files, and the member reports the one that fails first
+        failures = "cannot write the write-ahead log .*|backend .*: cannot be written"
+        assert re.search(f"({failures}): File too large", member.output)
         member.restart()
         check(member, promised)
 
