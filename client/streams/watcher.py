@@ -108,7 +108,7 @@ class Watcher:
         self.header: ResponseHeader | None = None
         """That of the last message without events; a message lives as long as its header."""
         self.attempts = 0
-        """How many of its creations the server may have carried out."""
+        """The number of create requests that the server may have executed."""
         self.created = False
         """Whether the server ever created it."""
         self.created_revision = 0
