@@ -98,7 +98,9 @@ class Reader:
         try:
             examined = await asyncio.to_thread(examine, etcd, with_hashes=False)
         finally:
-            await asyncio.to_thread(etcd.close)  # which ends the calls of an examination, too
+            # Closing also ends the calls in flight. Without the shield, a cancellation would take
+            # it off the executor's queue. Unlike a task, this future survives a loop's shutdown.
+            await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, etcd.close))
         return examined.seen
 
     def judge(self, seen: Observations) -> Sequence[Finding]:
