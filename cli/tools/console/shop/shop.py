@@ -57,9 +57,11 @@ class Shop:
     ) -> None:
         assert self._living is not None
         self._living.cancel()
-        with suppress(asyncio.CancelledError):
-            await self._living
-        await self._etcd.close()
+        try:
+            with suppress(asyncio.CancelledError):
+                await self._living
+        finally:
+            await self._etcd.close()
 
     async def _live(self) -> None:
         await self._open()

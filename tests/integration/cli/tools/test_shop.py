@@ -10,7 +10,7 @@ from collections import Counter
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, EventType
+from etcd_pinwheel import AsyncClient, ClientClosed, EventType
 from etcd_pinwheel.cli.tools.console.shop.goods import ENV, PROMOTION, PROMOTION_KEYS
 from etcd_pinwheel.cli.tools.console.shop.instance import SERVICES, SMALL, Instance
 from etcd_pinwheel.cli.tools.console.shop.shop import Shop
@@ -49,6 +49,21 @@ async def test_its_history(config):
             await asyncio.sleep(0.05)
             reports = {user.instance: user for user in await releases.users()}
         assert "pool_size" in reports[SMALL].trouble
+
+
+class BrokenShop(Shop):
+    async def _open(self):
+        await self._put({"key": "value"})
+        self.has_history.set()
+        raise RuntimeError("the shop failed")
+
+
+async def test_a_shop_that_failed_closes_its_client(config):
+    with pytest.raises(RuntimeError, match="the shop failed"):
+        async with BrokenShop(config) as shop:
+            await shop.has_history.wait()
+    with pytest.raises(ClientClosed):
+        await shop._put({"key": "value"})
 
 
 async def test_an_instance_that_crashes_says_no_goodbye(config):
