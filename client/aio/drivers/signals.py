@@ -7,6 +7,15 @@ import signal
 import sys
 from collections.abc import Awaitable, Callable
 from types import FrameType
+from typing import Final
+
+WAKE_SECONDS: Final = 0.5
+"""How often an idle event loop wakes up to handle a pending signal.
+
+A signal does not wake the loop if it arrives just before the loop blocks, or on another thread.
+``loop.add_signal_handler`` would avoid that, but it replaces the application's handler and does
+not exist on Windows.
+"""
 
 
 def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
@@ -36,4 +45,9 @@ def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
     def received(_: int, frame: FrameType | None) -> None:
         loop.call_soon_threadsafe(begin)  # which also wakes the loop
 
+    def keep_waking() -> None:
+        if not closing:
+            loop.call_later(WAKE_SECONDS, keep_waking)
+
     signal.signal(number, received)
+    keep_waking()

@@ -335,6 +335,23 @@ def test_sigterm_with_asyncio(clients: int, server: LocalMember, direct: Client)
         process.wait()
 
 
+def test_sigterm_that_does_not_wake_the_event_loop() -> None:
+    """A signal to another thread has the same effect as a signal just before the loop blocks."""
+    program = """
+        import asyncio, signal, threading
+        from etcd_pinwheel import AsyncClient
+
+        async def main():
+            AsyncClient("127.0.0.1:1").close_on_signal()
+            threading.Timer(0.5, signal.raise_signal, [signal.SIGTERM]).start()
+            await asyncio.Event().wait()
+
+        asyncio.run(main())
+    """
+    ended = subprocess.run([sys.executable, "-c", textwrap.dedent(program)], timeout=SOON)
+    assert ended.returncode == 143
+
+
 async def test_a_registration_that_is_cancelled_does_not_stay(server: LocalMember) -> None:
     async with AsyncClient(server.endpoint) as etcd:
         for seconds in (0.0, 0.001, 0.002, 0.005, 0.01):
