@@ -64,6 +64,18 @@ class Notebook:
         """Return what the cell shows from now to its end."""
         return [text for text in iter(self.next_output, None) if text]
 
+    def interrupt(self) -> list[str]:
+        """Interrupt the running cell, and return its remaining outputs."""
+        self.kernel.send_signal(signal.SIGINT)
+        shown = []
+        while True:
+            if not self._sockets["iopub"].poll(int(SOON * 1000)):
+                # Python handles a signal that arrives just before a wait only with the next signal
+                self.kernel.send_signal(signal.SIGINT)
+            if (text := self.next_output()) is None:
+                return shown
+            shown.append(text)
+
     def run(self, code: str) -> list[str]:
         self.begin(code)
         return self.outputs()
@@ -117,8 +129,7 @@ def test_the_cells_in_their_order(notebook: Notebook, etcd: Client, shell: Shell
 
     assert wait_until(prints_a_change, SOON)
     assert printed.startswith("b'losses/1' b'0.5'\n")
-    notebook.kernel.send_signal(signal.SIGINT)
-    assert "KeyboardInterrupt" in notebook.outputs()
+    assert "KeyboardInterrupt" in notebook.interrupt()
 
     etcd.put("losses/1", "0.25")
     assert wait_until(lambda: notebook.run(SHOW) == ["{'losses/1': 0.25}"], SOON)

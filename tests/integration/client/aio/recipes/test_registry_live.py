@@ -306,15 +306,18 @@ def test_sigterm_takes_leave(way: str, server: LocalMember, direct: Client) -> N
     program = f"""
         import signal, sys, time
         from etcd_pinwheel import Client
+        def work():
+            for _ in range(600):
+                time.sleep(0.1)  # a signal just before a sleep is handled only when the sleep ends
         etcd = Client({server.endpoint!r})
         if {way!r} == "signal":
             etcd.close_on_signal(drain=0.01)
             etcd.register("web", {WEB!r}).open()
             etcd.lock("door", ttl=60).open()
-            time.sleep(60)
+            work()
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
         with etcd, etcd.register("web", {WEB!r}, drain=0.01):
-            time.sleep(60)
+            work()
     """
     with direct.services("web") as web:
         process = subprocess.Popen([sys.executable, "-c", textwrap.dedent(program)])
