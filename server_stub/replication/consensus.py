@@ -316,8 +316,9 @@ class Consensus:
             self.fail(failure)
         if not self.failure.done():
             self.raft.saved(ready)
+            was_gathering = self.is_gathering  # may expire after the turn has held proposals back
             self._turn()
-            if self.is_gathering:  # there may be no message from another member for a while
+            if was_gathering or self.is_gathering:  # no other member may send anything for a while
                 self._loop.call_later(GATHERING_SECONDS, self.wake)
 
     async def _install_snapshot(self, ready: Ready) -> None:

@@ -27,7 +27,7 @@ from etcd_pinwheel.server_stub.raft.config import Config
 from etcd_pinwheel.server_stub.raft.core import LogLost, Raft, ReadState, Role
 from etcd_pinwheel.server_stub.raft.log import Log
 from etcd_pinwheel.server_stub.raft.messages import Message
-from etcd_pinwheel.server_stub.replication.consensus import Consensus
+from etcd_pinwheel.server_stub.replication.consensus import GATHERING_SECONDS, Consensus
 from etcd_pinwheel.server_stub.replication.replica import Replica
 from etcd_pinwheel.server_stub.storage.wal import Wal
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, until
@@ -265,6 +265,29 @@ async def test_what_comes_during_a_save_is_one_batch(driven: Driven) -> None:
     assert max(len(each.entries) for each in appends) == 20
     await until(lambda: sum(driven.disk.saves) == 21)
     assert [size for size in driven.disk.saves if size] == [1, 20]
+
+
+async def test_proposals_are_sent_when_gathering_ends_during_a_turn(driven):
+    await driven.lead()
+    driven.disk.is_free.clear()
+    began = time.monotonic()
+    driven.clock = lambda: began
+    driven.held.append(PUT)
+    driven.consensus.wake()
+    await driven.sending(raftpb.MsgApp)
+    await asyncio.sleep(2 * GATHERING_SECONDS)  # the timers of earlier saves fire first
+    turn_begins = driven.turn_begins
+
+    def slow_turn():
+        turn_begins()
+        driven.clock = lambda: began + 1
+
+    driven.turn_begins = slow_turn
+    driven.held.append(PUT)
+    driven.disk.is_free.set()
+
+    await driven.sending(raftpb.MsgApp)
+    assert driven.held == []
 
 
 async def test_a_stalled_disk_does_not_hold_up_others(driven: Driven) -> None:
