@@ -262,7 +262,7 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
         with client_of(leader) as client:
             client.members.promote(late.status(SECONDS).member_id)
         let_lead(cluster, late)
-        assert not standby.status(SECONDS).is_learner
+        assert wait_until(lambda: not standby.status(SECONDS).is_learner, SECONDS)
         assert_alike(cluster)
 
 

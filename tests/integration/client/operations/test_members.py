@@ -12,6 +12,7 @@ from etcd_pinwheel import InvalidArgument, MemberNotFound, Refused
 from etcd_pinwheel.client.errors import EtcdError
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember, ReservedPorts
 from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -60,7 +61,9 @@ def test_a_learner_joins_is_promoted_and_leaves(
     with newcomer(make, trio, ports) as member:
         promoted = until_promoted(etcd, added.id)
         assert [each.learner for each in promoted] == [False] * 4
-        fourth = connect([member.endpoint])
+        # The leader responds before the promoted member has applied the change
+        assert wait_until(lambda: not member.status(PATIENCE_SECONDS).is_learner, PATIENCE_SECONDS)
+        fourth = connect([member.endpoint], timeout=PATIENCE_SECONDS)
         assert fourth.get("before").value == b"1"
         left = etcd.members.remove(added.id)
         assert sorted(each.name for each in left) == ["m1", "m2", "m3"]
