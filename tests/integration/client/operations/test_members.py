@@ -63,7 +63,7 @@ def test_a_learner_joins_is_promoted_and_leaves(
         assert [each.learner for each in promoted] == [False] * 4
         # The leader responds before the promoted member has applied the change
         assert wait_until(lambda: not member.status(PATIENCE_SECONDS).is_learner, PATIENCE_SECONDS)
-        fourth = connect([member.endpoint], timeout=PATIENCE_SECONDS)
+        fourth = connect([member.endpoint])
         assert fourth.get("before").value == b"1"
         left = etcd.members.remove(added.id)
         assert sorted(each.name for each in left) == ["m1", "m2", "m3"]
