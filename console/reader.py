@@ -1,4 +1,4 @@
-"""What screens read with: a client without its methods that write."""
+"""The read-only view of a client that screens use."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class Reader:
         self.permissions_of = etcd.auth.permissions_of
 
     async def get_each(self, revisions: Mapping[bytes, int]) -> Mapping[bytes, KeyValue | None]:
-        """Read up to 100 keys in one call, each as of a revision of its own; 0: now."""
+        """Read up to 100 keys in one call, each at its given revision (0 means the latest)."""
         reads = (get(key, revision=revision) for key, revision in revisions.items())
         answer = await self._etcd.commit(Txn().then(*reads))
         found = (each for each in answer.responses if isinstance(each, RangeResult))

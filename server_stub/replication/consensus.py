@@ -9,7 +9,7 @@ All work is done in *turns* (:meth:`Consensus._turn`). Inputs ask for a turn by
    meanwhile is one batch, with one fsync (group commit);
 4. applies committed and saved entries and answers their callers, for a few milliseconds at most:
    the rest, perhaps half an entry, is left to the next turn;
-5. passes on the answers to read indexes.
+5. delivers the results of ReadIndex requests.
 
 Raft holds back what depends on a save (votes, acknowledgements) until it is told that the save is
 done. All else, heartbeats and read indexes above all, never waits for the disk.
@@ -46,19 +46,19 @@ APPLYING_SECONDS: Final = 0.005
 _APPLIED_AT_ONCE: Final = 4
 """Entries between two looks at the clock."""
 GATHERING_SECONDS: Final = 0.01
-"""How long a leader lets proposals gather, so that a stalled disk or member holds up no other."""
+"""The time limit for batching proposals, so that a stalled disk or member delays no other."""
 _EXPECTED: Final = (BackendError, LogLost, WalFailed, UnknownRequest)
 MAX_WAITING: Final = 1024
-"""How many messages with proposals of other members may wait here; Raft may drop further ones."""
+"""The maximum number of queued proposal messages from peers. Raft may drop the excess."""
 MAX_WAITING_SECONDS: Final = 2.0
-"""How long they wait; their callers have no use for them after that."""
+"""The maximum age of a queued proposal. Older ones are of no use to their callers."""
 
 
 class Consensus:
     """The only writer of a member's log and state.
 
-    Invariant: at most one save is under way; entries are applied in the order of the log, each
-    after it is durable here.
+    Invariant: at most one save is in flight. Entries are applied in log order, each only after
+    it is durable on this member.
     """
 
     def __init__(
@@ -82,7 +82,7 @@ class Consensus:
         self.apply_times = ApplyTimes(slow_apply_seconds)
         self.raft: Raft = replica.raft
         self.failure: asyncio.Future[None]
-        """Done when the member cannot go on; raises the reason."""
+        """A future that raises the member's fatal error."""
         self._wal = wal
         self._clock = clock
         self._lease_clock = lease_clock
@@ -152,7 +152,7 @@ class Consensus:
 
     @property
     def is_gathering(self) -> bool:
-        """Whether proposals are better kept until the batch under way is done, as the next batch.
+        """Whether new proposals should wait for the batch in flight and form the next one.
 
         A leader sends entries as soon as it has them. Sent in the small pieces in which they come,
         a few entries would cost every member many messages and saves.
@@ -170,7 +170,7 @@ class Consensus:
         return self._installing is not None and not self._installing.done()
 
     async def stop(self) -> None:
-        """Stop after the save that is under way; the log can be closed then."""
+        """Stop once the save in flight completes, so that the log can be closed."""
         self._end()
         await self._idle.wait()
         if self._installing is not None:
@@ -290,7 +290,7 @@ class Consensus:
     # Saving
 
     def _save_next(self) -> None:
-        """Save what Raft has to save, unless a save is under way."""
+        """Start saving Raft's pending state, unless a save is in flight."""
         ready = self.raft.ready()
         if ready is None:
             return
@@ -318,7 +318,7 @@ class Consensus:
             self.raft.saved(ready)
             was_gathering = self.is_gathering  # may expire after the turn has held proposals back
             self._turn()
-            if was_gathering or self.is_gathering:  # no other member may send anything for a while
+            if was_gathering or self.is_gathering:  # peers may stay silent for a while
                 self._loop.call_later(GATHERING_SECONDS, self.wake)
 
     async def _install_snapshot(self, ready: Ready) -> None:

@@ -10,7 +10,7 @@ from types import FrameType
 from typing import Final
 
 WAKE_SECONDS: Final = 0.5
-"""How often an idle event loop wakes up to handle a pending signal.
+"""The interval at which an idle event loop wakes up to handle a pending signal.
 
 A signal does not wake the loop if it arrives just before the loop blocks, or on another thread.
 ``loop.add_signal_handler`` would avoid that, but it replaces the application's handler and does

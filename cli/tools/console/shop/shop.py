@@ -22,8 +22,8 @@ from .models import MODELS
 
 CARTS: Final = 2_000
 THINGS: Final = ("boots", "coat", "scarf", "gloves", "hat")
-MOST_OPERATIONS: Final = 100
-"""Of a transaction; etcd takes 128."""
+MAX_TXN_OPS: Final = 100
+"""Operations per transaction. etcd's default limit is 128."""
 
 Habit: TypeAlias = Callable[[Random], Awaitable[None]]
 
@@ -98,8 +98,8 @@ class Shop:
 
     async def _put(self, keys: Mapping[str, str]) -> None:
         puts = [put(key, value) for key, value in keys.items()]
-        for start in range(0, len(puts), MOST_OPERATIONS):
-            await self._etcd.commit(Txn().then(*puts[start : start + MOST_OPERATIONS]))
+        for start in range(0, len(puts), MAX_TXN_OPS):
+            await self._etcd.commit(Txn().then(*puts[start : start + MAX_TXN_OPS]))
 
     async def _write(self, step: Written) -> None:
         if step.value is None:
