@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import weakref
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -32,6 +33,9 @@ from ....transport.grpcio.channels import (
 
 UNWATCHED_SECONDS = 0.5
 """The time that closing waits for gRPC to notify a channel's state watcher."""
+
+STATUS_SECONDS: Final = 5.0
+"""The maximum time that closing waits for gRPC to finish the streams that were canceled."""
 
 UNREADABLE: Final = "the response is not a message of the expected type"
 
@@ -70,7 +74,7 @@ class GrpcioTransport:
             self._in_background(connection.channel.close(None))
 
     async def close_all(self, links: list[Link]) -> None:
-        """Close these links, and wait for their watchers."""
+        """Close these links, and wait for their watchers and for gRPC's own tasks."""
         watchers = [link.watcher for link in links if link.channel is not None]
         for link in links:
             self.close(link)
@@ -80,6 +84,8 @@ class GrpcioTransport:
         finally:
             for watcher in watchers:
                 watcher.cancel()
+        if finishing := [task for task in asyncio.all_tasks() if _finishes_stream(task)]:
+            await asyncio.wait(finishing, timeout=STATUS_SECONDS)
 
     async def close_orphans(self, links: list[Link]) -> None:
         """Close links whose event loop was closed, and with it all that ran there."""
@@ -187,6 +193,20 @@ def _cancel_writer_when_done(call: Any) -> None:
         # grpc stores ``self`` with the callback. The proxy avoids that reference cycle, which
         # would keep the call and its channel alive (see _translated).
         type(call).add_done_callback(weakref.proxy(call), lambda _: writer.cancel())
+
+
+def _finishes_stream(task: asyncio.Task[Any]) -> bool:
+    """Return whether this is grpc.aio's status task for a stream that has already ended.
+
+    grpc.aio reports a canceled stream as done at once, but the task runs until gRPC Core confirms
+    it from another thread. No API exposes the task. Its coroutine is compiled with Cython and has
+    no frame, so only the garbage collector can tell which call it belongs to.
+    """
+    coroutine = task.get_coro()
+    if getattr(coroutine, "__qualname__", "") != "_AioCall._handle_status_once_received":
+        return False
+    variables = gc.get_referents(*gc.get_referents(coroutine))
+    return any(type(each).__name__ == "_AioCall" and each.done() for each in variables)
 
 
 def _translated(error: BaseException, closed: str) -> CallFailed | None:
