@@ -12,7 +12,7 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Final, Self
 
 from .any_member import READY_SECONDS, STATUS_SECONDS, AnyMember, Place
-from .calls import Login, MemberStatus, statuses_of
+from .calls import CallFailed, Login, MemberStatus, statuses_of
 from .errors import LocalMemberError
 from .in_process_member import InProcessMember
 from .loop_thread import LoopThread
@@ -214,8 +214,16 @@ class LocalCluster(Startable):
         return self._add(flags, binary, start, timeout_seconds, is_learner=True)
 
     def promote(self, learner: AnyMember, timeout_seconds: float = CHANGE_SECONDS) -> None:
-        """Make a learner a voter as soon as it has caught up. Raises ``LocalMemberError``."""
+        """Make a learner a voter as soon as it has caught up. Raises ``LocalMemberError``.
+
+        The member rejects most requests until it has applied its promotion. This method waits up
+        to 5 s for that, and returns normally if the member is down or partitioned.
+        """
         self._membership.promote(learner.peer_url, timeout_seconds)
+        deadline = time.monotonic() + _CATCH_UP_SECONDS
+        with suppress(CallFailed):
+            while learner.status(_CATCH_UP_SECONDS).is_learner and time.monotonic() < deadline:
+                time.sleep(_POLL_SECONDS)
 
     def remove(self, member: AnyMember, timeout_seconds: float = CHANGE_SECONDS) -> None:
         """Remove a member from the cluster, and close it. Raises ``LocalMemberError``.

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import time
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from etcd_pinwheel.server_stub.local import CallFailed
@@ -33,7 +36,7 @@ def test_a_learner_joins_and_is_promoted(start: Start) -> None:
     other.restart()
     learner.restart()
     cluster.promote(learner)
-    assert in_the_end(lambda: not learner.status().is_learner)
+    assert not learner.status().is_learner
     assert in_the_end(lambda: put(learner, b"after"))
     old = cluster[0]
     cluster.remove(old)
@@ -41,6 +44,25 @@ def test_a_learner_joins_and_is_promoted(start: Start) -> None:
     assert not old.data_dir.exists()
     assert [member.name for member in cluster] == ["m2", "m3", "m4"]
     assert in_the_end(lambda: has(learner, b"after"))
+
+
+def test_promote_waits_until_the_member_has_applied_it(start):
+    cluster = start(partitions=True)
+    learner = cluster.add_learner()
+    leader = cluster.wait_for_leader()
+    put(leader, b"before")
+    assert in_the_end(lambda: has_itself(learner, b"before"))
+    cluster.cut(leader, learner)
+
+    def promote():
+        cluster.promote(learner)
+        return learner.status()
+
+    with ThreadPoolExecutor() as pool:
+        promoted = pool.submit(promote)
+        time.sleep(0.3)
+        cluster.heal()
+        assert not promoted.result().is_learner
 
 
 def test_a_voter_joins_a_cluster_of_one(start: Start) -> None:
