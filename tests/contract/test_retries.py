@@ -58,9 +58,10 @@ def lossy(server):
 
 @pytest.mark.parametrize("name", WRITES)
 def test_lost_response(lossy, connect, direct, background, name):
-    etcd = connect([f"127.0.0.1:{lossy.port}"], balancer="round_robin")
-
     def is_applied_twice(retry):
+        # A new client each time: grpcio may report the previous disconnect late, and the write
+        # would then move to a new connection, whose responses the proxy does not drop.
+        etcd = connect([f"127.0.0.1:{lossy.port}"], balancer="round_robin")
         etcd.put("k", "before", retry=retry)
         lossy.drop_responses()
         result = background(WRITES[name], etcd, retry)
