@@ -24,17 +24,21 @@ def point_to(*addresses: str) -> None:
     Path("/etc/hosts").write_text("\n".join(lines))
 
 
+def member_of(client, endpoint):
+    return client.maintenance.status(endpoint).header.member_id
+
+
 def move(connect: Any, first: str, second: str) -> None:
     """Replace the member behind a name by another one, at another address."""
     point_to("127.0.0.1")
     with Forwarder(first, "127.0.0.1") as way:
         port = int(way.endpoint.rpartition(":")[2])
         client = connect(f"{NAME}:{port}")
-        before = client.maintenance.status(f"{NAME}:{port}").header.member_id
+        before = member_of(client, f"{NAME}:{port}")
     point_to("127.0.0.2")
     with Forwarder(second, "127.0.0.2", port):
         client.get("k")  # a read, which is repeated if the old connection takes it along
-        after = client.maintenance.status(f"{NAME}:{port}").header.member_id
+        after = member_of(client, f"{NAME}:{port}")
         client.put("k", "v")
     print("moved", before != after)
 
@@ -46,15 +50,14 @@ def share(connect: Any, first: str, second: str) -> None:
         port = int(one.endpoint.rpartition(":")[2])
         with Forwarder(second, "127.0.0.2", port) as other:
             client = connect(f"{NAME}:{port}")
-            asked = {
-                client.maintenance.status(f"{NAME}:{port}").header.member_id for _ in range(10)
-            }
+            asked = {member_of(client, f"{NAME}:{port}") for _ in range(10)}
             client.put("k", "v")
-            print("members", len(asked), "connections", one.accepted + other.accepted)
-            first_way = one if one.accepted else other
-            first_way.__exit__()
+            # A slow handshake makes the client try the second address, too (RFC 8305)
+            print("members", len(asked), "connections each", max(one.accepted, other.accepted))
+            in_use = one if member_of(connect(first), first) in asked else other
+            in_use.close()
             client.get("k")  # a read, which is repeated if the closed connection takes it along
-            print("and then the other", bool(one.accepted and other.accepted))
+            print("and then the other", member_of(client, f"{NAME}:{port}") not in asked)
 
 
 def main(face: str, first: str, second: str) -> None:

@@ -50,6 +50,6 @@ def test_a_name_leads_to_one_member_and_to_another_when_that_is_gone(
         )
     assert done.stdout.splitlines() == [
         "moved True",
-        "members 1 connections 1",
+        "members 1 connections each 1",
         "and then the other True",
     ], done.stderr
