@@ -268,7 +268,9 @@ class LocalCluster(Startable):
         A round trip takes twice as long. 0: no later, as at first; ``heal`` does not change it.
         """
         if not 0 <= seconds < math.inf:
-            raise LocalMemberError(f"a number of seconds, 0 or more, is needed, not {seconds!r}")
+            raise LocalMemberError(
+                f"delay must be a finite, non-negative number of seconds; got {seconds!r}"
+            )
         self._learn_ids()
         self._links.delay([(one.name, other.name), (other.name, one.name)], seconds)
 
