@@ -25,6 +25,7 @@ SOURCE_DIRECTORIES = (
     "client",
     "compat",
     "console",
+    "http2",
     "loadgen",
     "protos",
     "server_stub",

@@ -16,8 +16,8 @@ from typing import Any, Final, NamedTuple, Protocol, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
+from ..http2.delivery import Delivery
 from ..protos.errors import Code
-from ..protos.http2.delivery import Delivery
 from ..protos.rpc import Rpc
 from .srv import SrvResolver
 

@@ -48,7 +48,7 @@ threads: Final[dict[int, int]] = {}
 """Those that are inside the client, and how many calls deep."""
 
 _PACKAGE: Final = __name__.partition(".")[0]
-_OWN: Final = tuple(f"{_PACKAGE}.{room}" for room in ("client", "balancers", "protos"))
+_OWN: Final = tuple(f"{_PACKAGE}.{room}" for room in ("client", "balancers", "http2", "protos"))
 _PASSED_OVER: Final = frozenset({"contextlib", "functools"})
 """Modules through which the client calls itself."""
 _entries: Final[set[CodeType]] = set()

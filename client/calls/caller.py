@@ -16,8 +16,8 @@ from typing import Any, Final, TypeVar, overload
 from google.protobuf.message import Message
 
 from ...balancers.api import Failure, Need
+from ...http2.delivery import Delivery
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
-from ...protos.http2.delivery import Delivery
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from .. import arguments, events

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ...protos.http2.client import ClientSide, GoAway
+from ...http2.client import ClientSide, GoAway
 from ..endpoint_view import LinkState
 from ..transport.http2.keep_alive import PingPace
 from ..transport.http2.setup import ConnectionSetup

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from ...balancers.api import Health, Standing
+from ...http2.delivery import Delivery
 from ...protos.errors import Code
-from ...protos.http2.delivery import Delivery
 from ...protos.rpc import Rpc
 from ..endpoint_view import EndpointView, LinkState
 from ..endpoints import Endpoint

@@ -11,10 +11,10 @@ from enum import Enum, auto
 from typing import Any, Final
 
 from ...balancers.api import Failure
+from ...http2.delivery import Delivery
 from ...lazy_dataclasses import dataclass
 from ...protos import errors as table
 from ...protos.errors import Code
-from ...protos.http2.delivery import Delivery
 from ...protos.refusal_effects import PERHAPS_CARRIED_OUT_BY
 from ...protos.rpc import Rpc
 from .. import errors

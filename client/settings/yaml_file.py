@@ -18,7 +18,7 @@ from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.nodes import Node, ScalarNode
 from ruamel.yaml.representer import RoundTripRepresenter
 
-from ...protos.yaml_tabs import TabScanner
+from ...yaml_tabs import TabScanner
 from .yaml_problems import explained
 
 _BOOLEANS_1_1: Final = {

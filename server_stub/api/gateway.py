@@ -26,9 +26,9 @@ from typing import Any, Final, TypeVar
 from google.protobuf.json_format import MessageToDict, ParseDict, ParseError
 from google.protobuf.message import Message
 
+from ...http2 import grpc_wire
 from ...protos import rpcs
 from ...protos.errors import Code, Refusal, Refused
-from ...protos.http2 import grpc_wire
 from ...protos.rpc import Rpc
 from .call import Call, HttpHandler, HttpRequest, HttpResponse, Method, Pieces
 

@@ -57,7 +57,7 @@ def _loaded(path: Path) -> Mapping[str, Any]:
     from ruamel.yaml.constructor import SafeConstructor
     from ruamel.yaml.error import YAMLError
 
-    from ...protos.yaml_tabs import TabScanner
+    from ...yaml_tabs import TabScanner
 
     class AsWritten(SafeConstructor):
         pass

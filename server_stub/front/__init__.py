@@ -1,6 +1,6 @@
 """The client port: gRPC over HTTP/2 and plain HTTP/1.1, with none of etcd's logic.
 
-Begin with :class:`.Front`. ``http2_connection`` is the asyncio side of protos/http2, and
+Begin with :class:`.Front`. ``http2_connection`` is the asyncio side of http2, and
 ``grpc_call`` runs one call.
 """
 

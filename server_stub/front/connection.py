@@ -7,7 +7,7 @@ import logging
 import socket
 from typing import Final
 
-from ...protos.http2.frames import PREFACE
+from ...http2.frames import PREFACE
 from .context import FrontContext, peer_name
 from .http1 import Http1Connection
 from .http2_connection import Http2Connection

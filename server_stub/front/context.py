@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Protocol
 
-from ...protos.http2.deadlines import Deadlines
+from ...http2.deadlines import Deadlines
 from ..api.call import ClientBytes, HttpHandler, Method
 from ..caller_certificates import CallerRules
 from ..caller_certificates import common_name as name_in

@@ -12,12 +12,12 @@ from typing import Any, Final, Protocol
 
 from google.protobuf.message import DecodeError
 
+from ...http2 import grpc_wire
+from ...http2.frames import ErrorCode
+from ...http2.header_blocks import encode
+from ...http2.server import ServerSide
+from ...http2.stream import Stream
 from ...protos.errors import Code, Refusal, Refused
-from ...protos.http2 import grpc_wire
-from ...protos.http2.frames import ErrorCode
-from ...protos.http2.header_blocks import encode
-from ...protos.http2.server import ServerSide
-from ...protos.http2.stream import Stream
 from ..api.call import Call, Method, Pieces
 from .context import FrontContext
 from .refusals import CONTENT_TYPE, status_fields, trailers_only

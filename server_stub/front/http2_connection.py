@@ -7,13 +7,13 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
+from ...http2 import frames
+from ...http2.connection import ConnectionFailed
+from ...http2.flood_limits import PingPolicy
+from ...http2.frames import ErrorCode
+from ...http2.server import Listener, ServerSide
+from ...http2.stream import Stream
 from ...protos import errors
-from ...protos.http2 import frames
-from ...protos.http2.connection import ConnectionFailed
-from ...protos.http2.flood_limits import PingPolicy
-from ...protos.http2.frames import ErrorCode
-from ...protos.http2.server import Listener, ServerSide
-from ...protos.http2.stream import Stream
 from .context import FrontContext, common_name, peer_name
 from .grpc_call import GrpcCall, ManyRequestsCall, OneRequestCall
 from .http2_request import PlainRequest

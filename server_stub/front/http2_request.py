@@ -7,10 +7,10 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Protocol
 
-from ...protos.http2.frames import ErrorCode
-from ...protos.http2.header_blocks import encode
-from ...protos.http2.server import ServerSide
-from ...protos.http2.stream import Stream
+from ...http2.frames import ErrorCode
+from ...http2.header_blocks import encode
+from ...http2.server import ServerSide
+from ...http2.stream import Stream
 from ..api.call import HttpResponse
 from .context import FrontContext
 from .http_answer import BODY_TOO_LARGE, Client, answer

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
+from ...http2 import grpc_wire
+from ...http2.header_blocks import Header, encode
+from ...http2.outbox import Outbox
+from ...http2.stream import Stream
 from ...protos.errors import Code, Refusal
-from ...protos.http2 import grpc_wire
-from ...protos.http2.header_blocks import Header, encode
-from ...protos.http2.outbox import Outbox
-from ...protos.http2.stream import Stream
 from .request_head import RequestHead
 
 CONTENT_TYPE: Final[Header] = (b"content-type", b"application/grpc")

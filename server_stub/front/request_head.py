@@ -7,10 +7,10 @@ from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import Final
 
+from ...http2 import grpc_wire
+from ...http2.header_blocks import Header, Malformed
 from ...lazy_dataclasses import dataclass
 from ...protos.errors import Code, Refusal
-from ...protos.http2 import grpc_wire
-from ...protos.http2.header_blocks import Header, Malformed
 
 _PSEUDO: Final = frozenset({b":method", b":path", b":scheme", b":authority"})
 _REQUIRED: Final = frozenset({b":method", b":path", b":scheme"})

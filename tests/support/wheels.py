@@ -12,7 +12,7 @@ from .paths import ROOT
 NOT_BUILT = shutil.ignore_patterns(".*", "__pycache__", "build", "results", "*.egg-info")
 SOURCE_DIRECTORIES = (
     *("balancers", "benchmarks/failover", "benchmarks/reporting", "cli", "client", "compat"),
-    *("console", "loadgen", "protos", "server_stub"),
+    *("console", "http2", "loadgen", "protos", "server_stub"),
 )
 
 

@@ -12,10 +12,10 @@ from typing import Any, Final
 
 from google.protobuf.message import DecodeError
 
+from ....http2.client import ClientSide, ClientStream, StreamFailure
+from ....http2.delivery import Delivery
+from ....http2.grpc_wire import PREFIX_BYTES, MessageReader, frame, unpack_prefix
 from ....protos.errors import Code, Refused
-from ....protos.http2.client import ClientSide, ClientStream, StreamFailure
-from ....protos.http2.delivery import Delivery
-from ....protos.http2.grpc_wire import PREFIX_BYTES, MessageReader, frame, unpack_prefix
 from ...flow import CallFailed
 from . import failures
 from .response_head import ResponseHead

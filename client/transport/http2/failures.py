@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from ....http2.client import StreamFailure
+from ....http2.delivery import Delivery
+from ....http2.frames import ErrorCode
 from ....protos.errors import Code
-from ....protos.http2.client import StreamFailure
-from ....protos.http2.delivery import Delivery
-from ....protos.http2.frames import ErrorCode
 from ...flow import DEADLINE_TEXT, CallFailed
 from .response_head import ResponseHead
 

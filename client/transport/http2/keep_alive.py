@@ -6,8 +6,8 @@ import math
 from enum import Enum, auto
 from typing import Final
 
-from ....protos.http2.client import GoAway
-from ....protos.http2.frames import ErrorCode
+from ....http2.client import GoAway
+from ....http2.frames import ErrorCode
 from ... import events
 
 SOON_SECONDS: Final = 0.25

@@ -6,9 +6,9 @@ import math
 import re
 from typing import Final
 
+from ....http2.delivery import Delivery
+from ....http2.header_blocks import encode
 from ....protos.errors import Code
-from ....protos.http2.delivery import Delivery
-from ....protos.http2.header_blocks import encode
 from ...flow import CallFailed, Metadata
 
 _MOST_KNOWN: Final = 64

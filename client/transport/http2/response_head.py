@@ -6,10 +6,10 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from ....http2.grpc_wire import percent_decode
+from ....http2.header_blocks import Header, Malformed
 from ....lazy_dataclasses import dataclass
 from ....protos.errors import Code
-from ....protos.http2.grpc_wire import percent_decode
-from ....protos.http2.header_blocks import Header, Malformed
 
 _GRPC: Final = re.compile(rb"application/grpc(\Z|[+;])")
 _CODES: Final = {b"%d" % code: code for code in Code}

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Generator
 from typing import Final
 
-from ....protos.http2 import frames
-from ....protos.http2.client import ClientSide, GoAway
-from ....protos.http2.connection import ConnectionFailed
-from ....protos.http2.frames import ErrorCode
+from ....http2 import frames
+from ....http2.client import ClientSide, GoAway
+from ....http2.connection import ConnectionFailed
+from ....http2.frames import ErrorCode
 from .keep_alive import KeepAlive, Pulse
 from .proxy import connect_through
 from .response_head import ResponseHead, parse

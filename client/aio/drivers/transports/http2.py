@@ -8,9 +8,9 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from typing import Any, Final, Self
 
+from .....http2.client import GoAway
+from .....http2.delivery import Delivery
 from .....protos.errors import Code
-from .....protos.http2.client import GoAway
-from .....protos.http2.delivery import Delivery
 from .....protos.rpc import Rpc
 from ....clock import monotonic
 from ....connections.endpoint_set import EndpointSet

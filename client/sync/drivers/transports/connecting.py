@@ -11,7 +11,7 @@ import socket
 from collections.abc import Callable
 from typing import Any, Final, cast
 
-from .....protos.http2.client import GoAway
+from .....http2.client import GoAway
 from ....clock import monotonic
 from ....transport.http2.addresses import (
     NEXT_SECONDS,

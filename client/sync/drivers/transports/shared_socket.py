@@ -22,7 +22,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, Protocol
 
-from .....protos.http2.client import PATIENCE_SECONDS, GoAway
+from .....http2.client import PATIENCE_SECONDS, GoAway
 from ....clock import monotonic
 from ....transport.http2.calls import GrpcCall
 from ....transport.http2.keep_alive import SOON_SECONDS

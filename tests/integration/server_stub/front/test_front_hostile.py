@@ -21,10 +21,10 @@ from hyperframe.frame import (
     WindowUpdateFrame,
 )
 
+from etcd_pinwheel.http2 import connection as http2
+from etcd_pinwheel.http2.flood_limits import FloodBudget
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
-from etcd_pinwheel.protos.http2 import connection as http2
-from etcd_pinwheel.protos.http2.flood_limits import FloodBudget
 from etcd_pinwheel.server_stub.api.call import HttpRequest, HttpResponse
 
 CALM = 0xB

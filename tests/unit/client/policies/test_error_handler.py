@@ -28,10 +28,10 @@ from etcd_pinwheel.client.errors import CallError, NoSpaceOutcomeUnknown
 from etcd_pinwheel.client.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed
 from etcd_pinwheel.client.policies.diagnosis import Cause, diagnose, error_class
 from etcd_pinwheel.client.policies.error_handler import ROUND_ROBIN_TABLE, Kind, Verdict, kind_of
+from etcd_pinwheel.http2.delivery import Delivery
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
-from etcd_pinwheel.protos.http2.delivery import Delivery
 from etcd_pinwheel.protos.refusal_effects import PERHAPS_CARRIED_OUT, PERHAPS_CARRIED_OUT_BY
 from etcd_pinwheel.protos.rpc import Rpc
 

@@ -13,7 +13,7 @@ from etcd_pinwheel import Config, Endpoint
 from etcd_pinwheel.client.sync.drivers.transports.shared_socket import SharedSocket
 from etcd_pinwheel.client.transport.http2.session import Session
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
-from etcd_pinwheel.protos.http2 import frames
+from etcd_pinwheel.http2 import frames
 
 PING = frames.ping(b"how long")
 ANSWER = frames.ping(b"how long", frames.ACK)

@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 from etcd_pinwheel.client.transport.http2.calls import StreamCall, UnaryCall
 from etcd_pinwheel.client.transport.http2.request_heads import RequestHeads, timeout_text
 from etcd_pinwheel.client.transport.http2.response_head import parse
+from etcd_pinwheel.http2 import frames
+from etcd_pinwheel.http2.client import ClientSide
+from etcd_pinwheel.http2.delivery import Delivery
+from etcd_pinwheel.http2.frames import ErrorCode
 from etcd_pinwheel.protos.errors import Code
-from etcd_pinwheel.protos.http2 import frames
-from etcd_pinwheel.protos.http2.client import ClientSide
-from etcd_pinwheel.protos.http2.delivery import Delivery
-from etcd_pinwheel.protos.http2.frames import ErrorCode
 from tests.support.faults.scripted_server import (
     DATA,
     END_STREAM,

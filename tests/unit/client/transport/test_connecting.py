@@ -15,8 +15,8 @@ from etcd_pinwheel.client.transport.http2.addresses import interleaved
 from etcd_pinwheel.client.transport.http2.keep_alive import KeepAlive, PingPace, Pulse
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
 from etcd_pinwheel.client.transport.selection import chosen_transport
-from etcd_pinwheel.protos.http2.client import GoAway
-from etcd_pinwheel.protos.http2.frames import ErrorCode
+from etcd_pinwheel.http2.client import GoAway
+from etcd_pinwheel.http2.frames import ErrorCode
 
 Connect = Callable[..., Any]
 

@@ -19,11 +19,11 @@ from etcd_pinwheel.client.transport.http2.calls import UnaryCall
 from etcd_pinwheel.client.transport.http2.response_head import parse
 from etcd_pinwheel.client.transport.http2.session import Session
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
+from etcd_pinwheel.http2 import frames
+from etcd_pinwheel.http2.client import ClientSide
+from etcd_pinwheel.http2.delivery import Delivery
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import SnapshotResponse
-from etcd_pinwheel.protos.http2 import frames
-from etcd_pinwheel.protos.http2.client import ClientSide
-from etcd_pinwheel.protos.http2.delivery import Delivery
 
 
 def ready() -> ClientSide[Any]:

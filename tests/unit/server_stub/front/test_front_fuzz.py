@@ -18,8 +18,8 @@ from hyperframe.frame import (
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.protos.http2.connection import ConnectionFailed
-from etcd_pinwheel.protos.http2.stream import Stream
+from etcd_pinwheel.http2.connection import ConnectionFailed
+from etcd_pinwheel.http2.stream import Stream
 from etcd_pinwheel.server_stub.front import Limits
 from etcd_pinwheel.server_stub.front.http2_connection import server_side
 from etcd_pinwheel.server_stub.front.request_head import RequestHead

@@ -19,7 +19,7 @@ from hyperframe.frame import (
     WindowUpdateFrame,
 )
 
-from etcd_pinwheel.protos.http2.frames import ErrorCode
+from etcd_pinwheel.http2.frames import ErrorCode
 from etcd_pinwheel.server_stub.api.call import HttpRequest, HttpResponse
 
 

@@ -11,9 +11,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcd_pinwheel.http2 import grpc_wire
+from etcd_pinwheel.http2.grpc_wire import MessageReader
 from etcd_pinwheel.protos.errors import Code, Refused
-from etcd_pinwheel.protos.http2 import grpc_wire
-from etcd_pinwheel.protos.http2.grpc_wire import MessageReader
 
 
 def framed(message: bytes, flag: int = 0) -> bytes:

@@ -6,12 +6,12 @@ from collections.abc import Collection
 
 import pytest
 
-from etcd_pinwheel.protos.http2 import frames
-from etcd_pinwheel.protos.http2.connection import ConnectionFailed
-from etcd_pinwheel.protos.http2.flood_limits import FloodBudget, PingPolicy
-from etcd_pinwheel.protos.http2.frames import ErrorCode, Setting
-from etcd_pinwheel.protos.http2.server import ServerSide
-from etcd_pinwheel.protos.http2.stream import Stream
+from etcd_pinwheel.http2 import frames
+from etcd_pinwheel.http2.connection import ConnectionFailed
+from etcd_pinwheel.http2.flood_limits import FloodBudget, PingPolicy
+from etcd_pinwheel.http2.frames import ErrorCode, Setting
+from etcd_pinwheel.http2.server import ServerSide
+from etcd_pinwheel.http2.stream import Stream
 from etcd_pinwheel.server_stub.front.http2_connection import server_side
 from etcd_pinwheel.server_stub.front.limits import Limits
 from etcd_pinwheel.server_stub.front.request_head import RequestHead

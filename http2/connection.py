@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import field
 from typing import ClassVar, Final, Generic, TypeVar
 
-from ...lazy_dataclasses import dataclass
+from ..lazy_dataclasses import dataclass
 from . import frames
 from .flood_limits import FloodBudget
 from .frames import ErrorCode, Setting

@@ -12,7 +12,7 @@ import struct
 import zlib
 from typing import Final
 
-from ..errors import Code, Refusal, Refused
+from ..protos.errors import Code, Refusal, Refused
 
 PREFIX_BYTES: Final = 5
 _PREFIX: Final = struct.Struct(">BL")

@@ -15,12 +15,12 @@ from h2.settings import SettingCodes, Settings
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.protos.http2 import frames
-from etcd_pinwheel.protos.http2.client import ClientSide, ClientStream, GoAway, StreamFailure
-from etcd_pinwheel.protos.http2.connection import ConnectionFailed
-from etcd_pinwheel.protos.http2.delivery import Delivery
-from etcd_pinwheel.protos.http2.frames import ErrorCode
-from etcd_pinwheel.protos.http2.header_blocks import encode
+from etcd_pinwheel.http2 import frames
+from etcd_pinwheel.http2.client import ClientSide, ClientStream, GoAway, StreamFailure
+from etcd_pinwheel.http2.connection import ConnectionFailed
+from etcd_pinwheel.http2.delivery import Delivery
+from etcd_pinwheel.http2.frames import ErrorCode
+from etcd_pinwheel.http2.header_blocks import encode
 
 HEAD = encode(
     [(b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/a"), (b":authority", b"b")]

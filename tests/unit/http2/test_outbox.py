@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from hyperframe.frame import DataFrame, Frame
 
-from etcd_pinwheel.protos.http2.frames import DEFAULT_WINDOW
-from etcd_pinwheel.protos.http2.outbox import Outbox
-from etcd_pinwheel.protos.http2.stream import Stream
+from etcd_pinwheel.http2.frames import DEFAULT_WINDOW
+from etcd_pinwheel.http2.outbox import Outbox
+from etcd_pinwheel.http2.stream import Stream
 
 
 def opened(outbox: Outbox, streams: dict[int, Stream], *ids: int) -> list[Stream]:

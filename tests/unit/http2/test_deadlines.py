@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from etcd_pinwheel.protos.http2.deadlines import Deadlines
+from etcd_pinwheel.http2.deadlines import Deadlines
 
 
 class Due:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import ClassVar, Final, Generic
 
-from ...lazy_dataclasses import dataclass
+from ..lazy_dataclasses import dataclass
 from . import frames
 from .connection import ConnectionFailed, Http2, violation
 from .delivery import Delivery
