@@ -26,7 +26,7 @@ import psutil
 
 from etcd_pinwheel.protos import etcdserverpb, rpcs
 from etcd_pinwheel.server_stub.api.call import Call, Method
-from etcd_pinwheel.server_stub.front import Front
+from etcd_pinwheel.server_stub.listener import Front
 
 REPLY = etcdserverpb.PutResponse(
     header=etcdserverpb.ResponseHeader(

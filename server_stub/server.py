@@ -15,8 +15,8 @@ from .api.call import ClientBytes
 from .caller_certificates import ANY_CALLER, CallerRules
 from .config import Settings
 from .config.values import Url
-from .front import GRPC_OVERHEAD_BYTES, Front, Limits, Origins
 from .latencies import CALL_BOUNDS_SECONDS, Latencies
+from .listener import GRPC_OVERHEAD_BYTES, Front, Limits, Origins
 from .member import lifecycle
 from .member.member import Member
 from .storage.data_dir import refuse_foreign

@@ -19,7 +19,6 @@ def services(member: Member) -> Mapping[str, Method]:
     """Return every RPC that the member serves, by its path, each behind the guard."""
     from .auth import Auth
     from .cluster import Cluster
-    from .contest import Contest
     from .downgrades import Downgrades
     from .election import Election
     from .guard import guarded
@@ -30,6 +29,7 @@ def services(member: Member) -> Mapping[str, Method]:
     from .lock import Lock
     from .maintenance import Maintenance
     from .snapshots import Snapshots
+    from .wait_queue import Contest
     from .watch import Watch
 
     settings, applier, store = member.settings, member.applier, member.store

@@ -21,7 +21,7 @@ from ...protos.v3electionpb import (
     ResignResponse,
 )
 from .call import Call, Method
-from .contest import Contest, unchanged
+from .wait_queue import Contest, unchanged
 
 LEADER_MISSING: Final = Refusal(Code.UNKNOWN, '"leader" field must be provided')
 NOT_LEADER: Final = Refusal(Code.UNKNOWN, "election: not leader")

@@ -34,7 +34,7 @@ from ..services.member_kinds import MemberKinds
 from ..services.proposals import Proposals
 from ..services.reads import Reads
 from ..version import UNDECIDED_VERSION, release_of
-from . import txns_among_etcds
+from . import txn_compat
 from .call import Call, Method, Pieces
 from .checks import (
     check_delete,
@@ -233,16 +233,16 @@ class KV:
         return reply
 
     async def _check_for_etcds(self, request: TxnRequest, call: Call) -> None:
-        txns_among_etcds.check_puts(request)
+        txn_compat.check_puts(request)
         if self._access.is_on and not self._rights.is_root(call.user):
-            txns_among_etcds.check_no_inverted_range(request)
+            txn_compat.check_no_inverted_range(request)
         release = release_of(self._membership.version or UNDECIDED_VERSION)
-        revisions = txns_among_etcds.past_revisions(request)
-        if revisions and release < txns_among_etcds.CHECKS_ALL_RANGES:
+        revisions = txn_compat.past_revisions(request)
+        if revisions and release < txn_compat.CHECKS_ALL_RANGES:
             await self._reads.barrier()
             self._rights.check_txn(call.user, request)
             store = self._store
-            txns_among_etcds.check_revisions(revisions, store.compacted_revision, store.revision)
+            txn_compat.check_revisions(revisions, store.compacted_revision, store.revision)
 
     def _check_txn(self, request: TxnRequest) -> None:
         check_txn(request, self._settings.max_txn_ops)

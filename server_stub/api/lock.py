@@ -9,7 +9,7 @@ from ...protos.errors import Code, Refusal, Refused
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.v3lockpb import LockRequest, LockResponse, UnlockRequest, UnlockResponse
 from .call import Call, Method
-from .contest import Contest
+from .wait_queue import Contest
 
 SESSION_EXPIRED: Final = Refusal(Code.UNKNOWN, "mutex: session is expired")
 

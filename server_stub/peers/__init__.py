@@ -4,11 +4,11 @@ Begin with :class:`.Peers`, one member's side of it. It calls the member through
 ``fetch_cluster`` describes a cluster to a server that is about to join it.
 """
 
+from .bootstrap import fetch_cluster
 from .former_protocol import FormerProtocol
-from .inquiry import fetch_cluster
+from .http_client import Questions
 from .limits import PeerLimits
 from .peers import Peers
-from .questions import Questions
 from .receiver import ClusterInfo, PeerUnreachable, Receiver, UnusableSnapshot
 from .traffic import Traffic
 

@@ -14,8 +14,8 @@ from .connection import Connection
 from .context import TransportContext
 from .frames import APPENDS, FORMATS, MESSAGES
 from .headers import Program
+from .http_client import Questions
 from .pipeline import Pipeline
-from .questions import Questions
 from .receiver import PeerUnreachable
 from .streams import StreamReader, StreamWriter
 

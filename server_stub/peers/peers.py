@@ -12,16 +12,16 @@ from typing import Final
 from ..caller_certificates import ANY_CALLER, CallerRules
 from ..raft.messages import Message
 from ..version import SERVER_VERSION, Release
-from .answers import NOT_FOUND, Answers, check_method
 from .connection import Connection, Request, Response
 from .context import TransportContext
 from .frames import FORMATS
 from .headers import TARGET, Caller, Identity, Rejected
+from .http_client import Questions
+from .http_handlers import NOT_FOUND, Answers, check_method
 from .limits import PeerLimits
 from .listening import Listener
 from .peer import Peer
 from .pipeline import MESSAGE
-from .questions import Questions
 from .receiver import PeerUnreachable, Receiver
 from .snapshot_receiving import SnapshotReceiver
 from .snapshot_sending import SNAPSHOT, SnapshotSender

@@ -22,7 +22,7 @@ from hyperframe.frame import (
 from etcd_pinwheel.protos import etcdserverpb, rpcs
 from etcd_pinwheel.protos.errors import Code, Refusal, Refused
 from etcd_pinwheel.server_stub.api.call import Call, HttpRequest, HttpResponse, Method
-from etcd_pinwheel.server_stub.front import Front, Limits
+from etcd_pinwheel.server_stub.listener import Front, Limits
 
 
 @dataclass

@@ -12,9 +12,9 @@ from etcd_pinwheel.http2.flood_limits import FloodBudget, PingPolicy
 from etcd_pinwheel.http2.frames import ErrorCode, Setting
 from etcd_pinwheel.http2.server import ServerSide
 from etcd_pinwheel.http2.stream import Stream
-from etcd_pinwheel.server_stub.front.http2_connection import server_side
-from etcd_pinwheel.server_stub.front.limits import Limits
-from etcd_pinwheel.server_stub.front.request_head import RequestHead
+from etcd_pinwheel.server_stub.listener.http2_connection import server_side
+from etcd_pinwheel.server_stub.listener.limits import Limits
+from etcd_pinwheel.server_stub.listener.request_head import RequestHead
 
 
 def test_the_budget_ends_with_the_burst() -> None:

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel.http2.header_blocks import BadBlock, HeadDecoder, HeaderBomb, encode
 from etcd_pinwheel.protos.errors import Code
-from etcd_pinwheel.server_stub.front.request_head import Malformed, RequestHead, parse
+from etcd_pinwheel.server_stub.listener.request_head import Malformed, RequestHead, parse
 
 BASE = [(b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/a.B/C")]
 

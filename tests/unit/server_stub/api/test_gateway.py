@@ -19,8 +19,8 @@ from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.api import gateway
 from etcd_pinwheel.server_stub.api.call import Call, HttpRequest, HttpResponse, Method
 from etcd_pinwheel.server_stub.api.gateway import Gateway
-from etcd_pinwheel.server_stub.front import Front, Limits
-from etcd_pinwheel.server_stub.front.http1 import Http1Connection
+from etcd_pinwheel.server_stub.listener import Front, Limits
+from etcd_pinwheel.server_stub.listener.http1 import Http1Connection
 from tests.support.paths import DATA
 
 CONTRACT = json.loads((DATA / "etcd-wire-contract.json").read_text())

@@ -6,7 +6,7 @@ import asyncio
 import socket
 import struct
 
-from etcd_pinwheel.server_stub.front.linger import linger
+from etcd_pinwheel.server_stub.listener.linger import linger
 
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 

@@ -17,7 +17,7 @@ from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.leasepb import LeaseInternalRequest, LeaseInternalResponse
 from ..cluster.membership import members_to_json
 from ..version import versions_of
-from . import questions, renewals
+from . import http_client, renewals
 from .connection import Connection, Request, Response
 from .context import TransportContext
 from .headers import CLUSTER_ID, JSON, PROTOBUF, Rejected
@@ -41,15 +41,15 @@ class Answers:
         self._routes: Mapping[str, tuple[str, Answer]] = {
             question.path: (question.method, answer)
             for question, answer in (
-                (questions.PROBING, self._probing),
-                (questions.MEMBERS, self._members),
-                (questions.VERSION, self._version),
-                (questions.DOWNGRADE, self._downgrade),
-                (questions.HASH_KV, self._hash_kv),
-                (questions.RENEWAL, self._renewal),
+                (http_client.PROBING, self._probing),
+                (http_client.MEMBERS, self._members),
+                (http_client.VERSION, self._version),
+                (http_client.DOWNGRADE, self._downgrade),
+                (http_client.HASH_KV, self._hash_kv),
+                (http_client.RENEWAL, self._renewal),
                 (renewals.RENEWALS, self._renewals),
-                (questions.TIME_TO_LIVE, self._time_to_live),
-                (questions.PROMOTION, self._promotion),
+                (http_client.TIME_TO_LIVE, self._time_to_live),
+                (http_client.PROMOTION, self._promotion),
             )
         }
 
@@ -72,7 +72,7 @@ class Answers:
             return await answer(request, body)
         except Refused as refused:
             other = HTTPStatus.BAD_REQUEST, refused.refusal.text
-            return Response.saying(*questions.IN_ETCDS_WORDS.get(refused.refusal, other))
+            return Response.saying(*http_client.IN_ETCDS_WORDS.get(refused.refusal, other))
         except DecodeError:
             raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
         finally:
@@ -96,7 +96,7 @@ class Answers:
     async def _hash_kv(self, request: Request, body: bytes) -> Response:
         try:
             asked = json.loads(body)
-            revision, anew = asked.get("revision", 0), asked.get(questions.ANEW) is True
+            revision, anew = asked.get("revision", 0), asked.get(http_client.ANEW) is True
             if not isinstance(revision, int) or abs(revision) >= 1 << 63:
                 raise ValueError
         except (ValueError, AttributeError, RecursionError):
@@ -127,7 +127,7 @@ class Answers:
         return _protobuf(LeaseInternalResponse(LeaseTimeToLiveResponse=left))
 
     async def _promotion(self, request: Request, body: bytes) -> Response:
-        learner = request.path.removeprefix(questions.PROMOTION.path)
+        learner = request.path.removeprefix(http_client.PROMOTION.path)
         if not 0 < len(learner) <= 20 or int(learner) >= 1 << 64:
             raise Refused(errors.MEMBER_NOT_FOUND)
         receiver = self._context.receiver

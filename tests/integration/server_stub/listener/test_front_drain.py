@@ -11,7 +11,7 @@ from hyperframe.frame import DataFrame, GoAwayFrame, PingFrame
 
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
-from etcd_pinwheel.server_stub.front import Front, http2_connection
+from etcd_pinwheel.server_stub.listener import Front, http2_connection
 from tests.support.server_stub.inprocess.sockets import caller, is_over, nothing_left_open
 from tests.support.server_stub.inprocess.stubs import Stubs
 

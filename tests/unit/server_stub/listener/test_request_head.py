@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.protos.errors import Code
-from etcd_pinwheel.server_stub.front.request_head import Malformed, parse
+from etcd_pinwheel.server_stub.listener.request_head import Malformed, parse
 
 BASE = [
     (b":method", b"POST"),

@@ -12,13 +12,13 @@ import pytest
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.server_stub.api.call import Call
-from etcd_pinwheel.server_stub.front.request_log import RequestLog, trace_of
+from etcd_pinwheel.server_stub.listener.request_log import RequestLog, trace_of
 from tests.support.server_stub.inprocess.stubs import Stubs
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 SAMPLED = {"traceparent": f"00-{TRACE}-{SPAN}-01"}
 NOT_SAMPLED = {"traceparent": f"00-{TRACE}-{SPAN}-00"}
-NAME = "etcd_pinwheel.server_stub.front.request_log"
+NAME = "etcd_pinwheel.server_stub.listener.request_log"
 
 
 @pytest.mark.parametrize("text", [f"00-{TRACE}-{SPAN}-01", f"cc-{TRACE}-{SPAN}-01-what-comes"])

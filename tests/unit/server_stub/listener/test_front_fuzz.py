@@ -20,9 +20,9 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel.http2.connection import ConnectionFailed
 from etcd_pinwheel.http2.stream import Stream
-from etcd_pinwheel.server_stub.front import Limits
-from etcd_pinwheel.server_stub.front.http2_connection import server_side
-from etcd_pinwheel.server_stub.front.request_head import RequestHead
+from etcd_pinwheel.server_stub.listener import Limits
+from etcd_pinwheel.server_stub.listener.http2_connection import server_side
+from etcd_pinwheel.server_stub.listener.request_head import RequestHead
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 

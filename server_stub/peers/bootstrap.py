@@ -15,8 +15,8 @@ from .connection import Connection, Request, Response
 from .dialing import Dialer
 from .former_protocol import FormerProtocol
 from .headers import CLUSTER_ID, OF_A_STRANGER, is_bundled
+from .http_client import MEMBERS, VERSION
 from .limits import PeerLimits
-from .questions import MEMBERS, VERSION
 from .receiver import ClusterInfo, PeerUnreachable
 
 
