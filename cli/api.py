@@ -16,10 +16,10 @@ from ..client.calls.caller import Caller
 from ..client.config import Config
 from ..client.endpoints import Endpoint
 from ..client.errors import CallError
-from ..client.flow import CallFailed, Flow
 from ..client.methods import blocking
+from ..client.runtime.flow import CallFailed, Flow
+from ..client.runtime.waiting import closes
 from ..client.sync.drivers.runtime import SyncRuntime
-from ..client.sync.drivers.waiting import closes
 from ..protos.errors import Code
 from ..protos.etcdserverpb import RangeRequest, RangeResponse
 from ..protos.rpc import Rpc

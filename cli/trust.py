@@ -16,7 +16,7 @@ from typing import Any
 
 from ..client.config import Config
 from ..client.endpoints import Endpoint, Tls
-from ..client.threads import threads
+from ..client.runtime.thread_pool import threads
 from .exits import Failure
 
 

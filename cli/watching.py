@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ..client.sync.drivers.waiting import shielded
+from ..client.runtime.waiting import shielded
 from ..client.sync.watch import Watch
 from ..protos.etcdserverpb import ResponseHeader, WatchRequest, WatchResponse
 

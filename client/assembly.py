@@ -10,7 +10,6 @@ from .balancing import policy_of
 from .calls.caller import Caller
 from .calls.observed_call import ObservedCall
 from .calls.slots import Slots
-from .clock import clock_that_counts_sleep
 from .config import Config
 from .connections.credentials import Credentials
 from .connections.endpoint_set import EndpointSet
@@ -21,6 +20,7 @@ from .connections.state_changes import StateChanges
 from .operations.discovery import Discovery
 from .policies.backoff import Backoff
 from .policies.throttling import RetryTurns
+from .runtime.clock import clock_that_counts_sleep
 from .telemetry.choice import chosen_metrics, chosen_tracing
 from .transport.version_page import read_version
 

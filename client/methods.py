@@ -12,11 +12,11 @@ from functools import partial, update_wrapper
 from sys import _getframe
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
-from . import inside
 from .arguments import raise_misuse
 from .calls.caller import Caller
 from .errors import raise_as_misuse
-from .flow import Flow, Series
+from .runtime import reentrancy
+from .runtime.flow import Flow, Series
 
 T = TypeVar("T")
 P = ParamSpec("P")
@@ -51,8 +51,10 @@ def blocking(
     """Make a method that runs the operation and blocks until it is done."""
 
     def method(self: BlockingOwner, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        if inside.is_out_of_turn(get_ident(), _getframe().f_back):
-            return inside.call_beside(lambda depth: method(self._beside(depth), *args, **kwargs))
+        if reentrancy.is_out_of_turn(get_ident(), _getframe().f_back):
+            return reentrancy.call_beside(
+                lambda depth: method(self._beside(depth), *args, **kwargs)
+            )
         try:
             flow = operation(self._call, *args, **kwargs)
         except (TypeError, ValueError) as error:

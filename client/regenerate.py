@@ -27,6 +27,9 @@ TOKENS: Final = {
     "async_iterating": "iterating",
     "awaiting": "blocking",
     "aclosing": "closing",
+    "async_background": "background",
+    "async_signals": "signals",
+    "async_waiting": "waiting",
 }
 """Names that differ, besides those of the generated classes, which lose their ``Async``."""
 

@@ -12,8 +12,8 @@ from typing import Any
 
 import structlog
 
-from ...client import events
 from ...client.aio.client import AsyncClient
+from ...client.runtime import events
 from .recording import ClientEvent, EndpointState, Sample
 
 

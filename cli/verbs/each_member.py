@@ -12,7 +12,7 @@ import click
 from ...client.config import Config
 from ...client.endpoints import Endpoint, is_connection_url
 from ...client.errors import EtcdError
-from ...client.threads import threads
+from ...client.runtime.thread_pool import threads
 from ...protos.etcdserverpb import MemberListRequest
 from ...protos.rpcs import CLUSTER_MEMBER_LIST
 from ..api import Api

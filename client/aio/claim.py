@@ -28,7 +28,6 @@ from types import TracebackType
 from typing import Final, Self
 
 from ..arguments import seconds
-from ..clock import monotonic
 from ..errors import (
     ClaimLost,
     ClientClosed,
@@ -44,12 +43,13 @@ from ..operations.txn import commit
 from ..policies.backoff import Pauses
 from ..policies.retries import is_temporary
 from ..results import KeyValue
+from ..runtime.async_waiting import postponable, shielded, sleep, undone_by
+from ..runtime.clock import monotonic
 from ..streams.keep_alive import LossReason
 from ..streams.lease import open_until_known
 from ..streams.watch import WatchFilter, watch_after
 from .claim_key import ClaimKey
 from .drivers.streams import AsyncStreams
-from .drivers.waiting import postponable, shielded, sleep, undone_by
 from .key_deletion import KeyDeletion
 from .lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .loss import AsyncLossSignal

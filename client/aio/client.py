@@ -10,7 +10,6 @@ from types import TracebackType
 from typing import Any, NoReturn, Self, Unpack
 from weakref import WeakSet
 
-from .. import forks
 from ..arguments import flag, revision, seconds, whole_number
 from ..config import Config, Settings, settle
 from ..endpoint_view import EndpointView
@@ -20,13 +19,14 @@ from ..keys import KeyLike, to_bytes
 from ..methods import awaiting
 from ..operations import auth, kv, maintenance, members
 from ..operations.snapshot import Snapshot, SnapshotProgress
+from ..runtime import forks
+from ..runtime.async_signals import close_on_signal
+from ..runtime.async_waiting import closes, shielded, sleep
 from ..streams.part import Part
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import recipes, snapshot
 from .drivers.runtime import AsyncRuntime
-from .drivers.signals import close_on_signal
 from .drivers.streams import AsyncStreams
-from .drivers.waiting import closes, shielded, sleep
 from .kv import AsyncClientTxn as AsyncClientTxn
 from .lease import AsyncLeases
 from .namespace import AsyncNamespace

@@ -9,7 +9,6 @@ from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
 from ..arguments import patience
-from ..clock import monotonic
 from ..election_state import ElectionState
 from ..errors import ClaimLost, Compacted, EtcdError, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
@@ -18,9 +17,10 @@ from ..operations.kv import range_
 from ..policies.backoff import Pauses
 from ..policies.retries import is_temporary
 from ..results import KeyValue
+from ..runtime.async_waiting import run_until, sleep, undone_by
+from ..runtime.clock import monotonic
 from ..streams.watch import watch_after
 from .drivers.streams import AsyncStreams
-from .drivers.waiting import run_until, sleep, undone_by
 from .lease import AsyncLease
 from .lock import AsyncLeadership, read_holder
 from .watch import AsyncWatch

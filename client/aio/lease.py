@@ -20,17 +20,17 @@ from types import TracebackType
 from typing import Self
 
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
-from ..clock import clock_that_counts_sleep
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
 from ..methods import awaiting, streaming
+from ..runtime.async_waiting import Event, postponable, shielded, undone_by
+from ..runtime.clock import clock_that_counts_sleep
 from ..streams import lease as flows
 from ..streams.keep_alive import LossReason, Renewal
 from ..streams.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive, Opening
 from ..streams.part import Part
 from ..streams.release import RELEASE_SECONDS
 from .drivers.streams import AsyncStreams
-from .drivers.waiting import Event, postponable, shielded, undone_by
 from .loss import AsyncLossSignal
 from .release import retry_while
 

@@ -8,17 +8,17 @@ from types import TracebackType
 from typing import Self
 
 from ..arguments import flag, seconds
-from ..clock import monotonic
 from ..errors import ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
 from ..lock_queue import LockQueue
 from ..operations.compare import Compare
 from ..operations.kv import range_
 from ..results import KeyValue
+from ..runtime.async_waiting import Condition, postponable, running, shielded, undone_by
+from ..runtime.clock import monotonic
 from ..streams.keep_alive import LossReason
 from .claim import AsyncClaim, AsyncClaimLoss, not_held
 from .drivers.streams import AsyncStreams
-from .drivers.waiting import Condition, postponable, running, shielded, undone_by
 from .lease import AsyncLease
 
 

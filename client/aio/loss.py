@@ -8,9 +8,9 @@ from contextlib import suppress
 from typing import Final
 
 from ..arguments import patience
-from ..streams.callbacks import call_all
+from ..runtime.async_waiting import Event, shielded
+from ..runtime.callbacks import call_all
 from ..streams.keep_alive import LossReason
-from .drivers.waiting import Event, shielded
 
 _REPORTED: Final = frozenset(
     {LossReason.EXPIRED, LossReason.UNANSWERED, LossReason.DENIED, LossReason.DELETED}

@@ -9,9 +9,9 @@ from typing import Final
 
 from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
+from ..runtime.async_waiting import run_blocking
 from .drivers.snapshot_stream import chunks
 from .drivers.streams import AsyncStreams
-from .drivers.waiting import run_blocking
 
 WRITE_BYTES: Final = 1 << 20
 """How much is written to the file at once."""

@@ -13,12 +13,12 @@ from typing import Self
 
 from ...protos.rpcs import WATCH_WATCH
 from ..arguments import patience
-from ..clock import monotonic
 from ..errors import InvalidArgument, WatchInterrupted
+from ..runtime.async_waiting import undone_by
+from ..runtime.clock import monotonic
 from ..streams.watch import Reading, WatchBatch, WatchEvent, WatchOptions, wait_error
 from ..streams.watcher import RawBatch, WatcherState
 from .drivers.streams import AsyncStreams
-from .drivers.waiting import undone_by
 
 
 class AsyncWatch:

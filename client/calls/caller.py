@@ -20,22 +20,23 @@ from ...http2.delivery import Delivery
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
-from .. import arguments, events
+from .. import arguments
 from ..balancing import RetryRule
-from ..clock import monotonic
 from ..connections.credentials import Credentials, Token
 from ..connections.link import Link
 from ..connections.pool import LEAST_PAUSE_SECONDS, Connections
 from ..connections.ready_token import ReadyToken
 from ..endpoints import Endpoint, find_url
 from ..errors import CallError, ConfigError, EtcdError, InvalidArgument, Refused, Unauthenticated
-from ..flow import AwaitChange, CallFailed, Flow, Send, Sleep
 from ..policies.advice import advice_on
 from ..policies.attempt_limits import AttemptLimits
 from ..policies.diagnosis import TOKEN_REFUSALS, UNKNOWN_TOKEN, Trouble, diagnose
 from ..policies.error_handler import REPEATABLE_WRITES, ErrorTable, Kind, Verdict
 from ..policies.retries import MAX_CONCURRENT_RETRIES, Retry, check_retry
 from ..policies.throttling import RetryTurns
+from ..runtime import events
+from ..runtime.clock import monotonic
+from ..runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep
 from ..telemetry.observer import Observer
 from .key_prefix import KeyPrefix
 from .login import NEED_NO_TOKEN, Login, NoToken

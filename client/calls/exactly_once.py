@@ -50,11 +50,11 @@ from ..errors import (
     OutcomeUnknown,
     Refused,
 )
-from ..flow import Flow
 from ..keys import FROM_KEY, prefix_end
 from ..policies.diagnosis import Trouble
 from ..policies.error_handler import Kind
 from ..results import DeleteResult, PutResult, TxnResult
+from ..runtime.flow import Flow
 from .caller import LEAST_ATTEMPT_SECONDS, Caller
 from .first_outcome import first_outcome, overlaps, written_by
 from .slots import Session, Slot

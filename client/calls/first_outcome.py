@@ -28,8 +28,8 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..errors import AnswerLost, CallError
-from ..flow import Flow
 from ..keys import FROM_KEY, prefix_end
+from ..runtime.flow import Flow
 from .caller import Caller
 
 Keys: TypeAlias = tuple[bytes, bytes]

@@ -15,7 +15,7 @@ from ..connections.credentials import Credentials, Fetch, Token
 from ..connections.pool import Connections
 from ..connections.ready_token import ReadyToken
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
-from ..flow import Ask, AwaitChange, Flow
+from ..runtime.flow import Ask, AwaitChange, Flow
 
 Authenticate: TypeAlias = Callable[[AuthenticateRequest, float], Flow[AuthenticateResponse]]
 """Sends an Authenticate that may take so many seconds."""

@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from ...protos.rpc import Rpc
-from ..flow import Flow, Send, Sleep, Step
+from ..runtime.flow import Flow, Send, Sleep, Step
 from ..telemetry.record import CallRecord
 from .caller import Caller
 from .login import NEED_NO_TOKEN

@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 from google.protobuf.message import Message
 
-from ..flow import Flow, Send
+from ..runtime.flow import Flow, Send
 
 T = TypeVar("T")
 

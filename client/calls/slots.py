@@ -15,8 +15,8 @@ from random import Random, SystemRandom
 from typing import Final
 
 from ...lazy_dataclasses import dataclass
-from ..clock import clock_that_counts_sleep
 from ..config import EXACTLY_ONCE_PREFIX
+from ..runtime.clock import clock_that_counts_sleep
 
 LEAST_TTL_SECONDS: Final = 60
 MOST_TTL_SECONDS: Final = 3600

@@ -9,12 +9,12 @@ from ...lazy_dataclasses import dataclass
 from ...protos.errors import LEASE_NOT_FOUND, Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_REVOKE
-from .. import events
 from ..connections.credentials import Refusals
 from ..connections.link import Link
 from ..errors import CallError, NotSent
 from ..policies.diagnosis import Cause, Trouble, advice, error_class
 from ..policies.error_handler import HARMLESS, Kind
+from ..runtime import events
 
 
 @dataclass(slots=True)

@@ -7,10 +7,10 @@ from random import Random
 from typing import Final, TypeAlias
 
 from ..errors import CallError, LeaseNotFound, NotSent, Refused
-from ..flow import Flow, Sleep, T
 from ..policies.backoff import Pauses
 from ..policies.diagnosis import Trouble, advice, error_class
 from ..policies.retries import is_temporary
+from ..runtime.flow import Flow, Sleep, T
 from .caller import LEAST_ATTEMPT_SECONDS
 
 FIRST_PAUSE_SECONDS: Final = 0.05

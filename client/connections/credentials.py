@@ -21,7 +21,7 @@ from typing import Final, TypeAlias
 from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import AuthenticateRequest
 from ..errors import CallError
-from ..flow import Metadata
+from ..runtime.flow import Metadata
 
 NEW_SECONDS: Final = 2.0
 """How long a token is new. Idle members of etcd 3.6 and 3.7 know it after up to 50 ms, busy ones

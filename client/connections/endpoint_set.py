@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Generic, TypeVar
 
-from .. import events
 from ..config import Config
 from ..endpoints import Endpoint, EndpointLike, parse_endpoints
 from ..errors import ConfigError
+from ..runtime import events
 from .plain_password import warn_of_password
 from .pool import Connections
 

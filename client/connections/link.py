@@ -12,7 +12,7 @@ from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoint_view import EndpointView, LinkState
 from ..endpoints import Endpoint
-from ..flow import LINK_CLOSED, CallFailed
+from ..runtime.flow import LINK_CLOSED, CallFailed
 from ..transport.connection import Connection
 from .attempts import Attempts
 

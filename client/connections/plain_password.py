@@ -5,8 +5,8 @@ from __future__ import annotations
 import warnings
 from collections.abc import Sequence
 
-from .. import events
-from ..stacklevel import level_of_caller
+from ..runtime import events
+from ..runtime.stacklevel import level_of_caller
 
 
 class InsecurePasswordWarning(UserWarning):

@@ -42,13 +42,13 @@ from ...balancers.api import (
     WakeAt,
     Woken,
 )
-from .. import forks
-from ..clock import monotonic
 from ..endpoint_view import EndpointView as EndpointView
 from ..endpoint_view import LinkState as LinkState
 from ..endpoints import Endpoint, find_url
 from ..errors import ClientClosed, ClientForked
-from ..flow import AwaitChange, Flow, T
+from ..runtime import forks
+from ..runtime.clock import monotonic
+from ..runtime.flow import AwaitChange, Flow, T
 from ..transport.cause import cause
 from .actions import ActionQueue, NoTimer, Pending
 from .attempts import Attempts

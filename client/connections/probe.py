@@ -14,8 +14,8 @@ from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, StatusRequest, StatusResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
-from ..flow import REQUIRE_LEADER, CallFailed, Flow, Metadata, Send
 from ..policies.diagnosis import GOS_DEADLINE
+from ..runtime.flow import REQUIRE_LEADER, CallFailed, Flow, Metadata, Send
 from .link import Link
 
 HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Protocol, TypeVar
 
 from ..endpoint_view import LinkState
-from ..flow import Flow
+from ..runtime.flow import Flow
 from .link import Link
 
 T = TypeVar("T")

@@ -17,10 +17,10 @@ from ...balancers.api import (
     Probed,
     Standing,
 )
-from .. import events
-from ..clock import monotonic
-from ..events import Changes
-from ..reports import Report, Reports
+from ..runtime import events
+from ..runtime.clock import monotonic
+from ..runtime.events import Changes
+from ..runtime.log_queue import Report, Reports
 
 _UNKNOWN: Final = Standing(connected=False, eligible=False)
 

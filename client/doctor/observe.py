@@ -22,8 +22,8 @@ from ..errors import (
     Unauthenticated,
 )
 from ..operations.maintenance import Status
+from ..runtime.thread_pool import threads
 from ..sync.client import Client
-from ..threads import threads
 from ..transport.certificates import read_certificates
 from ..transport.http2.reasons import NO_SETTINGS
 from ..transport.http2.setup import connection_setup

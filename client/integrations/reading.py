@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from .. import events
 from ..config import Config
 from ..errors import SettingsError
+from ..runtime import events
 from ..settings.release import layers, unpublished
 from ..settings.values import merged, references, resolved
 from ..sync.client import Client

@@ -11,8 +11,8 @@ from ...protos import etcdserverpb as pb
 from ..arguments import flag, is_text
 from ..calls.caller import Caller
 from ..errors import InvalidArgument
-from ..flow import Flow
 from ..keys import FROM_KEY, KeyLike, prefix_end, to_range
+from ..runtime.flow import Flow
 
 
 @dataclass(frozen=True, slots=True)

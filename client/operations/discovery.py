@@ -18,17 +18,17 @@ from typing import Any, Final
 from ...protos.errors import Code
 from ...protos.etcdserverpb import StatusRequest, StatusResponse
 from ...protos.rpcs import MAINTENANCE_STATUS
-from .. import events
 from ..calls.caller import Caller
-from ..clock import monotonic
 from ..config import Config
 from ..connections.endpoint_set import EndpointSet
 from ..connections.probe import code_meant
 from ..endpoint_view import LinkState
 from ..endpoints import Endpoint
 from ..errors import ClientClosed, ConfigError, DiscoveryFailed, EtcdError
-from ..flow import AwaitChange, CallFailed, Flow, LookUp, Send
 from ..policies.backoff import Backoff
+from ..runtime import events
+from ..runtime.clock import monotonic
+from ..runtime.flow import AwaitChange, CallFailed, Flow, LookUp, Send
 from ..srv import SrvRecord, SrvResolver, dns_resolver, endpoints_of, records_of, srv_names
 from . import members
 from .members import Member

@@ -20,10 +20,10 @@ from ..arguments import INT64_MAX, set_flags, set_numbers, whole_number
 from ..calls import exactly_once
 from ..calls.caller import Caller
 from ..errors import CallError, FutureRevision, InvalidArgument, Refused
-from ..flow import Flow, Series
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
 from ..policies.retries import Retry
 from ..results import CompactResult, DeleteResult, KeyValue, PutResult, RangeResult
+from ..runtime.flow import Flow, Series
 from ..streams import lease as leases
 
 SortBy: TypeAlias = Literal["key", "version", "create_revision", "mod_revision", "value"]

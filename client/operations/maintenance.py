@@ -19,9 +19,9 @@ from ...protos.rpc import Rpc
 from ..arguments import is_text, set_numbers
 from ..calls.caller import Caller
 from ..errors import CallError, InvalidArgument
-from ..flow import Flow
 from ..policies.error_handler import Kind
 from ..results import Header
+from ..runtime.flow import Flow
 from .members import MemberLike, id_of
 
 Reply = TypeVar("Reply", bound=Message)

@@ -16,7 +16,7 @@ from ...protos import rpcs
 from ..arguments import is_text, whole_number
 from ..calls.caller import Caller
 from ..errors import InvalidArgument
-from ..flow import Flow
+from ..runtime.flow import Flow
 
 
 @dataclass(frozen=True, slots=True)

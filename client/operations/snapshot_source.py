@@ -13,7 +13,6 @@ from typing import Final
 from ...protos.errors import Code
 from ...protos.rpcs import MAINTENANCE_SNAPSHOT
 from ..calls.caller import Caller
-from ..clock import monotonic
 from ..connections.credentials import Refusals
 from ..connections.link import Link
 from ..connections.pool import LEAST_PAUSE_SECONDS
@@ -27,9 +26,10 @@ from ..errors import (
     TimedOut,
     Unavailable,
 )
-from ..flow import CallFailed, Flow, Sleep
 from ..policies.backoff import Pauses
 from ..policies.diagnosis import is_about_token
+from ..runtime.clock import monotonic
+from ..runtime.flow import CallFailed, Flow, Sleep
 from ..streams.attempt import StreamAttempt
 
 _TRY_ELSEWHERE: Final = (

@@ -28,12 +28,12 @@ from ..calls import exactly_once
 from ..calls.caller import Caller
 from ..calls.until_known import until_known
 from ..errors import InvalidArgument
-from ..flow import Flow
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
 from ..policies.diagnosis import Trouble
 from ..policies.error_handler import Kind
 from ..policies.retries import Retry
 from ..results import TxnResult
+from ..runtime.flow import Flow
 from .compare import Compare
 from .kv import Order, SortBy, range_request
 

@@ -18,7 +18,7 @@ from ...protos.errors import Code
 from ...protos.refusal_effects import PERHAPS_CARRIED_OUT_BY
 from ...protos.rpc import Rpc
 from .. import errors
-from ..flow import DEADLINE_TEXT, LINK_CLOSED, CallFailed
+from ..runtime.flow import DEADLINE_TEXT, LINK_CLOSED, CallFailed
 
 
 class Cause(Enum):

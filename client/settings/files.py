@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 from ...extras import install
-from .. import events
 from ..endpoints import PathLike
 from ..errors import InvalidArgument
+from ..runtime import events
 from .release import to_json
 from .values import same_names
 

@@ -8,13 +8,13 @@ from typing import Any, Final
 from ...balancers.api import Failure
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
-from .. import events
 from ..calls.caller import Caller
-from ..clock import monotonic
 from ..connections.credentials import Token
 from ..connections.link import Link, StreamRegistration
 from ..errors import EtcdError
-from ..flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ..runtime import events
+from ..runtime.clock import monotonic
+from ..runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
 from .stream import CancelStream
 
 UNANSWERED: Final = CallFailed(Code.DEADLINE_EXCEEDED, "stream not answered")

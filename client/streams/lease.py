@@ -23,7 +23,6 @@ from ...protos.rpcs import (
 from ..arguments import INT64_MAX, INT64_MIN, flag, whole_number
 from ..calls.caller import Caller
 from ..calls.until_known import until_known
-from ..clock import clock_that_counts_sleep
 from ..errors import (
     InvalidArgument,
     LeaseLost,
@@ -31,11 +30,12 @@ from ..errors import (
     PermissionDenied,
     Unauthenticated,
 )
-from ..flow import Flow
 from ..keys import LeaseLike, to_lease_id
 from ..policies.diagnosis import Trouble
 from ..policies.error_handler import Kind
 from ..results import Header
+from ..runtime.clock import clock_that_counts_sleep
+from ..runtime.flow import Flow
 from .keep_alive import LossReason, Renewal
 
 MAX_TTL_SECONDS: Final = 9_000_000_000

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Generic, TypeVar
 
-from .. import forks
 from ..calls.caller import Caller
+from ..runtime import forks
 from .shared_streams import Streams
 
 AnyStreams = TypeVar("AnyStreams", bound=Streams[Any])

@@ -13,11 +13,11 @@ from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
 from ..calls.caller import Caller
-from ..clock import clock_that_counts_sleep
 from ..connections.link import Link
 from ..connections.runtime import Runtime
 from ..errors import EtcdError, PermissionDenied
-from ..flow import REQUIRE_LEADER, Ask, Flow, Metadata
+from ..runtime.clock import clock_that_counts_sleep
+from ..runtime.flow import REQUIRE_LEADER, Ask, Flow, Metadata
 from .attempt import StreamAttempt
 from .stream import (
     Actions,

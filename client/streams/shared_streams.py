@@ -17,7 +17,7 @@ from ..config import Config
 from ..connections.plain_password import InsecurePasswordWarning
 from ..connections.runtime import Runtime
 from ..errors import CallError, EtcdError, NotSent, TimedOut
-from ..flow import REQUIRE_LEADER, Metadata
+from ..runtime.flow import REQUIRE_LEADER, Metadata
 from .keep_alive import KeepAliveMachine
 from .pump import Pump
 from .stream import Phase, StreamMachine

@@ -18,8 +18,8 @@ from ..errors import (
     WatchCanceled,
     WatchInterrupted,
 )
-from ..flow import CallFailed
 from ..policies.diagnosis import diagnose, error_class
+from ..runtime.flow import CallFailed
 from .watcher import Watcher
 
 _STATUS_PREFIX: Final = re.compile(r"rpc error: code = \w+ desc = ")

@@ -7,14 +7,14 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from ..clock import monotonic
 from ..errors import ClientClosed, InvalidArgument, NoSpace, NotSent, Refused
 from ..lock_queue import Joined, LockQueue, change, changed, leave
 from ..operations import kv
 from ..operations.txn import Txn, commit_until_known
 from ..results import KeyValue, TxnResult
+from ..runtime.clock import monotonic
+from ..runtime.waiting import sleep
 from .drivers.streams import SyncStreams
-from .drivers.waiting import sleep
 from .lease import Lease
 from .release import retry_while
 

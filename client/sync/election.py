@@ -10,7 +10,6 @@ from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
 from ..arguments import patience
-from ..clock import monotonic
 from ..election_state import ElectionState
 from ..errors import ClaimLost, Compacted, EtcdError, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
@@ -19,9 +18,10 @@ from ..operations.kv import range_
 from ..policies.backoff import Pauses
 from ..policies.retries import is_temporary
 from ..results import KeyValue
+from ..runtime.clock import monotonic
+from ..runtime.waiting import run_until, sleep, undone_by
 from ..streams.watch import watch_after
 from .drivers.streams import SyncStreams
-from .drivers.waiting import run_until, sleep, undone_by
 from .lease import Lease
 from .lock import Leadership, read_holder
 from .watch import Watch

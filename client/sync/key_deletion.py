@@ -10,10 +10,10 @@ from typing import Final
 from ..errors import ClientClosed, Compacted
 from ..operations.kv import range_
 from ..results import KeyValue
+from ..runtime.waiting import sleep
 from ..streams.key_watch import KeyWatch
 from ..streams.watch import WatchFilter, watch_after
 from .drivers.streams import SyncStreams
-from .drivers.waiting import sleep
 from .release import retry_while
 
 PAUSE_SECONDS: Final = 1.0

@@ -21,17 +21,17 @@ from types import TracebackType
 from typing import Self
 
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
-from ..clock import clock_that_counts_sleep
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
 from ..methods import blocking, streaming
+from ..runtime.clock import clock_that_counts_sleep
+from ..runtime.waiting import Event, postponable, shielded, undone_by
 from ..streams import lease as flows
 from ..streams.keep_alive import LossReason, Renewal
 from ..streams.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive, Opening
 from ..streams.part import Part
 from ..streams.release import RELEASE_SECONDS
 from .drivers.streams import SyncStreams
-from .drivers.waiting import Event, postponable, shielded, undone_by
 from .loss import LossSignal
 from .release import retry_while
 

@@ -9,17 +9,17 @@ from types import TracebackType
 from typing import Self
 
 from ..arguments import flag, seconds
-from ..clock import monotonic
 from ..errors import ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
 from ..lock_queue import LockQueue
 from ..operations.compare import Compare
 from ..operations.kv import range_
 from ..results import KeyValue
+from ..runtime.clock import monotonic
+from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
 from ..streams.keep_alive import LossReason
 from .claim import Claim, ClaimLoss, not_held
 from .drivers.streams import SyncStreams
-from .drivers.waiting import Condition, postponable, running, shielded, undone_by
 from .lease import Lease
 
 

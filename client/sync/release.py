@@ -13,8 +13,8 @@ from typing import Final, Protocol, TypeVar
 
 from ..errors import EtcdError
 from ..policies.retries import is_temporary
+from ..runtime.waiting import shielded, sleep
 from ..streams.release import RETRY_SECONDS
-from .drivers.waiting import shielded, sleep
 
 WORKERS: Final = 8
 """How many things a closing client releases at the same time."""

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..errors import CallError, ClientClosed, InvalidArgument
-from ..flow import CallFailed
+from ..runtime.flow import CallFailed
 
 
 class Attempt(NamedTuple):

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from ...protos.rpc import Rpc
-from ..flow import Metadata
+from ..runtime.flow import Metadata
 
 
 class MessageStream(Protocol):

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..config import Config
 from ..errors import ConfigError
-from .green_threads import has_eventlet
+from ..runtime.green_threads import has_eventlet
 
 
 def chosen_transport(config: Config) -> str:

@@ -12,8 +12,8 @@ import threading
 from contextlib import suppress
 from typing import Any, Self
 
-from ...client.clock import monotonic
-from ...client.sync.drivers.threads import wait_seconds
+from ...client.runtime.clock import monotonic
+from ...client.runtime.threads import wait_seconds
 from ...protos.etcdserverpb import LeaseKeepAliveResponse, WatchCreateRequest
 from .exceptions import RevisionCompactedError, WatchTimedOut
 from .leases import Lease

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Concatenate, Final, NoReturn, ParamSpec, 
 
 from ...client.endpoint_view import LinkState
 from ...client.endpoints import PathLike, Tls
-from ...client.flow import Metadata
 from ...client.lazy import LazyModule
+from ...client.runtime.flow import Metadata
 from . import exceptions, stubs
 from .calls import Calls
 from .endpoints import Endpoint, grpc_options_of

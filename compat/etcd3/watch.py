@@ -17,12 +17,12 @@ from functools import partial
 from typing import Any, Final, Self, TypeAlias
 
 from ...client.arguments import patience
-from ...client.clock import monotonic
 from ...client.errors import ClientClosed, Compacted, EtcdError, TimedOut, WaitTimedOut
+from ...client.runtime.clock import monotonic
+from ...client.runtime.waiting import shielded
 from ...client.streams import watch as options
 from ...client.streams.watcher import RawBatch
 from ...client.sync import watch
-from ...client.sync.drivers.waiting import shielded
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from .calls import Calls, as_grpc, patiently
 from .events import Event, new_event

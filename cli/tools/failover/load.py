@@ -12,11 +12,11 @@ from dataclasses import field
 from itertools import chain
 from typing import Any, Final
 
-from ....client import events
 from ....client.aio.client import AsyncClient
 from ....client.config import Config
 from ....client.errors import EtcdError
 from ....client.results import PutResult, RangeResult
+from ....client.runtime import events
 from ....lazy_dataclasses import dataclass
 from ....loadgen.open_loop import OpenLoop
 from ....loadgen.stats import Call

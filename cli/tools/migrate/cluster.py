@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from google.protobuf.message import Message
 
 from ....client.errors import CallError, PermissionDenied, Unauthenticated
-from ....client.threads import threads
+from ....client.runtime.thread_pool import threads
 from ....protos import etcdserverpb as pb
 from ....protos import rpcs
 from ....protos.errors import UNHEALTHY

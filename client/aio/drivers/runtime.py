@@ -10,15 +10,15 @@ from contextlib import suppress
 from contextvars import Context
 from typing import Any, TypeVar
 
-from ...clock import monotonic
 from ...config import Config
 from ...connections.link import Link
 from ...connections.pool import Connections
 from ...connections.runtime import LinkChanged
 from ...endpoints import EndpointLike
 from ...errors import WrongEventLoop, raise_as_misuse
-from ...flow import Ask, AwaitChange, Flow, LookUp, Send, Sleep, Step
 from ...operations.discovery import Discovery
+from ...runtime.clock import monotonic
+from ...runtime.flow import Ask, AwaitChange, Flow, LookUp, Send, Sleep, Step
 from ...transport.selection import chosen_transport
 from .transports import make_transport
 

@@ -19,7 +19,7 @@ from ...registry.channel import (
     resolve,
 )
 from ...registry.instance import Instance
-from .background import Background
+from ...runtime.async_background import Background
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], Awaitable[None]]
 Instances: TypeAlias = Callable[[Listener, float], Awaitable[Background]]

@@ -7,9 +7,9 @@ from collections.abc import AsyncGenerator
 
 from ....protos.etcdserverpb import SnapshotRequest
 from ....protos.rpcs import MAINTENANCE_SNAPSHOT
-from ...flow import CallFailed
 from ...operations.snapshot import SnapshotReceiver
 from ...operations.snapshot_source import SnapshotAttempt, SnapshotSource
+from ...runtime.flow import CallFailed
 from .streams import AsyncStreams
 
 

@@ -13,16 +13,16 @@ from ...assembly import assemble
 from ...calls.caller import Caller
 from ...config import Config
 from ...errors import ClientClosed, EtcdError
-from ...flow import CallFailed, Metadata
+from ...runtime.async_background import Background, Work, stop_all
+from ...runtime.async_waiting import Condition
+from ...runtime.callbacks import call_back
+from ...runtime.flow import CallFailed, Metadata
 from ...streams.attempt import StreamAttempt
-from ...streams.callbacks import call_back
 from ...streams.pump import Pump
 from ...streams.release import Backlog
 from ...streams.shared_streams import Streams
 from ...streams.stream import Actions, CancelStream, Notify, Q, R, StreamMachine
-from .background import Background, Work, stop_all
 from .runtime import AsyncRuntime
-from .waiting import Condition
 
 
 class AsyncPump(Pump[Q, R]):

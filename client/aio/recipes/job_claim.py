@@ -7,8 +7,6 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from ... import events
-from ...clock import monotonic
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -27,10 +25,12 @@ from ...operations.txn import Txn, commit_until_known
 from ...policies.backoff import Pauses
 from ...policies.retries import is_temporary
 from ...results import KeyValue, TxnResult
+from ...runtime import events
+from ...runtime.async_waiting import shielded, sleep
+from ...runtime.clock import monotonic
 from ...streams.lease import open_until_known
 from ...streams.watch import watch_after
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import shielded, sleep
 from ..kv import AsyncKV
 from ..lease import AsyncLease
 from ..release import retry_while

@@ -8,7 +8,6 @@ from types import TracebackType
 from typing import Any, Self
 
 from ...arguments import patience
-from ...clock import monotonic
 from ...errors import InvalidArgument, PermissionDenied
 from ...job_keys import JobKeys, Taken, new_job_id
 from ...job_rules import (
@@ -27,8 +26,9 @@ from ...keys import KeyLike, to_bytes
 from ...lock_queue import prefix_of
 from ...operations.compare import Compare, create_revision
 from ...operations.txn import Txn
+from ...runtime.async_waiting import shielded, undone_by
+from ...runtime.clock import monotonic
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import shielded, undone_by
 from ..kv import AsyncKV
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .job_claim import AsyncJobClaim

@@ -10,17 +10,17 @@ from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakSet
 
 from ...arguments import patience
-from ...clock import monotonic
 from ...errors import EtcdError, InvalidArgument, WaitTimedOut
-from ...inside import at_ease
 from ...keys import text_of
 from ...mirroring.changes import Change, PendingChanges
 from ...mirroring.contents import Contents
 from ...results import KeyValue, RangeResult
+from ...runtime.async_background import Background
+from ...runtime.async_waiting import call_back, shielded, undone_by
+from ...runtime.clock import monotonic
+from ...runtime.reentrancy import at_ease
 from ...streams.watch import watch_after
-from ..drivers.background import Background
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import call_back, shielded, undone_by
 from ..kv import AsyncKV
 from ..watch import AsyncWatch
 from .watch_loop import AsyncWatchLoop

@@ -9,9 +9,7 @@ from datetime import UTC, datetime
 from types import TracebackType
 from typing import Final, NamedTuple, Self
 
-from ... import events
 from ...arguments import patience
-from ...clock import monotonic
 from ...errors import (
     ClientClosed,
     Compacted,
@@ -35,9 +33,11 @@ from ...mirroring.copying import (
 from ...mirroring.lag import LagMeter, MirrorLag, Question
 from ...mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress
 from ...mirroring.takeover import is_same_history
+from ...runtime import events
+from ...runtime.async_waiting import shielded, sleep, undone_by
+from ...runtime.clock import monotonic
 from ...streams.watch import WatchBatch, watch_after
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import shielded, sleep, undone_by
 from ..kv import AsyncKV
 from ..watch import AsyncWatch
 from .mirror_copy import MOST_OPS, AsyncMirrorCopy, look_at, read_page

@@ -11,8 +11,8 @@ from ...errors import EtcdError
 from ...periods import Task
 from ...policies.backoff import Pauses
 from ...policies.retries import is_temporary
+from ...runtime.async_waiting import call, run_until, sleep
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import call, run_until, sleep
 from ..election import AsyncElection
 from ..kv import AsyncKV
 from ..lease import AsyncLeases

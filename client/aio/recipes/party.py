@@ -6,8 +6,8 @@ from typing import Self
 
 from ...errors import InvalidArgument
 from ...mirroring.contents import MirroredKeys
+from ...runtime.async_waiting import shielded, undone_by
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import shielded, undone_by
 from .live_view import AsyncLiveView
 from .presence import AsyncPresence, Entries
 

@@ -8,7 +8,6 @@ from itertools import accumulate
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from ... import events
 from ...errors import EtcdError, NoInstances
 from ...lazy import LazyModule
 from ...policies.retries import is_temporary
@@ -16,10 +15,11 @@ from ...registry.instance import Instance
 from ...registry.live_instances import LiveInstances
 from ...registry.local_copy import InstancesCopy, UnusableCopy
 from ...results import RangeResult
+from ...runtime import events
+from ...runtime.async_background import Background
+from ...runtime.async_waiting import run_blocking, shielded, sleep
 from .. import drivers
-from ..drivers.background import Background
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import run_blocking, shielded, sleep
 from .live_view import AsyncChanges, AsyncLiveView
 
 if TYPE_CHECKING:

@@ -10,9 +10,7 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
 
 from ....lazy_dataclasses import dataclass
-from ... import events
 from ...arguments import patience
-from ...clock import monotonic
 from ...endpoints import PathLike
 from ...errors import (
     Compacted,
@@ -21,8 +19,12 @@ from ...errors import (
     SettingsError,
     WaitTimedOut,
 )
-from ...inside import at_ease
 from ...policies.retries import is_temporary
+from ...runtime import events
+from ...runtime.async_background import Background
+from ...runtime.async_waiting import call, call_back, run_blocking, shielded, undone_by
+from ...runtime.clock import monotonic
+from ...runtime.reentrancy import at_ease
 from ...settings.local_copy import LocalCopy, Releases
 from ...settings.release import Layer, Pointer, Release, to_json, unpublished
 from ...settings.values import (
@@ -36,9 +38,7 @@ from ...settings.values import (
 )
 from ...streams.key_watch import KeyWatch
 from ...streams.watch import watch_after
-from ..drivers.background import Background
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import call, call_back, run_blocking, shielded, undone_by
 from ..kv import AsyncKV
 from .presence import AsyncPresence, Entries
 from .watch_loop import AsyncWatchLoop

@@ -11,7 +11,7 @@ from ...errors import Compacted, InvalidArgument, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.stm import Attempt, Isolation, check_isolation, pause_seconds
 from ...policies.retries import Retry
-from ..drivers.waiting import call, sleep
+from ...runtime.async_waiting import call, sleep
 from ..kv import AsyncKV
 
 T = TypeVar("T")

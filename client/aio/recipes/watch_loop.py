@@ -7,12 +7,12 @@ from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Final, Protocol, TypeVar
 
-from ...clock import monotonic
 from ...errors import ClientClosed, EtcdError
 from ...policies.backoff import Pauses
-from ..drivers.background import Background, Work
+from ...runtime.async_background import Background, Work
+from ...runtime.async_waiting import Condition, sleep
+from ...runtime.clock import monotonic
 from ..drivers.streams import AsyncStreams
-from ..drivers.waiting import Condition, sleep
 
 T = TypeVar("T")
 

@@ -12,12 +12,12 @@ from urllib.parse import quote
 
 from tooz import locking, utils
 
-from ...clock import monotonic
 from ...errors import ClaimLost, Compacted, LeaseNotFound, WaitTimedOut
 from ...lock_queue import SHARED, prefix_of
 from ...operations.compare import Compare, lease, version
 from ...operations.txn import get, put
 from ...results import RangeResult
+from ...runtime.clock import monotonic
 from ...sync.client import Client
 from ...sync.lock import Lock
 from .errors import tooz_errors

@@ -7,11 +7,11 @@ from contextlib import suppress
 from typing import NamedTuple, TypeVar
 from urllib.parse import quote
 
-from ...clock import monotonic
 from ...errors import Compacted, InvalidArgument, WaitTimedOut
 from ...operations.compare import mod_revision
 from ...operations.txn import get, put
 from ...results import RangeResult
+from ...runtime.clock import monotonic
 from ...sync.client import Client
 from .job_lease import JobLease
 from .options import Options

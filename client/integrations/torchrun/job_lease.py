@@ -8,8 +8,8 @@ from hashlib import sha256
 from threading import Lock
 from typing import TypeVar
 
-from ...clock import monotonic
 from ...errors import ConnectionLost, LeaseExists, LeaseNotFound, TimedOut, Unavailable
+from ...runtime.clock import monotonic
 from ...sync.client import Client
 from ...sync.lease import Lease
 

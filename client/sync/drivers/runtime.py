@@ -10,22 +10,22 @@ import weakref
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
-from ... import forks, inside
-from ...clock import monotonic
 from ...config import Config
 from ...connections.link import Link
 from ...connections.pool import Connections
 from ...connections.runtime import LinkChanged
 from ...endpoints import EndpointLike
 from ...errors import raise_as_misuse
-from ...flow import Ask, AwaitChange, Flow, LookUp, Send, Sleep, Step
 from ...operations.discovery import Discovery
+from ...runtime import forks, reentrancy
+from ...runtime.clock import monotonic
+from ...runtime.flow import Ask, AwaitChange, Flow, LookUp, Send, Sleep, Step
+from ...runtime.interrupts import shielded, wait
+from ...runtime.threads import OwnThread
+from ...runtime.timers import Timers
+from ...runtime.waiting import Event, sleep
 from ...transport.selection import chosen_transport
-from .interrupts import shielded, wait
-from .threads import OwnThread
-from .timers import Timers
 from .transports import make_transport
-from .waiting import Event, sleep
 
 T = TypeVar("T")
 
@@ -101,8 +101,8 @@ class SyncRuntime:
                     step = flow.throw(error)
                 else:
                     step = flow.send(outcome)
-                if inside.postponed:
-                    inside.tell_postponed()
+                if reentrancy.postponed:
+                    reentrancy.tell_postponed()
         except StopIteration as stop:
             result: T = stop.value
             return result
@@ -124,7 +124,7 @@ class SyncRuntime:
                     self.connections.forget(changed.set)
         return None
 
-    @inside.at_ease
+    @reentrancy.at_ease
     def _look_up(self, resolver: Callable[..., Any], *name: Any) -> Any:
         """Call a user's function. It cannot be interrupted, so closing does not wait for it."""
         thread = threading.current_thread()

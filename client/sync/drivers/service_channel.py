@@ -17,7 +17,7 @@ from ...registry.channel import (
     resolve,
 )
 from ...registry.instance import Instance
-from .background import Background
+from ...runtime.background import Background
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], None]
 Instances: TypeAlias = Callable[[Listener, float], Background]

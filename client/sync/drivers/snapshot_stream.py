@@ -7,12 +7,12 @@ from collections.abc import Generator
 
 from ....protos.etcdserverpb import SnapshotRequest
 from ....protos.rpcs import MAINTENANCE_SNAPSHOT
-from ...flow import CallFailed
 from ...operations.snapshot import SnapshotReceiver
 from ...operations.snapshot_source import SnapshotAttempt, SnapshotSource
-from .interrupts import ShieldedGenerator
+from ...runtime.flow import CallFailed
+from ...runtime.interrupts import ShieldedGenerator
+from ...runtime.threads import wait_seconds
 from .streams import SyncStreams
-from .threads import wait_seconds
 
 
 def chunks(

@@ -18,26 +18,25 @@ from weakref import WeakSet
 
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
-from ... import forks, inside
 from ...assembly import assemble
 from ...calls.caller import Caller
 from ...config import Config
 from ...errors import ClientClosed, EtcdError, InvalidArgument, NotSent
-from ...flow import CallFailed, Metadata
+from ...runtime import forks, reentrancy, uwsgi
+from ...runtime.background import Background, Work, stop_all
+from ...runtime.callbacks import call_back
+from ...runtime.flow import CallFailed, Metadata
+from ...runtime.interrupts import postponable, shielded, wait
+from ...runtime.threads import OwnThread
+from ...runtime.timers import Timers
+from ...runtime.waiting import Condition
 from ...streams.attempt import StreamAttempt
-from ...streams.callbacks import call_back
 from ...streams.lease import revoke
 from ...streams.pump import Pump
 from ...streams.release import RELEASE_SECONDS, Backlog
 from ...streams.shared_streams import Streams
 from ...streams.stream import Actions, CancelStream, Q, R, StreamMachine
-from . import uwsgi
-from .background import Background, Work, stop_all
-from .interrupts import postponable, shielded, wait
 from .runtime import SyncRuntime
-from .threads import OwnThread
-from .timers import Timers
-from .waiting import Condition
 
 
 class SyncPump(Pump[Q, R]):
@@ -200,7 +199,7 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
         others = self._beside.get(depth)
         if others is None:
             if is_finalizing():
-                raise InvalidArgument(inside.ENDING)
+                raise InvalidArgument(reentrancy.ENDING)
             others = self._beside.setdefault(depth, self.anew(config))
         elif not config.discovery_srv and others.runtime.endpoint_set.endpoints != config.endpoints:
             others.runtime.set_endpoints(config.endpoints)
@@ -211,7 +210,7 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
         """Make the connections for calls after the end of all threads: then it is too late."""
         if self.call.connections.in_use:
             config = self.runtime.endpoint_set.present_config()
-            self._beside[inside.LAST + 1] = self.anew(config)
+            self._beside[reentrancy.LAST + 1] = self.anew(config)
 
     def revoke_held(self) -> None:
         """Revoke the leases that the client holds, when Python ends and nothing else works."""
@@ -223,7 +222,7 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
                 with suppress(EtcdError):
                     others.run(revoke(others.call, lease.id, timeout=RELEASE_SECONDS))
 
-        inside.call_beside(revoke_beside)
+        reentrancy.call_beside(revoke_beside)
 
     def start(self, work: Work) -> Background:
         """Do work in the background until it ends, is stopped, or the client is closed."""

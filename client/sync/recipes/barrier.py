@@ -9,14 +9,14 @@ from types import TracebackType
 from typing import Self
 
 from ...arguments import patience
-from ...clock import monotonic
 from ...errors import ClaimLost, InvalidArgument, LeaseNotFound, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
 from ...mirroring.contents import MirroredKeys
 from ...operations.compare import mod_revision, version
 from ...operations.txn import Txn, put
+from ...runtime.clock import monotonic
+from ...runtime.waiting import shielded, undone_by
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import shielded, undone_by
 from ..kv import KV
 from .mirror import Mirror
 

@@ -8,8 +8,6 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from ... import events
-from ...clock import monotonic
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -28,10 +26,12 @@ from ...operations.txn import Txn, commit_until_known
 from ...policies.backoff import Pauses
 from ...policies.retries import is_temporary
 from ...results import KeyValue, TxnResult
+from ...runtime import events
+from ...runtime.clock import monotonic
+from ...runtime.waiting import shielded, sleep
 from ...streams.lease import open_until_known
 from ...streams.watch import watch_after
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import shielded, sleep
 from ..kv import KV
 from ..lease import Lease
 from ..release import retry_while

@@ -9,7 +9,6 @@ from types import TracebackType
 from typing import Any, Self
 
 from ...arguments import patience
-from ...clock import monotonic
 from ...errors import InvalidArgument, PermissionDenied
 from ...job_keys import JobKeys, Taken, new_job_id
 from ...job_rules import (
@@ -28,8 +27,9 @@ from ...keys import KeyLike, to_bytes
 from ...lock_queue import prefix_of
 from ...operations.compare import Compare, create_revision
 from ...operations.txn import Txn
+from ...runtime.clock import monotonic
+from ...runtime.waiting import shielded, undone_by
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import shielded, undone_by
 from ..kv import KV
 from ..lease import Lease, LeaseLoss, check_lease
 from .job_claim import JobClaim

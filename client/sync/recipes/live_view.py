@@ -11,17 +11,17 @@ from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakSet
 
 from ...arguments import patience
-from ...clock import monotonic
 from ...errors import EtcdError, InvalidArgument, WaitTimedOut
-from ...inside import at_ease
 from ...keys import text_of
 from ...mirroring.changes import Change, PendingChanges
 from ...mirroring.contents import Contents
 from ...results import KeyValue, RangeResult
+from ...runtime.background import Background
+from ...runtime.clock import monotonic
+from ...runtime.reentrancy import at_ease
+from ...runtime.waiting import call_back, shielded, undone_by
 from ...streams.watch import watch_after
-from ..drivers.background import Background
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import call_back, shielded, undone_by
 from ..kv import KV
 from ..watch import Watch
 from .watch_loop import WatchLoop

@@ -10,9 +10,7 @@ from datetime import UTC, datetime
 from types import TracebackType
 from typing import Final, NamedTuple, Self
 
-from ... import events
 from ...arguments import patience
-from ...clock import monotonic
 from ...errors import (
     ClientClosed,
     Compacted,
@@ -36,9 +34,11 @@ from ...mirroring.copying import (
 from ...mirroring.lag import LagMeter, MirrorLag, Question
 from ...mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress
 from ...mirroring.takeover import is_same_history
+from ...runtime import events
+from ...runtime.clock import monotonic
+from ...runtime.waiting import shielded, sleep, undone_by
 from ...streams.watch import WatchBatch, watch_after
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import shielded, sleep, undone_by
 from ..kv import KV
 from ..watch import Watch
 from .mirror_copy import MOST_OPS, MirrorCopy, look_at, read_page

@@ -12,8 +12,8 @@ from ...errors import EtcdError
 from ...periods import Task
 from ...policies.backoff import Pauses
 from ...policies.retries import is_temporary
+from ...runtime.waiting import call, run_until, sleep
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import call, run_until, sleep
 from ..election import Election
 from ..kv import KV
 from ..lease import Leases

@@ -7,8 +7,8 @@ from typing import Self
 
 from ...errors import InvalidArgument
 from ...mirroring.contents import MirroredKeys
+from ...runtime.waiting import shielded, undone_by
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import shielded, undone_by
 from .live_view import LiveView
 from .presence import Entries, Presence
 

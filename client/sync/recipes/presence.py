@@ -10,15 +10,15 @@ from functools import partial
 from random import Random
 from typing import Final, TypeAlias
 
-from ... import events
-from ...clock import monotonic
 from ...errors import ClientClosed, EtcdError, LeaseNotFound, PermissionDenied
 from ...operations.txn import Txn, get, put
 from ...policies.retries import is_temporary
 from ...results import KeyValue, RangeResult
+from ...runtime import events
+from ...runtime.clock import monotonic
+from ...runtime.waiting import shielded, sleep
 from ...streams.release import RELEASE_SECONDS
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import shielded, sleep
 from ..key_deletion import KeyDeletion
 from ..kv import KV
 from ..lease import Lease

@@ -11,17 +11,17 @@ from types import TracebackType
 from typing import Any, Final, Self
 
 from ....lazy_dataclasses import dataclass
-from ...clock import monotonic
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members
 from ...policies.retries import is_temporary
 from ...registry.address import host_towards, is_for_others, own_host, split_address
 from ...registry.instance import Instance, check_instance
 from ...registry.layouts import Layout
-from ...stacklevel import level_of_caller
-from ..drivers.background import Background
+from ...runtime.background import Background
+from ...runtime.clock import monotonic
+from ...runtime.stacklevel import level_of_caller
+from ...runtime.waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
 from .presence import Entries, Presence
 
 MISSED_CHECKS: Final = 3

@@ -9,7 +9,6 @@ from itertools import accumulate
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from ... import events
 from ...errors import EtcdError, NoInstances
 from ...lazy import LazyModule
 from ...policies.retries import is_temporary
@@ -17,10 +16,11 @@ from ...registry.instance import Instance
 from ...registry.live_instances import LiveInstances
 from ...registry.local_copy import InstancesCopy, UnusableCopy
 from ...results import RangeResult
+from ...runtime import events
+from ...runtime.background import Background
+from ...runtime.waiting import run_blocking, shielded, sleep
 from .. import drivers
-from ..drivers.background import Background
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import run_blocking, shielded, sleep
 from .live_view import Changes, LiveView
 
 if TYPE_CHECKING:

@@ -8,12 +8,12 @@ from collections.abc import Callable
 from random import Random
 from typing import Final, Protocol, TypeVar
 
-from ...clock import monotonic
 from ...errors import ClientClosed, EtcdError
 from ...policies.backoff import Pauses
-from ..drivers.background import Background, Work
+from ...runtime.background import Background, Work
+from ...runtime.clock import monotonic
+from ...runtime.waiting import Condition, sleep
 from ..drivers.streams import SyncStreams
-from ..drivers.waiting import Condition, sleep
 
 T = TypeVar("T")
 

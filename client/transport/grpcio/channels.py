@@ -21,8 +21,8 @@ from ....protos.rpc import Rpc
 from ...config import ChannelArgument, Config
 from ...endpoint_view import LinkState
 from ...endpoints import Endpoint, Tls
-from ...flow import CallFailed
 from ...proxy import parse_proxy
+from ...runtime.flow import CallFailed
 from ..certificates import read_certificates
 
 Options: TypeAlias = Sequence[tuple[str, ChannelArgument]]

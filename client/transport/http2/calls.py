@@ -16,7 +16,7 @@ from ....http2.client import ClientSide, ClientStream, StreamFailure
 from ....http2.delivery import Delivery
 from ....http2.grpc_wire import PREFIX_BYTES, MessageReader, frame, unpack_prefix
 from ....protos.errors import Code, Refused
-from ...flow import CallFailed
+from ...runtime.flow import CallFailed
 from . import failures
 from .response_head import ResponseHead
 

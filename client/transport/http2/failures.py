@@ -9,7 +9,7 @@ from ....http2.client import StreamFailure
 from ....http2.delivery import Delivery
 from ....http2.frames import ErrorCode
 from ....protos.errors import Code
-from ...flow import DEADLINE_TEXT, CallFailed
+from ...runtime.flow import DEADLINE_TEXT, CallFailed
 from .response_head import ResponseHead
 
 _CODE_OF_RESET: Final[Mapping[int, Code]] = {

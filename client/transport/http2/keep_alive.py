@@ -8,7 +8,7 @@ from typing import Final
 
 from ....http2.client import GoAway
 from ....http2.frames import ErrorCode
-from ... import events
+from ...runtime import events
 
 SOON_SECONDS: Final = 0.25
 """How long a server that has just answered may be silent while others wait for their answers."""

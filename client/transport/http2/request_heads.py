@@ -9,7 +9,7 @@ from typing import Final
 from ....http2.delivery import Delivery
 from ....http2.header_blocks import encode
 from ....protos.errors import Code
-from ...flow import CallFailed, Metadata
+from ...runtime.flow import CallFailed, Metadata
 
 _MOST_KNOWN: Final = 64
 _MOST_DIGITS: Final = 99_999_999

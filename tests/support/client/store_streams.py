@@ -12,7 +12,7 @@ from google.protobuf.message import Message
 
 from etcd_pinwheel.client.aio.drivers.streams import AsyncPump, AsyncStreams
 from etcd_pinwheel.client.errors import EtcdError
-from etcd_pinwheel.client.flow import Sleep
+from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.client.streams.stream import CancelStream
 from etcd_pinwheel.protos.etcdserverpb import (
     LeaseKeepAliveRequest,

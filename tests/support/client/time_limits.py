@@ -8,9 +8,7 @@ from typing import Any, NoReturn
 
 import pytest
 
-from etcd_pinwheel.client.sync.drivers.interrupts import (
-    rest,
-)
+from etcd_pinwheel.client.runtime.interrupts import rest
 
 SOON = 30.0
 

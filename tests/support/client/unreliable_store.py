@@ -7,7 +7,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from etcd_pinwheel.client.flow import CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import CallFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refused

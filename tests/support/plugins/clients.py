@@ -13,8 +13,8 @@ import pytest
 import structlog
 
 from etcd_pinwheel import AsyncClient, Client
-from etcd_pinwheel.client import events
-from etcd_pinwheel.client.events import Throttle
+from etcd_pinwheel.client.runtime import events
+from etcd_pinwheel.client.runtime.events import Throttle
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.blocking import (
     LOOPS,

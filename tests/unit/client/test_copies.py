@@ -29,7 +29,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.balancers.api import Standing
 from etcd_pinwheel.client import errors
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import CallFailed
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import mvccpb
 from etcd_pinwheel.protos.errors import KEY_NOT_FOUND, Code, Refused

@@ -20,7 +20,7 @@ from ....connections.endpoint_set import EndpointSet
 from ....connections.link import Link
 from ....connections.runtime import LinkChanged
 from ....endpoint_view import LinkState
-from ....flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ....runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
 from ....transport.grpcio.channels import (
     ASK_SECONDS,
     ChannelSetup,

@@ -12,13 +12,13 @@ from .....http2.client import GoAway
 from .....http2.delivery import Delivery
 from .....protos.errors import Code
 from .....protos.rpc import Rpc
-from ....clock import monotonic
 from ....connections.endpoint_set import EndpointSet
 from ....connections.http2_links import Http2Links, LinkReport
 from ....connections.link import Link
 from ....connections.runtime import LinkChanged
 from ....endpoint_view import LinkState
-from ....flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ....runtime.clock import monotonic
+from ....runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
 from ....transport.cause import cause
 from ....transport.http2.calls import StreamCall, parsed
 from ....transport.http2.setup import ConnectionSetup

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any, Protocol
 
 from .....http2.client import PATIENCE_SECONDS, GoAway
-from ....clock import monotonic
+from ....runtime.clock import monotonic
 from ....transport.http2.calls import GrpcCall
 from ....transport.http2.keep_alive import SOON_SECONDS
 from ....transport.http2.session import Session

@@ -10,7 +10,7 @@ from ....config import Config
 from ....connections.endpoint_set import EndpointSet
 from ....connections.link import Link
 from ....connections.runtime import LinkChanged
-from ....transport.green_threads import check_threads
+from ....runtime.green_threads import check_threads
 
 InBackground: TypeAlias = Callable[[Callable[[], None]], None]
 

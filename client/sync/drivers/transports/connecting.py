@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any, Final, cast
 
 from .....http2.client import GoAway
-from ....clock import monotonic
+from ....runtime.clock import monotonic
 from ....transport.http2.addresses import (
     NEXT_SECONDS,
     Address,

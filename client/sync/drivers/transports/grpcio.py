@@ -22,8 +22,10 @@ from ....connections.endpoint_set import EndpointSet
 from ....connections.link import Link
 from ....connections.runtime import LinkChanged
 from ....endpoint_view import LinkState
-from ....flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
-from ....transport.green_threads import check_threads
+from ....runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ....runtime.green_threads import check_threads
+from ....runtime.helper_threads import here
+from ....runtime.interrupts import wait
 from ....transport.grpcio.channels import (
     ASK_SECONDS,
     ChannelSetup,
@@ -35,8 +37,6 @@ from ....transport.grpcio.channels import (
 )
 from ....transport.grpcio.green_threads import check_grpc_yields
 from ....transport.grpcio.watched_channel import WatchedChannel, Watcher
-from ..interrupts import wait
-from ..jobs import here
 
 
 class GrpcioTransport:

@@ -12,18 +12,18 @@ from .....http2.client import GoAway
 from .....http2.delivery import Delivery
 from .....protos.errors import Code
 from .....protos.rpc import Rpc
-from ....clock import monotonic
 from ....connections.endpoint_set import EndpointSet
 from ....connections.http2_links import Http2Links, LinkReport
 from ....connections.link import Link
 from ....connections.runtime import LinkChanged
 from ....endpoint_view import LinkState
-from ....flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ....runtime.clock import monotonic
+from ....runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ....runtime.green_threads import check_threads
+from ....runtime.waiting import Event
 from ....transport.cause import cause
-from ....transport.green_threads import check_threads
 from ....transport.http2.calls import StreamCall, UnaryCall, parsed
 from ....transport.http2.setup import ConnectionSetup
-from ..waiting import Event
 from .connecting import addresses_of, connect
 from .shared_socket import SharedSocket, lost, release
 

@@ -23,12 +23,12 @@ from contextlib import suppress
 from typing import Any, Final, Protocol
 
 from .....http2.client import PATIENCE_SECONDS, GoAway
-from ....clock import monotonic
+from ....runtime.clock import monotonic
+from ....runtime.helper_threads import locked
+from ....runtime.interrupts import wait
 from ....transport.http2.calls import GrpcCall
 from ....transport.http2.keep_alive import SOON_SECONDS
 from ....transport.http2.session import Session
-from ..interrupts import wait
-from ..jobs import locked
 from .connecting import READ_BYTES
 from .polling import close_poll, new_poll
 

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, EtcdError, OutcomeUnknown, Txn, delete, get, put, version
-from etcd_pinwheel.client.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import CallFailed
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember

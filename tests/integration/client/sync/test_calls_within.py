@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, EventType, InvalidArgument
-from etcd_pinwheel.client import inside
+from etcd_pinwheel.client.runtime import reentrancy
 from etcd_pinwheel.server_stub.local import LocalMember
 
 pytestmark = [
@@ -101,11 +101,11 @@ def test_background_threads_do_not_count_as_nesting(client: Client) -> None:
     def finalizer() -> None:
         client.put("finalized", "x")
 
-    for depth in range(inside.DEEPEST + 1):
-        inside.serve(finalizer, depth)
+    for depth in range(reentrancy.DEEPEST + 1):
+        reentrancy.serve(finalizer, depth)
     stored = client.get("finalized")
     assert stored is not None
-    assert stored.version == inside.DEEPEST + 1
+    assert stored.version == reentrancy.DEEPEST + 1
 
 
 def test_nested_calls_never_share_connections() -> None:
@@ -113,10 +113,10 @@ def test_nested_calls_never_share_connections() -> None:
 
     def nest(depth: int) -> None:
         depths.append(depth)
-        inside.call_beside(nest)
+        reentrancy.call_beside(nest)
 
     with pytest.raises(InvalidArgument, match="do it on another thread"):
-        inside.call_beside(nest)
+        reentrancy.call_beside(nest)
     assert depths == [1, 2, 3]
 
 
@@ -125,12 +125,12 @@ def test_a_call_avoids_connections_that_another_thread_has_suspended() -> None:
 
     def interrupt_its_thread(depth: int) -> None:
         depths.append(depth)
-        finalizer = partial(inside.call_beside, depths.append)
-        thread = threading.Thread(target=inside.serve, args=(finalizer, depth))
+        finalizer = partial(reentrancy.call_beside, depths.append)
+        thread = threading.Thread(target=reentrancy.serve, args=(finalizer, depth))
         thread.start()
         thread.join()
 
-    inside.serve(partial(inside.call_beside, interrupt_its_thread), 2)
+    reentrancy.serve(partial(reentrancy.call_beside, interrupt_its_thread), 2)
     assert depths == [1, 3]
 
 
@@ -158,7 +158,7 @@ def test_what_is_open_refuses_and_says_why(client: Client) -> None:
     with client.lock("door", ttl=60) as lock:
 
         def release() -> None:
-            if threading.get_ident() not in inside.threads:
+            if threading.get_ident() not in reentrancy.threads:
                 return  # the first and last lines of a call hold nothing, so release() works there
             try:
                 lock.release()

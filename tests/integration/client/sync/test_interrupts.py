@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, EventType
-from etcd_pinwheel.client.sync.drivers.jobs import Helpers
+from etcd_pinwheel.client.runtime.helper_threads import Helpers
 from etcd_pinwheel.client.sync.election import LeaderWatch
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.release_independent
 
 RESULTS = """
     import random, signal, sys
-    from etcd_pinwheel.client.sync.drivers.interrupts import undone_by
+    from etcd_pinwheel.client.runtime.interrupts import undone_by
 
     class TimeLimit(Exception): ...
     def limit(*_): raise TimeLimit
@@ -64,7 +64,7 @@ def test_no_result_is_lost_on_the_way_to_its_caller() -> None:
 
 FORK = """
     import os, signal, sys, threading
-    from etcd_pinwheel.client.sync.drivers.interrupts import shielded
+    from etcd_pinwheel.client.runtime.interrupts import shielded
 
     def handler():
         return signal.getsignal(signal.SIGINT)

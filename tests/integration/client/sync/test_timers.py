@@ -7,8 +7,8 @@ import threading
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.sync.drivers.threads import OwnThread
-from etcd_pinwheel.client.sync.drivers.timers import Timers
+from etcd_pinwheel.client.runtime.threads import OwnThread
+from etcd_pinwheel.client.runtime.timers import Timers
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.waiting import wait_until
 

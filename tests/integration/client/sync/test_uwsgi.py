@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.sync.drivers.uwsgi import runs_threads
+from etcd_pinwheel.client.runtime.uwsgi import runs_threads
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.client.web import answer_of

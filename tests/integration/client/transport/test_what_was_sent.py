@@ -19,8 +19,8 @@ import pytest
 
 from etcd_pinwheel import CallError, Client, NotSent, OutcomeUnknown, Refused, TimedOut
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.flow import CallFailed, Flow, Send
 from etcd_pinwheel.client.policies.diagnosis import Cause, Trouble, diagnose, error_class
+from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT
 from tests.support.faults.scripted_server import (

@@ -12,7 +12,7 @@ from etcd_pinwheel.cli.tools.failover import load
 from etcd_pinwheel.cli.tools.failover.command import _end, live_line
 from etcd_pinwheel.cli.tools.failover.incidents import add, incident, most_telling
 from etcd_pinwheel.cli.tools.failover.load import READ, WRITE, Plan, Results, told_whose
-from etcd_pinwheel.client import events
+from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.loadgen.open_loop import OpenLoop
 from etcd_pinwheel.loadgen.stats import Call, cut_short, figures
 

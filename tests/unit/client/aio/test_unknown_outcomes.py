@@ -17,9 +17,9 @@ from etcd_pinwheel import (
     RequestTooLarge,
 )
 from etcd_pinwheel.client.calls.caller import Caller
-from etcd_pinwheel.client.flow import CallFailed, Flow
 from etcd_pinwheel.client.lock_queue import LockQueue, change, leave
 from etcd_pinwheel.client.operations.txn import commit_until_known
+from etcd_pinwheel.client.runtime.flow import CallFailed, Flow
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code, Refusal

@@ -12,9 +12,9 @@ from etcd_pinwheel import CallError, NoSpace, Txn
 from etcd_pinwheel import get as get_op
 from etcd_pinwheel import put as put_op
 from etcd_pinwheel.client.calls.caller import Caller
-from etcd_pinwheel.client.flow import CallFailed, Flow
 from etcd_pinwheel.client.operations import kv, txn
 from etcd_pinwheel.client.policies.diagnosis import ASK_DOCTOR, MAY_HAVE_HAPPENED
+from etcd_pinwheel.client.runtime.flow import CallFailed, Flow
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code

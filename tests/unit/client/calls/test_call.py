@@ -10,7 +10,7 @@ import pytest
 from etcd_pinwheel import ClientClosed, ConnectionLost, NotSent, TimedOut, Unavailable
 from etcd_pinwheel.balancers.api import Need
 from etcd_pinwheel.client.endpoint_view import LinkState
-from etcd_pinwheel.client.flow import AwaitChange, CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (

@@ -18,10 +18,10 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.calls.state import CallState
 from etcd_pinwheel.client.connections.link import Link
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.flow import CallFailed
 from etcd_pinwheel.client.operations import maintenance
 from etcd_pinwheel.client.policies.diagnosis import diagnose
 from etcd_pinwheel.client.policies.error_handler import Kind
+from etcd_pinwheel.client.runtime.flow import CallFailed
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code

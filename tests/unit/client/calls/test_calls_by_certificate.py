@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Unauthenticated
-from etcd_pinwheel.client.flow import CallFailed
 from etcd_pinwheel.client.operations import kv
+from etcd_pinwheel.client.runtime.flow import CallFailed
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Refusal
 from etcd_pinwheel.protos.etcdserverpb import PutResponse

@@ -32,9 +32,9 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.calls.slots import Slots
 from etcd_pinwheel.client.config import EXACTLY_ONCE_PREFIX
 from etcd_pinwheel.client.errors import NoSpaceOutcomeUnknown, NoSpaceRefused
-from etcd_pinwheel.client.flow import CallFailed, Flow, Send
 from etcd_pinwheel.client.operations import kv, txn
 from etcd_pinwheel.client.policies.attempt_limits import EARLY_SECONDS
+from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import (
     CompactionRequest,

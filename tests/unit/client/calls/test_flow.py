@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from etcd_pinwheel import AsyncClient, Client, InvalidArgument
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
 from etcd_pinwheel.client.config import Config
-from etcd_pinwheel.client.flow import Flow, Sleep
 from etcd_pinwheel.client.policies.backoff import Backoff, QuorumBackoff
+from etcd_pinwheel.client.runtime.flow import Flow, Sleep
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.client.calls.refusal import run_checked
-from etcd_pinwheel.client.flow import Flow, Send, Sleep
+from etcd_pinwheel.client.runtime.flow import Flow, Send, Sleep
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT
 

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from etcd_pinwheel.client.calls.slots import Slot, Slots
-from etcd_pinwheel.client.clock import clock_that_counts_sleep
+from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep
 
 
 def made(slots: Slots, now: float = 0.0, seconds: float = 5.0, revision: int = 7) -> Slot:

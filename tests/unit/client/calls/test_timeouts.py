@@ -11,8 +11,8 @@ import pytest
 
 from etcd_pinwheel import AsyncClient, Client, Config, TimedOut
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.flow import CallFailed, Send
 from etcd_pinwheel.client.operations import maintenance
+from etcd_pinwheel.client.runtime.flow import CallFailed, Send
 from etcd_pinwheel.client.streams.keep_alive import Renewal
 from etcd_pinwheel.client.sync.claim import ClaimLoss
 from etcd_pinwheel.client.sync.lease import LeaseLoss

@@ -25,8 +25,8 @@ from etcd_pinwheel.client.connections.credentials import NEW_SECONDS, PATIENCE_S
 from etcd_pinwheel.client.connections.pool import Connections, Link
 from etcd_pinwheel.client.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 from etcd_pinwheel.client.policies.backoff import Backoff
+from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refusal

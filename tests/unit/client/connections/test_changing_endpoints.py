@@ -25,7 +25,7 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.connections.pool import Connections, Link, StreamRegistration
 from etcd_pinwheel.client.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
-from etcd_pinwheel.client.flow import Flow
+from etcd_pinwheel.client.runtime.flow import Flow
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 C = "http://c:2379"

@@ -28,7 +28,7 @@ from etcd_pinwheel.balancers.api import (
 from etcd_pinwheel.client.connections.pool import Connections, Link
 from etcd_pinwheel.client.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import CallFailed
 from etcd_pinwheel.protos.rpcs import KV_RANGE
 from tests.support.client.scripted import A, B, Runtime, Scripted
 

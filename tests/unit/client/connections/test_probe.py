@@ -12,7 +12,7 @@ from etcd_pinwheel.balancers.api import Health
 from etcd_pinwheel.client.connections.link import Link
 from etcd_pinwheel.client.connections.probe import HEALTH_CHECK, examine
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.flow import REQUIRE_LEADER, CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import REQUIRE_LEADER, CallFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse, ResponseHeader, StatusResponse

@@ -23,7 +23,7 @@ from etcd_pinwheel.client.connections.link import QUIET_SECONDS, Link
 from etcd_pinwheel.client.connections.pool import CONNECTION_LOST, LOOK_SECONDS, Connections
 from etcd_pinwheel.client.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
-from etcd_pinwheel.client.flow import AwaitChange, Flow
+from etcd_pinwheel.client.runtime.flow import AwaitChange, Flow
 from tests.support.client.scripted import A, B
 
 LONGEST, PATIENCE = 2.0, 4.0

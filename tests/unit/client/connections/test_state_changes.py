@@ -25,13 +25,13 @@ from etcd_pinwheel.balancers.api import (
     Standing,
     Woken,
 )
-from etcd_pinwheel.client import events
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.connections.pool import Connections
 from etcd_pinwheel.client.connections.state_changes import StateChanges, cause_of, is_news
 from etcd_pinwheel.client.endpoint_view import LinkState
-from etcd_pinwheel.client.events import MOST_CHANGES, QUIET_SECONDS, Changes
-from etcd_pinwheel.client.flow import Flow
+from etcd_pinwheel.client.runtime import events
+from etcd_pinwheel.client.runtime.events import MOST_CHANGES, QUIET_SECONDS, Changes
+from etcd_pinwheel.client.runtime.flow import Flow
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 NOW = 50.0

@@ -25,8 +25,8 @@ from etcd_pinwheel.client.connections.endpoint_set import EndpointSet
 from etcd_pinwheel.client.connections.pool import Connections
 from etcd_pinwheel.client.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Tls
-from etcd_pinwheel.client.flow import AwaitChange, CallFailed, LookUp, Send
 from etcd_pinwheel.client.operations.discovery import Discovery, choose_endpoints
+from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, LookUp, Send
 from etcd_pinwheel.client.srv import endpoints_of, srv_names
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import StatusResponse

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import FutureRevision
-from etcd_pinwheel.client.flow import CallFailed, Send
 from etcd_pinwheel.client.operations import kv
+from etcd_pinwheel.client.runtime.flow import CallFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest, RangeResponse, ResponseHeader
 from etcd_pinwheel.protos.mvccpb import KeyValue

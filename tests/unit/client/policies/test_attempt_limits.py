@@ -12,10 +12,10 @@ from etcd_pinwheel import CallError, Config, NotSent, TimedOut
 from etcd_pinwheel import get as get_op
 from etcd_pinwheel import put as put_op
 from etcd_pinwheel.client.calls.caller import Caller
-from etcd_pinwheel.client.flow import CallFailed, Flow, Send
 from etcd_pinwheel.client.operations import kv, txn
 from etcd_pinwheel.client.operations.txn import Txn
 from etcd_pinwheel.client.policies.attempt_limits import AttemptLimits
+from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code

@@ -25,9 +25,9 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.balancers.api import Failure
 from etcd_pinwheel.client.errors import CallError, NoSpaceOutcomeUnknown
-from etcd_pinwheel.client.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed
 from etcd_pinwheel.client.policies.diagnosis import Cause, diagnose, error_class
 from etcd_pinwheel.client.policies.error_handler import ROUND_ROBIN_TABLE, Kind, Verdict, kind_of
+from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed
 from etcd_pinwheel.http2.delivery import Delivery
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs

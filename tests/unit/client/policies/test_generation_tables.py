@@ -13,10 +13,10 @@ import pytest
 
 from etcd_pinwheel import ConfigError
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.flow import LINK_CLOSED, CallFailed
 from etcd_pinwheel.client.policies.backoff import Backoff, NoBackoff, QuorumBackoff
 from etcd_pinwheel.client.policies.diagnosis import Cause, diagnose
 from etcd_pinwheel.client.policies.error_handler import Kind, Verdict
+from etcd_pinwheel.client.runtime.flow import LINK_CLOSED, CallFailed
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code

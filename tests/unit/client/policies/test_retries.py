@@ -17,10 +17,10 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel import put as put_op
 from etcd_pinwheel.client.calls.caller import Caller
-from etcd_pinwheel.client.flow import CallFailed, Flow
 from etcd_pinwheel.client.operations import kv, maintenance, members, txn
 from etcd_pinwheel.client.operations.txn import Txn
 from etcd_pinwheel.client.operations.txn import get as get_op
+from etcd_pinwheel.client.runtime.flow import CallFailed, Flow
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs

@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import ConnectionLost, OutcomeUnknown, TimedOut
-from etcd_pinwheel.client.flow import CallFailed, Flow, Send, Sleep
 from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.client.policies.throttling import (
     FIRST_LOOK_SECONDS,
     LAST_LOOK_SECONDS,
     RetryTurns,
 )
+from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send, Sleep
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse
 from tests.support.client.scene import A, B, C, Scene

@@ -15,7 +15,7 @@ from etcd_pinwheel.client.connections.link import Link
 from etcd_pinwheel.client.connections.pool import Connections
 from etcd_pinwheel.client.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, Flow
+from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, Flow
 from etcd_pinwheel.client.streams.attempt import StreamAttempt
 from etcd_pinwheel.client.streams.stream import CancelStream
 from etcd_pinwheel.client.telemetry.observer import Observer

@@ -17,7 +17,7 @@ from etcd_pinwheel.client.errors import (
     TimedOut,
     Unauthenticated,
 )
-from etcd_pinwheel.client.flow import CLOSED_UNDER_STREAM
+from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM
 from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal
 from etcd_pinwheel.client.streams.shared_streams import Streams
 from etcd_pinwheel.client.streams.stream import StreamMachine

@@ -12,7 +12,7 @@ from etcd_pinwheel.client.calls.caller import Caller
 from etcd_pinwheel.client.calls.observed_call import ObservedCall
 from etcd_pinwheel.client.connections.credentials import Credentials
 from etcd_pinwheel.client.endpoint_view import LinkState
-from etcd_pinwheel.client.flow import CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import CallFailed, Send
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.client.telemetry.record import Attempt, CallRecord, Pause, code_of
 from etcd_pinwheel.protos.errors import Code

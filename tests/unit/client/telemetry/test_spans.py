@@ -19,7 +19,7 @@ from opentelemetry.trace import SpanKind, StatusCode
 
 from etcd_pinwheel import TimedOut
 from etcd_pinwheel.client.connections.credentials import Credentials
-from etcd_pinwheel.client.flow import Send
+from etcd_pinwheel.client.runtime.flow import Send
 from etcd_pinwheel.client.telemetry import spans
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.client.telemetry.record import CallRecord

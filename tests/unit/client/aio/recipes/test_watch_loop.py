@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import ClientClosed, EtcdError
-from etcd_pinwheel.client.sync.drivers.background import Background
-from etcd_pinwheel.client.sync.drivers.waiting import sleep
+from etcd_pinwheel.client.runtime.background import Background
+from etcd_pinwheel.client.runtime.waiting import sleep
 from etcd_pinwheel.client.sync.recipes import watch_loop
 from etcd_pinwheel.client.sync.recipes.watch_loop import WatchLoop
 from tests.support.waiting import wait_until

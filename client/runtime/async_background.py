@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeAlias
 
-from ...streams.callbacks import report
+from .callbacks import report
 
 Work: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
 

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from inspect import isawaitable
 from typing import Any, ParamSpec, TypeVar
 
-from ...streams.callbacks import report
+from .callbacks import report
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from typing import Any, Final
 
-from ... import events
+from . import events
 
 _OFF: Final = {"", "0", "false", "no", "off"}
 

@@ -28,9 +28,9 @@ from functools import partial, update_wrapper
 from types import FrameType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
-from ... import forks, inside
-from ...errors import InvalidArgument
-from .jobs import Helpers, Job, here
+from ..errors import InvalidArgument
+from . import forks, reentrancy
+from .helper_threads import Helpers, Job, here
 from .threads import OwnThread
 
 P = ParamSpec("P")
@@ -124,7 +124,7 @@ def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], 
 
 
 def _refuse(_: object) -> NoReturn:
-    raise InvalidArgument(inside.ENDING if sys.is_finalizing() else inside.BUSY)
+    raise InvalidArgument(reentrancy.ENDING if sys.is_finalizing() else reentrancy.BUSY)
 
 
 def _do_later(work: Callable[[], None]) -> Any:
@@ -145,20 +145,20 @@ def _shield(
     """
     forks.notice()
     me = get_ident()
-    if inside.is_out_of_turn(me, sys._getframe(1).f_back):
+    if reentrancy.is_out_of_turn(me, sys._getframe(1).f_back):
         return if_busy(work)
     if me != _state.main:
-        return inside.work(work)
+        return reentrancy.work(work)
     at_interrupt = _handler_of(_SIGINT)
     if at_interrupt is _interrupt:  # called within another shielded function
-        return inside.work(work)
+        return reentrancy.work(work)
     others = tuple(map(_handler_of, _OTHERS))
     if others != _state.harmless:
         if any(map(callable, others)):
             return _elsewhere(work, undo)
         _state.harmless = others
     if at_interrupt is not _DEFAULT:
-        return _elsewhere(work, undo) if callable(at_interrupt) else inside.work(work)
+        return _elsewhere(work, undo) if callable(at_interrupt) else reentrancy.work(work)
     return _put_off_interrupts(work, undo)
 
 
@@ -168,7 +168,7 @@ def _put_off_interrupts(work: Callable[[], T], undo: Callable[[Any], object] | N
     try:
         try:
             _set_handler(_SIGINT, _interrupt)
-            results.append(inside.work(work))
+            results.append(reentrancy.work(work))
         finally:
             _set_handler(_SIGINT, _DEFAULT)
     except KeyboardInterrupt:
@@ -222,7 +222,7 @@ def rest() -> None:
             helpers.dismiss()
 
 
-@inside.at_ease
+@reentrancy.at_ease
 def _elsewhere(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
     """Do the work on another thread. An exception from a signal handler ends it, and is raised."""
     job = Job(work)
@@ -230,7 +230,7 @@ def _elsewhere(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T
     try:
         helpers = None if sys.is_finalizing() else _state.helpers or _engage_helpers()
         if helpers is None:
-            return inside.work(work)
+            return reentrancy.work(work)
         helpers.take(job)
         while not job.over.acquire(timeout=LOOK_SECONDS):
             pass

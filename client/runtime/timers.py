@@ -5,8 +5,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from ...clock import clock_that_counts_sleep
-from ...streams.callbacks import call_back
+from .callbacks import call_back
+from .clock import clock_that_counts_sleep
 from .interrupts import wait
 from .threads import OwnThread, wait_seconds
 

@@ -19,8 +19,8 @@ from functools import partial
 from types import ModuleType
 from typing import Any, Final
 
-from ..balancers.api import Health
-from . import inside
+from ...balancers.api import Health
+from . import reentrancy
 from .clock import monotonic
 
 NAME: Final = "etcd_pinwheel"
@@ -250,7 +250,7 @@ def threads_stand_still() -> None:
             "uWSGI runs threads only during requests: leases, locks, registrations and watches end "
             "between them. Start it with --enable-threads"
         )
-        inside.tell(partial(_log, "warning", "threads_stand_still", reason=text))
+        reentrancy.tell(partial(_log, "warning", "threads_stand_still", reason=text))
 
 
 def settings_doubtful(what: str, reason: str) -> None:
@@ -280,7 +280,7 @@ def _report(level: str, event: str, **facts: Any) -> None:
         return
     if not facts.get("kept_back"):
         facts.pop("kept_back", None)
-    inside.tell(partial(_log, level, event, **facts))
+    reentrancy.tell(partial(_log, level, event, **facts))
 
 
 def _log(level: str, event: str, **facts: Any) -> None:

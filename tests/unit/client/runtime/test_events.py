@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.client import events
+from etcd_pinwheel.client.runtime import events
 
 FAIL = """
 from etcd_pinwheel.client import events

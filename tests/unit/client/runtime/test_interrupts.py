@@ -13,15 +13,15 @@ from typing import Any, NoReturn
 
 import pytest
 
-from etcd_pinwheel.client.sync.drivers.interrupts import (
+from etcd_pinwheel.client.runtime.helper_threads import Interrupted
+from etcd_pinwheel.client.runtime.interrupts import (
     ShieldedGenerator,
     rest,
     shielded,
     undone_by,
     wait,
 )
-from etcd_pinwheel.client.sync.drivers.jobs import Interrupted
-from etcd_pinwheel.client.sync.drivers.waiting import Condition, Event, call, sleep
+from etcd_pinwheel.client.runtime.waiting import Condition, Event, call, sleep
 from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
 
 interrupt = partial(signal.raise_signal, signal.SIGINT)
@@ -251,9 +251,7 @@ def test_what_ctrl_c_keeps_from_its_caller_is_taken_back(monkeypatch: pytest.Mon
         if handler is signal.default_int_handler and waiting == [2]:
             interrupt()
 
-    monkeypatch.setattr(
-        "etcd_pinwheel.client.sync.drivers.interrupts._set_handler", set_and_interrupt
-    )
+    monkeypatch.setattr("etcd_pinwheel.client.runtime.interrupts._set_handler", set_and_interrupt)
     with pytest.raises(KeyboardInterrupt):
         Queue().get()
     assert waiting == [1, 2]
@@ -304,7 +302,7 @@ def test_without_a_thread_the_main_one_does_it(
 
     rest()
     with monkeypatch.context() as patch:
-        patch.setattr("etcd_pinwheel.client.sync.drivers.jobs.start_new_thread", no_thread)
+        patch.setattr("etcd_pinwheel.client.runtime.helper_threads.start_new_thread", no_thread)
         assert shielded(threading.current_thread)() is threading.main_thread()
     shielded(lambda: None)()
     with monkeypatch.context() as patch:

@@ -6,11 +6,11 @@ import threading
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
-from ...clock import monotonic
-from ...streams.callbacks import report
 from . import uwsgi
+from .callbacks import report
+from .clock import monotonic
+from .helper_threads import Job
 from .interrupts import wait
-from .jobs import Job
 from .threads import OwnThread, wait_seconds
 
 Work: TypeAlias = Callable[[], None]

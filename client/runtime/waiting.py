@@ -17,14 +17,13 @@ from inspect import iscoroutine
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar
 
-from ... import inside
-from ...errors import InvalidArgument
-from ...streams import callbacks
+from ..errors import InvalidArgument
+from . import callbacks, reentrancy
+from .helper_threads import locked
 from .interrupts import postponable as postponable
 from .interrupts import rest, wait
 from .interrupts import shielded as shielded
 from .interrupts import undone_by as undone_by
-from .jobs import locked
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -110,7 +109,7 @@ def run_until(ended: Callable[[], object], work: Callable[[], T]) -> T | None:
     return work()
 
 
-@inside.at_ease
+@reentrancy.at_ease
 def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call a function of the program's. Raises InvalidArgument if it is async."""
     result = function(*args, **kwargs)

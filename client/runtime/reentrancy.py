@@ -23,9 +23,9 @@ from sys import is_finalizing
 from types import CodeType, FrameType
 from typing import Any, Final, TypeVar
 
+from ..errors import InvalidArgument
 from . import forks
-from .errors import InvalidArgument
-from .reports import Report, Reports
+from .log_queue import Report, Reports
 
 T = TypeVar("T")
 Code = TypeVar("Code", bound=Callable[..., Any])

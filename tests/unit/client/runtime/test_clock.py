@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client
-from etcd_pinwheel.client.clock import clock_that_counts_sleep, sleepless_clock
+from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep, sleepless_clock
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.client.streams.keep_alive import Renewal
 from etcd_pinwheel.client.sync.drivers.streams import SyncStreams

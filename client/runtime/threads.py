@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable
 from functools import partial
 
-from ... import inside
+from . import reentrancy
 
 
 class OwnThread(threading.Thread):
@@ -20,7 +20,7 @@ class OwnThread(threading.Thread):
     def __init__(self, work: Callable[[], None], name: str = "") -> None:
         """``name``: what it is for."""
         full_name = f"etcd-pinwheel {name}".rstrip()
-        served = partial(inside.serve, work, inside.present_depth())
+        served = partial(reentrancy.serve, work, reentrancy.present_depth())
         super().__init__(target=served, name=full_name, daemon=True)
 
     def start(self) -> None:

@@ -15,7 +15,7 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any, Final, ParamSpec, TypeVar
 
-from ... import inside
+from . import reentrancy
 from .threads import OwnThread
 
 P = ParamSpec("P")
@@ -67,7 +67,7 @@ class Job:
             return
         here.job = self
         try:
-            self.result = inside.work(partial(self._context.run, self._work))
+            self.result = reentrancy.work(partial(self._context.run, self._work))
         except BaseException as error:
             self.error = error
         finally:

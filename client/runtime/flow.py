@@ -16,10 +16,9 @@ from typing import Any, Final, NamedTuple, Protocol, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
-from ..http2.delivery import Delivery
-from ..protos.errors import Code
-from ..protos.rpc import Rpc
-from .srv import SrvResolver
+from ...http2.delivery import Delivery
+from ...protos.errors import Code
+from ...protos.rpc import Rpc
 
 T = TypeVar("T")
 
@@ -64,7 +63,7 @@ class AwaitChange(NamedTuple):
 class LookUp(NamedTuple):
     """Look up the SRV records of a name; an error of the resolver is thrown."""
 
-    resolver: SrvResolver
+    resolver: Callable[[str], Any]
     name: str
 
 

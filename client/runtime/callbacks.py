@@ -12,12 +12,12 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, ParamSpec
 
-from .. import inside
+from . import reentrancy
 
 P = ParamSpec("P")
 
 
-@inside.at_ease
+@reentrancy.at_ease
 def call_back(callback: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> None:
     """Call it; exceptions go to the loop's exception handler, or to threading.excepthook."""
     try:

@@ -1,0 +1,1 @@
+"""Flows, clocks, threads, and the handling of forks, signals and re-entrant calls."""
