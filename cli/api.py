@@ -11,11 +11,11 @@ from typing import Self, TypeVar
 
 from google.protobuf.message import Message
 
-from ..client.assembly import assemble
-from ..client.calls.caller import Caller
 from ..client.config import Config
+from ..client.core.assembly import assemble
 from ..client.endpoints import Endpoint
 from ..client.errors import CallError
+from ..client.interceptors.caller import Caller
 from ..client.methods import blocking
 from ..client.runtime.flow import CallFailed, Flow
 from ..client.runtime.waiting import closes

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from ..client.calls.refusal import run_checked
+from ..client.interceptors.refusal import run_checked
 from ..client.methods import blocking, streaming
 from ..client.streams.watch import watch
 from ..client.sync.client import Client

@@ -7,8 +7,8 @@ from dataclasses import replace
 from typing import Any, Final
 
 from ..client.config import Config
+from ..client.config_sources.srv import dns_resolver, srv_names
 from ..client.endpoints import Endpoint, Tls, is_connection_url, split_endpoints
-from ..client.srv import dns_resolver, srv_names
 
 _NAMES: Final = {
     "command_timeout": "timeout",

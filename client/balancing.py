@@ -18,12 +18,12 @@ from ..balancers.pinned_multi import PinnedMulti
 from ..balancers.pinned_single import PinnedSingle
 from ..balancers.round_robin import RoundRobin
 from ..lazy_dataclasses import dataclass
+from .error_handler.backoff import Backoff, NoBackoff, QuorumBackoff
+from .error_handler.classification import Cause
+from .error_handler.decision import ROUND_ROBIN_TABLE, ErrorTable, Kind, Row, Verdict
+from .error_handler.health_aware import FIRST_ATTEMPT_SHARE, HEALTH_AWARE_TABLE, FailoverPace
+from .error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
 from .errors import ConfigError
-from .policies.backoff import Backoff, NoBackoff, QuorumBackoff
-from .policies.diagnosis import Cause
-from .policies.error_handler import ROUND_ROBIN_TABLE, ErrorTable, Kind, Row, Verdict
-from .policies.health_aware import FIRST_ATTEMPT_SHARE, HEALTH_AWARE_TABLE, FailoverPace
-from .policies.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
 
 __all__ = [
     "BUILT_IN",

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, SupportsInt, TypeAlias, T
 from ..lazy_dataclasses import dataclass
 from .arguments import TOKEN_NEEDED, is_text, is_token
 from .config_sources.precedence import collect, merge
+from .config_sources.proxy import parse_proxy
 from .config_sources.schema import (
     DEFAULT_POLICY,
     DURATIONS,
@@ -19,11 +20,10 @@ from .config_sources.schema import (
     check_table,
 )
 from .config_sources.source import Source
+from .config_sources.srv import SrvResolver
 from .endpoints import Endpoint, PathLike, Tls, parse_endpoints
+from .error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry_setting
 from .errors import ConfigError
-from .policies.retries import MAX_CONCURRENT_RETRIES, Retry, check_retry_setting
-from .proxy import parse_proxy
-from .srv import SrvResolver
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider

@@ -13,8 +13,8 @@ from sys import _getframe
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 from .arguments import raise_misuse
-from .calls.caller import Caller
 from .errors import raise_as_misuse
+from .interceptors.caller import Caller
 from .runtime import reentrancy
 from .runtime.flow import Flow, Series
 

@@ -8,10 +8,10 @@ from contextlib import contextmanager
 from itertools import count
 
 from ..client.aio.client import AsyncClient
+from ..client.channel.endpoint_view import EndpointView
 from ..client.doctor import examine, judge
 from ..client.doctor.findings import Finding
 from ..client.doctor.observations import Observations
-from ..client.endpoint_view import EndpointView
 from ..client.errors import PermissionDenied
 from ..client.operations.txn import Txn, get
 from ..client.results import KeyValue, RangeResult

@@ -28,7 +28,7 @@ jobs:
           # The bundled server needs POSIX, so Windows runs without the plugins that import it
           - os: windows-latest
             tests: >-
-              --confcutdir=tests/unit tests/unit/balancers tests/unit/client/policies
+              --confcutdir=tests/unit tests/unit/balancers tests/unit/client/error_handler
               tests/unit/client/streams
     env:
       PYTHONUTF8: "1"

@@ -1,7 +1,7 @@
 """A simulated client: a real balancer, error table and retry rule, and real pauses.
 
-It drives the balancer (balancers/api.py) like client/connections/pool.py, and a call like
-client/calls/caller.py: with the policy's deadlines, verdicts and backoff.
+It drives the balancer (balancers/api.py) like client/channel/channel.py, and a call like
+client/interceptors/caller.py: with the policy's deadlines, verdicts and backoff.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ from etcd_pinwheel.balancers.api import (
     Woken,
 )
 from etcd_pinwheel.client.balancing import BalancingPolicy, RetryRule
+from etcd_pinwheel.client.channel.reconnect_backoff import Attempts
 from etcd_pinwheel.client.config import Config
-from etcd_pinwheel.client.connections.attempts import Attempts
-from etcd_pinwheel.client.policies.attempt_limits import AttemptLimits
-from etcd_pinwheel.client.policies.diagnosis import Cause
-from etcd_pinwheel.client.policies.error_handler import Kind, Verdict
+from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptLimits
+from etcd_pinwheel.client.error_handler.classification import Cause
+from etcd_pinwheel.client.error_handler.decision import Kind, Verdict
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 from etcd_pinwheel.protos.rpcs import KV_RANGE
 

@@ -10,7 +10,7 @@ from random import Random
 from benchmarks.fleet.client import SimulatedClient, Tally
 from benchmarks.fleet.members import Clock, Member
 from etcd_pinwheel.client.balancing import policy_of
-from etcd_pinwheel.client.policies.backoff import Backoff
+from etcd_pinwheel.client.error_handler.backoff import Backoff
 
 PING_SECONDS, PING_TIMEOUT_SECONDS = 10.0, 5.0
 """The client's own keepalive, which finds dead connections."""

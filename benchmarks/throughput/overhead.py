@@ -20,12 +20,12 @@ from benchmarks.throughput.worker import KEYS, VALUE
 from etcd_pinwheel.balancers import Need
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
-from etcd_pinwheel.client.assembly import assemble
 from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.client.channel.channel import Connections, Link
+from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.runtime import LinkChanged
 from etcd_pinwheel.client.config import Config
-from etcd_pinwheel.client.connections.pool import Connections, Link
-from etcd_pinwheel.client.connections.runtime import LinkChanged
-from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.methods import awaiting, blocking
 from etcd_pinwheel.client.operations import kv

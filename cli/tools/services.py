@@ -8,9 +8,9 @@ from typing import Any
 
 import click
 
-from ...client.registry.catalog import Catalog, Change, Registration
-from ...client.registry.formats import FORMATS, format_of
-from ...client.registry.instance import check_service
+from ...client.recipes.discovery.catalog import Catalog, Change, Registration
+from ...client.recipes.discovery.formats import FORMATS, format_of
+from ...client.recipes.discovery.instance import check_service
 from ...client.streams.watch import EventType
 from ..exits import BadArguments
 from ..flags import Verb

@@ -12,7 +12,7 @@ from ...client.config import Config
 from ...client.endpoints import parse_endpoints
 from ...client.errors import MirrorConflict
 from ...client.keys import bytes_of
-from ...client.mirroring.lag import MirrorLag
+from ...client.recipes.mirroring.lag import MirrorLag
 from .. import passwords
 from ..exits import BadArguments, Failure
 from ..flags import FILE, INT64, Verb, is_denied

@@ -7,11 +7,11 @@ from typing import cast
 
 import click
 
+from ...client.error_handler.retry_modes import is_temporary
 from ...client.errors import EtcdError
 from ...client.keys import bytes_of
-from ...client.lock_queue import prefix_of
-from ...client.periods import KINDS, Every
-from ...client.policies.retries import is_temporary
+from ...client.recipes.lock_queue import prefix_of
+from ...client.recipes.periods import KINDS, Every
 from ...client.sync.lock import Leadership
 from ..exits import BadArguments, Failure, explained
 from ..flags import INT64, VerbWithCommand

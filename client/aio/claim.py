@@ -28,6 +28,8 @@ from types import TracebackType
 from typing import Final, Self
 
 from ..arguments import seconds
+from ..error_handler.backoff import Pauses
+from ..error_handler.retry_modes import is_temporary
 from ..errors import (
     ClaimLost,
     ClientClosed,
@@ -37,11 +39,9 @@ from ..errors import (
     WaitTimedOut,
 )
 from ..keys import KeyLike, to_bytes
-from ..lock_queue import LockQueue, Position
 from ..operations.compare import Compare, create_revision
 from ..operations.txn import commit
-from ..policies.backoff import Pauses
-from ..policies.retries import is_temporary
+from ..recipes.lock_queue import LockQueue, Position
 from ..results import KeyValue
 from ..runtime.async_waiting import postponable, shielded, sleep, undone_by
 from ..runtime.clock import monotonic

@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import Final
 
 from ..errors import ClientClosed, InvalidArgument, NoSpace, NotSent, Refused
-from ..lock_queue import Joined, LockQueue, change, changed, leave
 from ..operations import kv
 from ..operations.txn import Txn, commit_until_known
+from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
 from ..results import KeyValue, TxnResult
 from ..runtime.async_waiting import sleep
 from ..runtime.clock import monotonic

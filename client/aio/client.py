@@ -11,8 +11,9 @@ from typing import Any, NoReturn, Self, Unpack
 from weakref import WeakSet
 
 from ..arguments import flag, revision, seconds, whole_number
+from ..channel.endpoint_view import EndpointView
 from ..config import Config, Settings, settle
-from ..endpoint_view import EndpointView
+from ..core.service_base import Part
 from ..endpoints import Endpoint, EndpointLike, PathLike
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike, to_bytes
@@ -22,7 +23,6 @@ from ..operations.snapshot import Snapshot, SnapshotProgress
 from ..runtime import forks
 from ..runtime.async_signals import close_on_signal
 from ..runtime.async_waiting import closes, shielded, sleep
-from ..streams.part import Part
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import recipes, snapshot
 from .drivers.runtime import AsyncRuntime
@@ -228,8 +228,8 @@ class AsyncClient(AsyncNamespace):
         kept there, too, so that it continues exactly where it was when it is started again, also by
         another process. Keys lose their leases: they are deleted when the source deletes them.
         """
-        from ..mirroring.copying import Route
-        from ..mirroring.progress import OWN_KEYS, overlap
+        from ..recipes.mirroring.copying import Route
+        from ..recipes.mirroring.progress import OWN_KEYS, overlap
 
         if not isinstance(destination, AsyncClient):
             wanted = type(self).__name__
@@ -263,7 +263,7 @@ class AsyncClient(AsyncNamespace):
         it comes back later. ``dest_prefix``: that of the mirror. ``timeout``: seconds for the call;
         None: the client's ``timeout``. Returns None if there is no such mirror.
         """
-        from ..mirroring.progress import MirrorProgress, progress_key
+        from ..recipes.mirroring.progress import MirrorProgress, progress_key
 
         key = progress_key(to_bytes(dest_prefix, "dest_prefix"))
         deleted = await self.delete(key, prev_kv=True, retry="exactly_once", timeout=timeout)

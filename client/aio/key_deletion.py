@@ -6,11 +6,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from ..core.key_watch import KeyWatch
 from ..errors import ClientClosed, Compacted
 from ..operations.kv import range_
 from ..results import KeyValue
 from ..runtime.async_waiting import sleep
-from ..streams.key_watch import KeyWatch
 from ..streams.watch import WatchFilter, watch_after
 from .drivers.streams import AsyncStreams
 from .release import retry_while

@@ -5,13 +5,14 @@ from __future__ import annotations
 from dataclasses import field
 
 from ...lazy_dataclasses import dataclass
+from ..core.service_base import Part
+from ..error_handler.retry_modes import Retry
 from ..methods import async_iterating, awaiting, streaming
 from ..operations import kv, txn
 from ..operations.txn import Txn
-from ..policies.retries import Retry
 from ..results import TxnResult
-from ..streams import lease, watch
-from ..streams.part import Part
+from ..streams import watch
+from ..streams.lease import lease
 from .drivers.streams import AsyncStreams
 from .lease import AsyncLease
 from .watch import AsyncWatch
@@ -54,4 +55,4 @@ class AsyncKV(Part[AsyncStreams]):
         return AsyncClientTxn(_client=self)
 
     watch = streaming(watch.watch, AsyncWatch)
-    lease = streaming(lease.lease, AsyncLease)
+    lease = streaming(lease, AsyncLease)

@@ -20,15 +20,16 @@ from types import TracebackType
 from typing import Self
 
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
+from ..core.service_base import Part
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
 from ..methods import awaiting, streaming
+from ..operations import lease as flows
+from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
 from ..runtime.async_waiting import Event, postponable, shielded, undone_by
 from ..runtime.clock import clock_that_counts_sleep
-from ..streams import lease as flows
 from ..streams.keep_alive import LossReason, Renewal
-from ..streams.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive, Opening
-from ..streams.part import Part
+from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
 from .drivers.streams import AsyncStreams
 from .loss import AsyncLossSignal
@@ -283,7 +284,7 @@ class AsyncLeases(Part[AsyncStreams]):
     revoke = awaiting(flows.revoke)
     time_to_live = awaiting(flows.time_to_live)
     list = awaiting(flows.list_)
-    keep_alive = streaming(flows.keep_alive, partial(AsyncLease, revoke_on_exit=False))
+    keep_alive = streaming(keep_alive, partial(AsyncLease, revoke_on_exit=False))
 
     @shielded
     async def keep_alive_once(self, lease: LeaseLike, *, timeout: float | None = None) -> int:
@@ -308,4 +309,4 @@ class AsyncLeases(Part[AsyncStreams]):
             raise self._streams.unanswered_error(
                 machine, LEASE_LEASE_KEEP_ALIVE, allowed_seconds, renewal.attempts
             )
-        return flows.renewed_ttl(renewal)
+        return renewed_ttl(renewal)

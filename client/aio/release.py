@@ -10,8 +10,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from typing import Final, Protocol, TypeVar
 
+from ..error_handler.retry_modes import is_temporary
 from ..errors import EtcdError
-from ..policies.retries import is_temporary
 from ..runtime.async_waiting import shielded, sleep
 from ..streams.release import RETRY_SECONDS
 

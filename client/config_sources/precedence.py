@@ -12,9 +12,9 @@ from typing import Any, Final
 
 from ..endpoints import PathLike, is_connection_url
 from ..errors import ConfigError
-from ..misnamed import is_made_by_others
 from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, check_names, parse_texts
 from .source import Source
+from .suggestions import is_made_by_others
 
 ENVIRONMENT_PREFIX: Final = "ETCD_PINWHEEL_"
 CONFIG_VARIABLE: Final = f"{ENVIRONMENT_PREFIX}CONFIG"

@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from ..errors import ConfigError
-from ..misnamed import what_is_meant
+from .suggestions import what_is_meant
 
 DEFAULT_POLICY: Final = "health_aware"
 POLICY_TABLES: Final = "balancers"

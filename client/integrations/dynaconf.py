@@ -22,8 +22,8 @@ from typing import Any, Final
 from dynaconf.base import UPPER_DEFAULT_SETTINGS
 from dynaconf.loaders import env_loader
 
+from ..error_handler.retry_modes import is_temporary
 from ..errors import EtcdError, InvalidArgument
-from ..policies.retries import is_temporary
 from .reading import read_values
 
 IDENTIFIER: Final = "etcd_pinwheel"

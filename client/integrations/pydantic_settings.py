@@ -21,7 +21,7 @@ from pydantic.fields import FieldInfo
 from pydantic_settings import BaseSettings, PydanticBaseSettingsSource
 
 from ..config import Config
-from ..settings.values import DEFAULT_ENV
+from ..recipes.configuration.values import DEFAULT_ENV
 from .reading import read_values
 
 

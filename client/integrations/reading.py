@@ -7,9 +7,9 @@ from typing import Any
 
 from ..config import Config
 from ..errors import SettingsError
+from ..recipes.configuration.release import layers, unpublished
+from ..recipes.configuration.values import merged, references, resolved
 from ..runtime import events
-from ..settings.release import layers, unpublished
-from ..settings.values import merged, references, resolved
 from ..sync.client import Client
 from ..sync.kv import KV
 from ..sync.recipes.settings import ReleaseReader

@@ -9,8 +9,8 @@ from ...lazy_dataclasses import dataclass
 from ...protos import authpb, rpcs
 from ...protos import etcdserverpb as pb
 from ..arguments import flag, is_text
-from ..calls.caller import Caller
 from ..errors import InvalidArgument
+from ..interceptors.caller import Caller
 from ..keys import FROM_KEY, KeyLike, prefix_end, to_range
 from ..runtime.flow import Flow
 

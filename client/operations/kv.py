@@ -17,14 +17,14 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.rpcs import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE
 from ..arguments import INT64_MAX, set_flags, set_numbers, whole_number
-from ..calls import exactly_once
-from ..calls.caller import Caller
+from ..error_handler.retry_modes import Retry
 from ..errors import CallError, FutureRevision, InvalidArgument, Refused
+from ..interceptors import exactly_once
+from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
-from ..policies.retries import Retry
 from ..results import CompactResult, DeleteResult, KeyValue, PutResult, RangeResult
 from ..runtime.flow import Flow, Series
-from ..streams import lease as leases
+from . import lease as leases
 
 SortBy: TypeAlias = Literal["key", "version", "create_revision", "mod_revision", "value"]
 Order: TypeAlias = Literal["ascend", "descend"]

@@ -17,9 +17,9 @@ from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ...protos.rpc import Rpc
 from ..arguments import is_text, set_numbers
-from ..calls.caller import Caller
+from ..error_handler.decision import Kind
 from ..errors import CallError, InvalidArgument
-from ..policies.error_handler import Kind
+from ..interceptors.caller import Caller
 from ..results import Header
 from ..runtime.flow import Flow
 from .members import MemberLike, id_of

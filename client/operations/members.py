@@ -14,8 +14,8 @@ from ...lazy_dataclasses import dataclass
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..arguments import is_text, whole_number
-from ..calls.caller import Caller
 from ..errors import InvalidArgument
+from ..interceptors.caller import Caller
 from ..runtime.flow import Flow
 
 

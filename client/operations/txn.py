@@ -24,18 +24,18 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.rpcs import KV_TXN
 from ..arguments import checks_arguments, set_flags
-from ..calls import exactly_once
-from ..calls.caller import Caller
-from ..calls.until_known import until_known
+from ..error_handler.classification import Trouble
+from ..error_handler.decision import Kind
+from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
+from ..interceptors import exactly_once
+from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
-from ..policies.diagnosis import Trouble
-from ..policies.error_handler import Kind
-from ..policies.retries import Retry
 from ..results import TxnResult
 from ..runtime.flow import Flow
 from .compare import Compare
 from .kv import Order, SortBy, range_request
+from .until_known import until_known
 
 
 class Op:

@@ -8,10 +8,10 @@ from typing import Any, Final
 from ...balancers.api import Failure
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
-from ..calls.caller import Caller
-from ..connections.credentials import Token
-from ..connections.link import Link, StreamRegistration
+from ..channel.credentials import Token
+from ..channel.subchannel import Link, StreamRegistration
 from ..errors import EtcdError
+from ..interceptors.caller import Caller
 from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata

@@ -31,8 +31,8 @@ from ...lazy_dataclasses import dataclass
 from ...protos.errors import Code
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
+from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import PermissionDenied, TimedOut, Unauthenticated
-from ..policies.diagnosis import is_about_token, nothing_came_of
 from .stream import Actions, Notify, Phase, StreamMachine
 
 _NEVER: Final = float("inf")

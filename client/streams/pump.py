@@ -12,10 +12,10 @@ from typing import Any, Generic, TypeVar
 from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
-from ..calls.caller import Caller
-from ..connections.link import Link
-from ..connections.runtime import Runtime
+from ..channel.runtime import Runtime
+from ..channel.subchannel import Link
 from ..errors import EtcdError, PermissionDenied
+from ..interceptors.caller import Caller
 from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.flow import REQUIRE_LEADER, Ask, Flow, Metadata
 from .attempt import StreamAttempt

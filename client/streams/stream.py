@@ -35,7 +35,7 @@ from typing import Final, Generic, TypeAlias, TypeVar
 
 from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import ResponseHeader
-from ..policies.backoff import Pauses
+from ..error_handler.backoff import Pauses
 
 Q = TypeVar("Q")
 R = TypeVar("R")

@@ -14,9 +14,9 @@ from ...protos.etcdserverpb import WatchCreateRequest
 from ...protos.mvccpb import Event
 from ...protos.rpcs import WATCH_WATCH
 from ..arguments import flag, revision, seconds, whole_number
-from ..calls.caller import Caller
-from ..calls.key_prefix import KeyPrefix
 from ..errors import InvalidArgument, Refused, WaitTimedOut
+from ..interceptors.caller import Caller
+from ..interceptors.namespace import KeyPrefix
 from ..keys import KeyLike, to_range
 from ..results import KeyValue
 from .watcher import RawBatch, Watcher

@@ -9,6 +9,7 @@ from ...protos import errors as table
 from ...protos.errors import Code
 from ...protos.etcdserverpb import ResponseHeader, WatchResponse
 from ...protos.rpcs import WATCH_WATCH
+from ..error_handler.classification import diagnose, error_class
 from ..errors import (
     CallError,
     Compacted,
@@ -18,7 +19,6 @@ from ..errors import (
     WatchCanceled,
     WatchInterrupted,
 )
-from ..policies.diagnosis import diagnose, error_class
 from ..runtime.flow import CallFailed
 from .watcher import Watcher
 

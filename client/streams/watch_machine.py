@@ -37,7 +37,8 @@ from ...protos.etcdserverpb import (
     WatchResponse,
 )
 from ...protos.rpcs import WATCH_WATCH
-from ..connections.credentials import Refusals
+from ..channel.credentials import Refusals
+from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import (
     CallError,
     NotEtcd,
@@ -46,7 +47,6 @@ from ..errors import (
     TimedOut,
     Unauthenticated,
 )
-from ..policies.diagnosis import is_about_token, nothing_came_of
 from .history import HistoryCheck
 from .progress import ProgressRequests
 from .stream import (

@@ -25,7 +25,7 @@ from typing import Final
 from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from ...protos.mvccpb import Event
-from ..connections.credentials import Refusals
+from ..channel.credentials import Refusals
 
 NO_ID: Final = -1
 

@@ -29,6 +29,8 @@ from types import TracebackType
 from typing import Final, Self
 
 from ..arguments import seconds
+from ..error_handler.backoff import Pauses
+from ..error_handler.retry_modes import is_temporary
 from ..errors import (
     ClaimLost,
     ClientClosed,
@@ -38,11 +40,9 @@ from ..errors import (
     WaitTimedOut,
 )
 from ..keys import KeyLike, to_bytes
-from ..lock_queue import LockQueue, Position
 from ..operations.compare import Compare, create_revision
 from ..operations.txn import commit
-from ..policies.backoff import Pauses
-from ..policies.retries import is_temporary
+from ..recipes.lock_queue import LockQueue, Position
 from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import postponable, shielded, sleep, undone_by

@@ -12,8 +12,9 @@ from typing import Any, NoReturn, Self, Unpack
 from weakref import WeakSet
 
 from ..arguments import flag, revision, seconds, whole_number
+from ..channel.endpoint_view import EndpointView
 from ..config import Config, Settings, settle
-from ..endpoint_view import EndpointView
+from ..core.service_base import Part
 from ..endpoints import Endpoint, EndpointLike, PathLike
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike, to_bytes
@@ -23,7 +24,6 @@ from ..operations.snapshot import Snapshot, SnapshotProgress
 from ..runtime import forks
 from ..runtime.signals import close_on_signal
 from ..runtime.waiting import closes, shielded, sleep
-from ..streams.part import Part
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import recipes, snapshot
 from .drivers.runtime import SyncRuntime
@@ -232,8 +232,8 @@ class Client(Namespace):
         kept there, too, so that it continues exactly where it was when it is started again, also by
         another process. Keys lose their leases: they are deleted when the source deletes them.
         """
-        from ..mirroring.copying import Route
-        from ..mirroring.progress import OWN_KEYS, overlap
+        from ..recipes.mirroring.copying import Route
+        from ..recipes.mirroring.progress import OWN_KEYS, overlap
 
         if not isinstance(destination, Client):
             wanted = type(self).__name__
@@ -267,7 +267,7 @@ class Client(Namespace):
         it comes back later. ``dest_prefix``: that of the mirror. ``timeout``: seconds for the call;
         None: the client's ``timeout``. Returns None if there is no such mirror.
         """
-        from ..mirroring.progress import MirrorProgress, progress_key
+        from ..recipes.mirroring.progress import MirrorProgress, progress_key
 
         key = progress_key(to_bytes(dest_prefix, "dest_prefix"))
         deleted = self.delete(key, prev_kv=True, retry="exactly_once", timeout=timeout)

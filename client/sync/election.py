@@ -10,13 +10,13 @@ from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
 from ..arguments import patience
-from ..election_state import ElectionState
+from ..error_handler.backoff import Pauses
+from ..error_handler.retry_modes import is_temporary
 from ..errors import ClaimLost, Compacted, EtcdError, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
-from ..lock_queue import LockQueue, prefix_of
 from ..operations.kv import range_
-from ..policies.backoff import Pauses
-from ..policies.retries import is_temporary
+from ..recipes.election_state import ElectionState
+from ..recipes.lock_queue import LockQueue, prefix_of
 from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import run_until, sleep, undone_by

@@ -6,13 +6,14 @@ from __future__ import annotations
 from dataclasses import field
 
 from ...lazy_dataclasses import dataclass
+from ..core.service_base import Part
+from ..error_handler.retry_modes import Retry
 from ..methods import blocking, iterating, streaming
 from ..operations import kv, txn
 from ..operations.txn import Txn
-from ..policies.retries import Retry
 from ..results import TxnResult
-from ..streams import lease, watch
-from ..streams.part import Part
+from ..streams import watch
+from ..streams.lease import lease
 from .drivers.streams import SyncStreams
 from .lease import Lease
 from .watch import Watch
@@ -53,4 +54,4 @@ class KV(Part[SyncStreams]):
         return ClientTxn(_client=self)
 
     watch = streaming(watch.watch, Watch)
-    lease = streaming(lease.lease, Lease)
+    lease = streaming(lease, Lease)

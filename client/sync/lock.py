@@ -11,9 +11,9 @@ from typing import Self
 from ..arguments import flag, seconds
 from ..errors import ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
-from ..lock_queue import LockQueue
 from ..operations.compare import Compare
 from ..operations.kv import range_
+from ..recipes.lock_queue import LockQueue
 from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by

@@ -11,12 +11,12 @@ from typing import Any, TypeVar, Unpack, overload
 
 from ..arguments import flag, needed_seconds, whole_number
 from ..endpoints import PathLike
+from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
-from ..lock_queue import LockQueue, prefix_of
-from ..policies.retries import Retry
-from ..settings.values import DEFAULT_ENV, Section
-from ..streams.lease import to_ttl
+from ..operations.lease import to_ttl
+from ..recipes.configuration.values import DEFAULT_ENV, Section
+from ..recipes.lock_queue import LockQueue, prefix_of
 from . import recipes
 from .kv import KV
 from .lease import Lease
@@ -94,8 +94,8 @@ class Namespace(KV):
         ``values``: what they are made into: ``bytes``, ``str``, ``int``, ``dict`` (of JSON), a
         dataclass or pydantic model (of JSON), or a function of the bytes.
         """
-        from ..mirroring.contents import MirroredKeys
-        from ..mirroring.decoding import decoder
+        from ..recipes.mirroring.contents import MirroredKeys
+        from ..recipes.mirroring.decoding import decoder
 
         return recipes.Mirror(
             self._streams, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values))
@@ -128,8 +128,8 @@ class Namespace(KV):
         it was removed, so that callers notice. ``layout``: how it is stored; None: as
         :class:`.OwnLayout`.
         """
-        from ..registry.instance import check_service
-        from ..registry.layouts import OwnLayout
+        from ..recipes.discovery.instance import check_service
+        from ..recipes.discovery.layouts import OwnLayout
         from .recipes.registration import RegistrationOptions
 
         options = RegistrationOptions(
@@ -166,10 +166,10 @@ class Namespace(KV):
         opens with those, marked as stale, until it does. If the file is missing or cannot be used,
         opening needs etcd, and its error has a note that says why.
         """
-        from ..registry.instance import check_service, check_share
-        from ..registry.layouts import OwnLayout
-        from ..registry.live_instances import LiveInstances
-        from ..registry.local_copy import InstancesCopy
+        from ..recipes.discovery.cache_file import InstancesCopy
+        from ..recipes.discovery.instance import check_service, check_share
+        from ..recipes.discovery.layouts import OwnLayout
+        from ..recipes.discovery.live_instances import LiveInstances
 
         name, how = check_service(service), layout or OwnLayout()
         share, allowed_seconds = check_share(protected_share), needed_seconds("grace", grace)
@@ -215,10 +215,10 @@ class Namespace(KV):
         seconds, give or take half, after which the releases are read without a sign of a change.
         ``report``: let others see which release runs here.
         """
-        from ..settings.files import read_defaults
-        from ..settings.local_copy import LocalCopy
-        from ..settings.model import checker
-        from ..settings.release import layers
+        from ..recipes.configuration.cache_file import LocalCopy
+        from ..recipes.configuration.files import read_defaults
+        from ..recipes.configuration.model import checker
+        from ..recipes.configuration.release import layers
         from .recipes.settings import SettingsOptions
 
         start = self._call.whole_key(b"").decode(errors="backslashreplace")
@@ -250,8 +250,8 @@ class Namespace(KV):
         ``defaults``, as for :meth:`settings`; what does not fit is not published. ``dict`` takes
         any names; without a model, those with dots are refused.
         """
-        from ..settings.files import read_defaults
-        from ..settings.model import StoredModel
+        from ..recipes.configuration.files import read_defaults
+        from ..recipes.configuration.model import StoredModel
 
         shipped = read_defaults(defaults)
         return recipes.Releases(self._streams, app, env, inherits, shipped, StoredModel(model))
@@ -286,7 +286,7 @@ class Namespace(KV):
         lost, the work is cancelled. With threads nothing can be cancelled: the work has to look at
         ``leadership.lost`` itself, and call ``leadership.lost.check()`` to say that it is not done.
         """
-        from ..periods import task_for
+        from ..recipes.periods import task_for
         from .recipes.once import once
 
         task = task_for(name, every, period, datetime.now().astimezone())

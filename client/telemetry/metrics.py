@@ -8,7 +8,7 @@ from typing import Any, Final, Literal, NamedTuple, Protocol
 
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
-from ..endpoint_view import EndpointView, LinkState
+from ..channel.endpoint_view import EndpointView, LinkState
 from .observer import Observer
 from .record import Attempt, CallRecord, code_of
 

@@ -13,11 +13,11 @@ from functools import partial
 from typing import Any, Final, TypeVar
 
 from ...balancers.api import Need
-from ...client.calls.caller import Caller
+from ...client.error_handler.decision import Kind
 from ...client.errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, TimedOut
+from ...client.interceptors.caller import Caller
 from ...client.methods import blocking
 from ...client.operations.txn import is_serializable, reads_only
-from ...client.policies.error_handler import Kind
 from ...client.runtime.flow import Flow, Metadata
 from ...client.sync.client import Client
 from ...protos import rpcs

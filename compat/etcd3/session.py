@@ -7,7 +7,7 @@ from functools import cached_property, wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, Final, NoReturn, ParamSpec, Self, TypeVar
 
-from ...client.endpoint_view import LinkState
+from ...client.channel.endpoint_view import LinkState
 from ...client.endpoints import PathLike, Tls
 from ...client.lazy import LazyModule
 from ...client.runtime.flow import Metadata

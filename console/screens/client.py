@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 from urllib.parse import urlsplit
 
-from ...client.endpoint_view import EndpointView
+from ...client.channel.endpoint_view import EndpointView
 from ..look import Look
 from ..screen import Screen, View
 from ..sentences import Sentence, Value, say, when

@@ -8,8 +8,8 @@ from typing import Final
 
 from ...client.errors import SettingsError
 from ...client.keys import prefix_end
+from ...client.recipes.configuration.release import ROOT, Layer, Pointer, SettingsUser
 from ...client.results import KeyValue
-from ...client.settings.release import ROOT, Layer, Pointer, SettingsUser
 from ...client.streams.watch import EventType
 from ...lazy_dataclasses import dataclass
 from ..key_range import KeyRange

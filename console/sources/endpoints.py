@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Mapping
 from typing import Final, Literal, TypeAlias
 
-from ...client.endpoint_view import EndpointView, LinkState
+from ...client.channel.endpoint_view import EndpointView, LinkState
 from ...lazy_dataclasses import dataclass
 from ..notes import Notes
 from ..reader import Reader

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from ...client.registry.layouts import OwnLayout
-from ...client.settings.release import Layer
+from ...client.recipes.configuration.release import Layer
+from ...client.recipes.discovery.layouts import OwnLayout
 from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from .deletions import Deletions

@@ -9,8 +9,8 @@ from dataclasses import replace
 from typing import Final, Literal, TypeAlias
 
 from ...client.keys import bytes_of, text_of
-from ...client.registry.catalog import Registration, read_registration
-from ...client.registry.formats import Format, format_of
+from ...client.recipes.discovery.catalog import Registration, read_registration
+from ...client.recipes.discovery.formats import Format, format_of
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType, WatchEvent
 from ...lazy_dataclasses import dataclass

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from time import monotonic
 from typing import Final
 
+from ...client.channel.endpoint_view import LinkState
 from ...client.doctor.observations import address_of
 from ...client.doctor.observe import HANGS
-from ...client.endpoint_view import LinkState
 from ...client.errors import (
     CallError,
     EtcdError,

@@ -1,7 +1,7 @@
 """Who held which lock when, from the keys of their claims. No I/O.
 
-How claims are stored is in client/lock_queue.py: a key ends with the id of its own lease, and who
-was there first holds the lock. An election is stored in the same way. How many may hold a
+How claims are stored is in client/recipes/lock_queue.py: a key ends with the id of its own lease,
+and who was there first holds the lock. An election is stored in the same way. How many may hold a
 semaphore is not stored, so it looks like a lock.
 """
 
@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from ...client.lock_queue import SHARED
+from ...client.recipes.lock_queue import SHARED
 from ...client.results import KeyValue
 from ...lazy_dataclasses import dataclass
 from ..names import folder_name

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from ...client.registry.formats import format_of
+from ...client.recipes.discovery.formats import format_of
 from ...client.streams.watch import WatchEvent
 from ..key_range import KeyRange
 from ..notes import Notes

@@ -7,8 +7,8 @@ from datetime import datetime
 from typing import Final
 
 from ...client.errors import SettingsError
+from ...client.recipes.configuration.release import Layer, Pointer, Release
 from ...client.results import KeyValue
-from ...client.settings.release import Layer, Pointer, Release
 from ...client.streams.watch import EventType
 from ...lazy_dataclasses import dataclass
 from ..key_range import KeyRange

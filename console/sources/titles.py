@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
 
 from ...client.keys import prefix_end, text_of
-from ...client.registry.layouts import OwnLayout
-from ...client.settings.release import ROOT
+from ...client.recipes.configuration.release import ROOT
+from ...client.recipes.discovery.layouts import OwnLayout
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

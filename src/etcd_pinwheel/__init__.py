@@ -39,14 +39,14 @@ if TYPE_CHECKING:
     from .client.aio.watch import AsyncWatch as AsyncWatch
     from .client.balancing import BalancingPolicy as BalancingPolicy
     from .client.balancing import Generation as Generation
+    from .client.channel.endpoint_view import EndpointView as EndpointView
+    from .client.channel.endpoint_view import LinkState as LinkState
+    from .client.channel.plain_password import InsecurePasswordWarning as InsecurePasswordWarning
     from .client.config import Config as Config
-    from .client.connections.plain_password import (
-        InsecurePasswordWarning as InsecurePasswordWarning,
-    )
-    from .client.endpoint_view import EndpointView as EndpointView
-    from .client.endpoint_view import LinkState as LinkState
+    from .client.config_sources.srv import SrvRecord as SrvRecord
     from .client.endpoints import Endpoint as Endpoint
     from .client.endpoints import Tls as Tls
+    from .client.error_handler.retry_modes import Retry as Retry
     from .client.errors import AnswerLost as AnswerLost
     from .client.errors import CallError as CallError
     from .client.errors import ClaimLost as ClaimLost
@@ -92,9 +92,6 @@ if TYPE_CHECKING:
     from .client.errors import WatchInterrupted as WatchInterrupted
     from .client.errors import WrongEventLoop as WrongEventLoop
     from .client.keys import prefix_end as prefix_end
-    from .client.mirroring.changes import Change as Change
-    from .client.mirroring.lag import MirrorLag as MirrorLag
-    from .client.mirroring.progress import MirrorProgress as MirrorProgress
     from .client.operations.auth import AuthStatus as AuthStatus
     from .client.operations.auth import Permission as Permission
     from .client.operations.compare import Compare as Compare
@@ -103,6 +100,9 @@ if TYPE_CHECKING:
     from .client.operations.compare import mod_revision as mod_revision
     from .client.operations.compare import value as value
     from .client.operations.compare import version as version
+    from .client.operations.lease import LeaseGrant as LeaseGrant
+    from .client.operations.lease import LeaseRevocation as LeaseRevocation
+    from .client.operations.lease import LeaseTimeToLive as LeaseTimeToLive
     from .client.operations.maintenance import Alarm as Alarm
     from .client.operations.maintenance import AlarmType as AlarmType
     from .client.operations.maintenance import DowngradeInfo as DowngradeInfo
@@ -117,14 +117,23 @@ if TYPE_CHECKING:
     from .client.operations.txn import delete as delete
     from .client.operations.txn import get as get
     from .client.operations.txn import put as put
-    from .client.policies.retries import Retry as Retry
-    from .client.registry.instance import Instance as Instance
-    from .client.registry.layouts import GoZeroLayout as GoZeroLayout
-    from .client.registry.layouts import KratosLayout as KratosLayout
-    from .client.registry.layouts import Layout as Layout
-    from .client.registry.layouts import OwnLayout as OwnLayout
-    from .client.registry.layouts import SkyDnsLayout as SkyDnsLayout
-    from .client.registry.layouts import TraefikLayout as TraefikLayout
+    from .client.recipes.configuration.files import load_settings as load_settings
+    from .client.recipes.configuration.files import save_settings as save_settings
+    from .client.recipes.configuration.release import Release as Release
+    from .client.recipes.configuration.release import SettingsUser as SettingsUser
+    from .client.recipes.configuration.release import Trial as Trial
+    from .client.recipes.configuration.values import Difference as Difference
+    from .client.recipes.configuration.values import Section as Section
+    from .client.recipes.discovery.instance import Instance as Instance
+    from .client.recipes.discovery.layouts import GoZeroLayout as GoZeroLayout
+    from .client.recipes.discovery.layouts import KratosLayout as KratosLayout
+    from .client.recipes.discovery.layouts import Layout as Layout
+    from .client.recipes.discovery.layouts import OwnLayout as OwnLayout
+    from .client.recipes.discovery.layouts import SkyDnsLayout as SkyDnsLayout
+    from .client.recipes.discovery.layouts import TraefikLayout as TraefikLayout
+    from .client.recipes.mirroring.changes import Change as Change
+    from .client.recipes.mirroring.lag import MirrorLag as MirrorLag
+    from .client.recipes.mirroring.progress import MirrorProgress as MirrorProgress
     from .client.results import CompactResult as CompactResult
     from .client.results import DeleteResult as DeleteResult
     from .client.results import Header as Header
@@ -132,18 +141,7 @@ if TYPE_CHECKING:
     from .client.results import PutResult as PutResult
     from .client.results import RangeResult as RangeResult
     from .client.results import TxnResult as TxnResult
-    from .client.settings.files import load_settings as load_settings
-    from .client.settings.files import save_settings as save_settings
-    from .client.settings.release import Release as Release
-    from .client.settings.release import SettingsUser as SettingsUser
-    from .client.settings.release import Trial as Trial
-    from .client.settings.values import Difference as Difference
-    from .client.settings.values import Section as Section
-    from .client.srv import SrvRecord as SrvRecord
     from .client.streams.keep_alive import LossReason as LossReason
-    from .client.streams.lease import LeaseGrant as LeaseGrant
-    from .client.streams.lease import LeaseRevocation as LeaseRevocation
-    from .client.streams.lease import LeaseTimeToLive as LeaseTimeToLive
     from .client.streams.watch import EventType as EventType
     from .client.streams.watch import WatchBatch as WatchBatch
     from .client.streams.watch import WatchEvent as WatchEvent
@@ -172,20 +170,20 @@ if TYPE_CHECKING:
     from .client.sync.watch import Watch as Watch
 
 _NAMES = {
-    "client.settings.release": "Release SettingsUser Trial",
-    "client.settings.values": "Difference Section",
-    "client.settings.files": "load_settings save_settings",
+    "client.recipes.configuration.release": "Release SettingsUser Trial",
+    "client.recipes.configuration.values": "Difference Section",
+    "client.recipes.configuration.files": "load_settings save_settings",
     "client.aio.recipes.settings": "AsyncLiveSettings",
     "client.aio.recipes.releases": "AsyncReleases",
     "client.sync.recipes.settings": "LiveSettings",
     "client.sync.recipes.releases": "Releases",
-    "client.mirroring.changes": "Change",
-    "client.mirroring.lag": "MirrorLag",
-    "client.mirroring.progress": "MirrorProgress",
+    "client.recipes.mirroring.changes": "Change",
+    "client.recipes.mirroring.lag": "MirrorLag",
+    "client.recipes.mirroring.progress": "MirrorProgress",
     "client.operations.auth": "AuthStatus Permission",
     "client.operations.stm": "Isolation",
-    "client.registry.instance": "Instance",
-    "client.registry.layouts": (
+    "client.recipes.discovery.instance": "Instance",
+    "client.recipes.discovery.layouts": (
         "GoZeroLayout KratosLayout Layout OwnLayout SkyDnsLayout TraefikLayout"
     ),
     "client.aio.namespace": "AsyncNamespace",
@@ -236,15 +234,15 @@ _NAMES = {
     "client.balancing": "BalancingPolicy Generation",
     "client.streams.keep_alive": "LossReason",
     "client.keys": "prefix_end",
-    "client.streams.lease": "LeaseGrant LeaseRevocation LeaseTimeToLive",
-    "client.endpoint_view": "EndpointView LinkState",
+    "client.operations.lease": "LeaseGrant LeaseRevocation LeaseTimeToLive",
+    "client.channel.endpoint_view": "EndpointView LinkState",
     "client.operations.maintenance": "Alarm AlarmType DowngradeInfo Hash HashKV Status",
     "client.operations.members": "Member",
-    "client.connections.plain_password": "InsecurePasswordWarning",
+    "client.channel.plain_password": "InsecurePasswordWarning",
     "client.results": "CompactResult DeleteResult Header KeyValue PutResult RangeResult TxnResult",
-    "client.policies.retries": "Retry",
+    "client.error_handler.retry_modes": "Retry",
     "client.operations.snapshot": "Snapshot",
-    "client.srv": "SrvRecord",
+    "client.config_sources.srv": "SrvRecord",
     "client.operations.txn": "Op Txn delete get put",
     "client.streams.watch": "EventType WatchBatch WatchEvent WatchFilter",
 }

@@ -1,14 +1,15 @@
 """Keeps old import paths working, such as ``etcd_pinwheel.client.async_client.AsyncClient``.
 
-Editors insert such imports. A module in ``FORMER_HOMES`` is rebuilt on import from the modules that
-define its public names today, so that table has no targets to keep up to date. A module in
-``MOVED_MODULES`` is an alias of the module at its new path.
+Editors insert such imports, and pickles contain them. A module in ``FORMER_HOMES`` is rebuilt on
+import from the modules that define its public names today, so that table has no targets to keep up
+to date. A module that moved as a whole is an alias of the module at its new path.
 """
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
+from functools import partial
 from importlib import import_module
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
@@ -30,7 +31,6 @@ FORMER_HOMES: Final = {
     "client.blocking_watch": "Watch",
     "client.client": "Client",
     "client.compare": "Compare create_revision lease mod_revision value version",
-    "client.error_handler": "Cause ErrorTable Kind ROUND_ROBIN_TABLE Row Verdict",
     "client.health_aware": "FailoverPace HEALTH_AWARE_TABLE",
     "client.keep_alive": "LossReason",
     "client.lease": "LeaseGrant LeaseRevocation LeaseTimeToLive",
@@ -50,8 +50,84 @@ FORMER_HOMES: Final = {
 MOVED_MODULES: Final = {
     "cli.tools.failover.figures": "loadgen.stats",
     "cli.tools.failover.open_loop": "loadgen.open_loop",
+    "client.aio.drivers.background": "client.runtime.async_background",
+    "client.aio.drivers.signals": "client.runtime.async_signals",
+    "client.aio.drivers.waiting": "client.runtime.async_waiting",
+    "client.assembly": "client.core.assembly",
+    "client.calls.first_outcome": "client.interceptors.lost_response",
+    "client.calls.key_prefix": "client.interceptors.namespace",
+    "client.calls.observed_call": "client.interceptors.telemetry",
+    "client.calls.slots": "client.interceptors.idempotency_keys",
+    "client.calls.state": "client.interceptors.attempts",
+    "client.calls.until_known": "client.operations.until_known",
+    "client.clock": "client.runtime.clock",
+    "client.connections.attempts": "client.channel.reconnect_backoff",
+    "client.connections.http2_links": "client.transport.http2.subchannels",
+    "client.connections.link": "client.channel.subchannel",
+    "client.connections.pool": "client.channel.channel",
+    "client.connections.ready_token": "client.channel.preissued_token",
+    "client.connections.timetable": "client.channel.scheduler",
+    "client.copy_file": "client.recipes.cache_file",
+    "client.election_state": "client.recipes.election_state",
+    "client.endpoint_view": "client.channel.endpoint_view",
+    "client.events": "client.runtime.events",
+    "client.flow": "client.runtime.flow",
+    "client.forks": "client.runtime.forks",
+    "client.inside": "client.runtime.reentrancy",
+    "client.job_keys": "client.recipes.job_keys",
+    "client.job_rules": "client.recipes.job_rules",
+    "client.lock_queue": "client.recipes.lock_queue",
+    "client.misnamed": "client.config_sources.suggestions",
+    "client.operations.discovery": "client.operations.endpoint_discovery",
+    "client.operations.snapshot_source": "client.streams.snapshot_source",
+    "client.periods": "client.recipes.periods",
+    "client.policies.attempt_limits": "client.error_handler.attempt_timeouts",
+    "client.policies.diagnosis": "client.error_handler.classification",
+    "client.policies.error_handler": "client.error_handler.decision",
+    "client.policies.retries": "client.error_handler.retry_modes",
+    "client.policies.throttling": "client.error_handler.retry_limiter",
+    "client.proxy": "client.config_sources.proxy",
+    "client.registry.local_copy": "client.recipes.discovery.cache_file",
+    "client.reports": "client.runtime.log_queue",
+    "client.settings.local_copy": "client.recipes.configuration.cache_file",
+    "client.srv": "client.config_sources.srv",
+    "client.stacklevel": "client.runtime.stacklevel",
+    "client.streams.callbacks": "client.runtime.callbacks",
+    "client.streams.key_watch": "client.core.key_watch",
+    "client.streams.part": "client.core.service_base",
+    "client.streams.shared_streams": "client.core.core",
+    "client.sync.drivers.background": "client.runtime.background",
+    "client.sync.drivers.interrupts": "client.runtime.interrupts",
+    "client.sync.drivers.jobs": "client.runtime.helper_threads",
+    "client.sync.drivers.signals": "client.runtime.signals",
+    "client.sync.drivers.threads": "client.runtime.threads",
+    "client.sync.drivers.timers": "client.runtime.timers",
+    "client.sync.drivers.uwsgi": "client.runtime.uwsgi",
+    "client.sync.drivers.waiting": "client.runtime.waiting",
+    "client.threads": "client.runtime.thread_pool",
+    "client.transport.cause": "client.channel.failure_reason",
+    "client.transport.connection": "client.channel.connection",
+    "client.transport.green_threads": "client.runtime.green_threads",
+    "protos.yaml_tabs": "yaml_tabs",
+    "server_stub.api.contest": "server_stub.api.wait_queue",
+    "server_stub.api.txns_among_etcds": "server_stub.api.txn_compat",
+    "server_stub.peers.answers": "server_stub.peers.http_handlers",
+    "server_stub.peers.inquiry": "server_stub.peers.bootstrap",
+    "server_stub.peers.questions": "server_stub.peers.http_client",
 }
 """The new path of each module that moved as a whole."""
+
+MOVED_PACKAGES: Final = {
+    "client.calls": "client.interceptors",
+    "client.connections": "client.channel",
+    "client.mirroring": "client.recipes.mirroring",
+    "client.policies": "client.error_handler",
+    "client.registry": "client.recipes.discovery",
+    "client.settings": "client.recipes.configuration",
+    "protos.http2": "http2",
+    "server_stub.front": "server_stub.listener",
+}
+"""The new path of each package. Its modules moved with it, unless ``MOVED_MODULES`` lists them."""
 
 
 class FormerPaths:
@@ -61,32 +137,51 @@ class FormerPaths:
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         package, _, module = name.partition(".")
-        if package != __package__ or not (module in FORMER_HOMES or module in MOVED_MODULES):
+        if package != __package__:
+            return None
+        if not (module in FORMER_HOMES or module in MOVED_PACKAGES or _new_path(module)):
             return None
         from importlib.machinery import ModuleSpec
 
         loader: Any = self
-        return ModuleSpec(name, loader)
+        return ModuleSpec(name, loader, is_package=module in MOVED_PACKAGES)
 
     def create_module(self, spec: ModuleSpec) -> None:
-        """Leave it to Python to make the module."""
+        """Let Python create the module."""
 
     def exec_module(self, module: ModuleType) -> None:
         """Alias a moved module, or fill the module from those that define its names today."""
         _, _, former_home = module.__name__.partition(".")
-        if new_path := MOVED_MODULES.get(former_home):
+        if former_home in MOVED_PACKAGES:
+            # Not an alias: Python would search its directory and import each module a second time
+            vars(module)["__getattr__"] = partial(getattr, _import(MOVED_PACKAGES[former_home]))
+        elif new_path := _new_path(former_home):
             # The import system returns whatever sys.modules holds after exec_module
-            sys.modules[module.__name__] = import_module(f"{__package__}.{new_path}")
-            return
-        values = {name: _public(name) for name in FORMER_HOMES[former_home].split()}
-        for home in {value.__module__ for value in values.values()}:
-            if home.startswith(f"{__package__}."):
-                names = vars(sys.modules[home]).items()
-                vars(module).update((name, value) for name, value in names if name[:2] != "__")
-        vars(module).update(values)
+            sys.modules[module.__name__] = _import(new_path)
+        else:
+            values = {name: _public(name) for name in FORMER_HOMES[former_home].split()}
+            for home in {value.__module__ for value in values.values()}:
+                if home.startswith(f"{__package__}."):
+                    names = vars(sys.modules[home]).items()
+                    vars(module).update((name, value) for name, value in names if name[:2] != "__")
+            vars(module).update(values)
+
+
+def _new_path(module: str) -> str | None:
+    """Return the current path of a module that moved, or None."""
+    package, _, name = module.rpartition(".")
+    if module in MOVED_MODULES or package not in MOVED_PACKAGES:
+        return MOVED_MODULES.get(module)
+    from importlib.util import find_spec
+
+    moved = f"{MOVED_PACKAGES[package]}.{name}"
+    return moved if find_spec(f"{__package__}.{moved}") else None
+
+
+def _import(module: str) -> ModuleType:
+    return import_module(f"{__package__}.{module}")
 
 
 def _public(name: str) -> Any:
     package = import_module(__package__)
-    balancing = import_module(f"{__package__}.client.balancing")
-    return getattr(package, name, None) or getattr(balancing, name)
+    return getattr(package, name, None) or getattr(_import("client.balancing"), name)

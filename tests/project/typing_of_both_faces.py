@@ -35,7 +35,7 @@ from etcd_pinwheel import (
     value,
     version,
 )
-from etcd_pinwheel.client.endpoint_view import EndpointView
+from etcd_pinwheel.client.channel.endpoint_view import EndpointView
 
 
 def blocking(etcd: Client) -> None:

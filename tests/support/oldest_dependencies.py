@@ -32,7 +32,7 @@ OLDEST = (
     "tests/unit",
     # These long scenarios test the policies, and tests/contract has a failover for each
     "--ignore-glob=*/test_faults_*.py",
-    "--ignore=tests/integration/client/connections/test_health_aware_live.py",
+    "--ignore=tests/integration/client/channel/test_health_aware_live.py",
 )
 NEWEST_PROTOBUF = (
     "tests/contract/test_kv.py",

@@ -8,7 +8,7 @@ from typing import Any
 
 import psutil
 
-from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.endpoint_view import LinkState
 
 
 def wait_until(true: Callable[[], bool], seconds: float = 10.0) -> bool:

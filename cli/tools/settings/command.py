@@ -12,9 +12,9 @@ import click
 
 from ....client.errors import InvalidArgument
 from ....client.keys import prefix_end, text_of
-from ....client.settings.files import read_settings, save_settings
-from ....client.settings.release import ROOT, Layer, Release, Trial, to_json
-from ....client.settings.values import DEFAULT_ENV, differences, name_with_dots
+from ....client.recipes.configuration.files import read_settings, save_settings
+from ....client.recipes.configuration.release import ROOT, Layer, Release, Trial, to_json
+from ....client.recipes.configuration.values import DEFAULT_ENV, differences, name_with_dots
 from ....client.sync.client import Client
 from ....client.sync.recipes.releases import Releases
 from ...exits import BadArguments, Failure

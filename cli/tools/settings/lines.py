@@ -10,7 +10,7 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from ....client.settings.values import differences
+from ....client.recipes.configuration.values import differences
 
 _ABSENT: Final = object()
 """Stands for a setting that is not there, because None is null."""

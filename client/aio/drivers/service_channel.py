@@ -10,7 +10,7 @@ from typing import Any, Self, TypeAlias
 import grpc
 import grpc.aio
 
-from ...registry.channel import (
+from ...recipes.discovery.channel import (
     RESOLVE_SECONDS,
     PresentChannels,
     ServiceMethod,
@@ -18,7 +18,7 @@ from ...registry.channel import (
     Targets,
     resolve,
 )
-from ...registry.instance import Instance
+from ...recipes.discovery.instance import Instance
 from ...runtime.async_background import Background
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], Awaitable[None]]

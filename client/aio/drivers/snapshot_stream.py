@@ -8,8 +8,8 @@ from collections.abc import AsyncGenerator
 from ....protos.etcdserverpb import SnapshotRequest
 from ....protos.rpcs import MAINTENANCE_SNAPSHOT
 from ...operations.snapshot import SnapshotReceiver
-from ...operations.snapshot_source import SnapshotAttempt, SnapshotSource
 from ...runtime.flow import CallFailed
+from ...streams.snapshot_source import SnapshotAttempt, SnapshotSource
 from .streams import AsyncStreams
 
 

@@ -9,10 +9,11 @@ from functools import partial
 from typing import Any, Self
 
 from ....protos.rpc import Rpc
-from ...assembly import assemble
-from ...calls.caller import Caller
 from ...config import Config
+from ...core.assembly import assemble
+from ...core.core import Streams
 from ...errors import ClientClosed, EtcdError
+from ...interceptors.caller import Caller
 from ...runtime.async_background import Background, Work, stop_all
 from ...runtime.async_waiting import Condition
 from ...runtime.callbacks import call_back
@@ -20,7 +21,6 @@ from ...runtime.flow import CallFailed, Metadata
 from ...streams.attempt import StreamAttempt
 from ...streams.pump import Pump
 from ...streams.release import Backlog
-from ...streams.shared_streams import Streams
 from ...streams.stream import Actions, CancelStream, Notify, Q, R, StreamMachine
 from .runtime import AsyncRuntime
 

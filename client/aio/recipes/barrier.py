@@ -10,9 +10,9 @@ from typing import Self
 from ...arguments import patience
 from ...errors import ClaimLost, InvalidArgument, LeaseNotFound, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
-from ...mirroring.contents import MirroredKeys
 from ...operations.compare import mod_revision, version
 from ...operations.txn import Txn, put
+from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import shielded, undone_by
 from ...runtime.clock import monotonic
 from ..drivers.streams import AsyncStreams

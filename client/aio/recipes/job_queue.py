@@ -9,8 +9,11 @@ from typing import Any, Self
 
 from ...arguments import patience
 from ...errors import InvalidArgument, PermissionDenied
-from ...job_keys import JobKeys, Taken, new_job_id
-from ...job_rules import (
+from ...keys import KeyLike, to_bytes
+from ...operations.compare import Compare, create_revision
+from ...operations.txn import Txn
+from ...recipes.job_keys import JobKeys, Taken, new_job_id
+from ...recipes.job_rules import (
     GIVEN_BACK,
     JobValue,
     RetryDelay,
@@ -22,10 +25,7 @@ from ...job_rules import (
     job_value,
     json_value,
 )
-from ...keys import KeyLike, to_bytes
-from ...lock_queue import prefix_of
-from ...operations.compare import Compare, create_revision
-from ...operations.txn import Txn
+from ...recipes.lock_queue import prefix_of
 from ...runtime.async_waiting import shielded, undone_by
 from ...runtime.clock import monotonic
 from ..drivers.streams import AsyncStreams

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TypeVar
 
-from ...mirroring.contents import MirroredKeys
+from ...recipes.mirroring.contents import MirroredKeys
 from ...results import KeyValue
 from .live_view import AsyncLiveView
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Self
 
 from ...errors import InvalidArgument
-from ...mirroring.contents import MirroredKeys
+from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import shielded, undone_by
 from ..drivers.streams import AsyncStreams
 from .live_view import AsyncLiveView

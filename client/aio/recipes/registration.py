@@ -10,12 +10,12 @@ from types import TracebackType
 from typing import Any, Final, Self
 
 from ....lazy_dataclasses import dataclass
+from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members
-from ...policies.retries import is_temporary
-from ...registry.address import host_towards, is_for_others, own_host, split_address
-from ...registry.instance import Instance, check_instance
-from ...registry.layouts import Layout
+from ...recipes.discovery.address import host_towards, is_for_others, own_host, split_address
+from ...recipes.discovery.instance import Instance, check_instance
+from ...recipes.discovery.layouts import Layout
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
 from ...runtime.clock import monotonic

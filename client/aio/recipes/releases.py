@@ -10,9 +10,8 @@ from ...errors import InvalidArgument, SettingsError
 from ...keys import prefix_end, text_of
 from ...operations.compare import mod_revision
 from ...operations.txn import Txn, put
-from ...results import KeyValue
-from ...settings.model import StoredModel
-from ...settings.release import (
+from ...recipes.configuration.model import StoredModel
+from ...recipes.configuration.release import (
     Layer,
     Pointer,
     Release,
@@ -21,7 +20,8 @@ from ...settings.release import (
     check_trial,
     layers,
 )
-from ...settings.values import DEFAULT_ENV, Difference, differences, merged
+from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
+from ...results import KeyValue
 from ..drivers.streams import AsyncStreams
 from ..kv import AsyncKV
 from .settings import ReleaseReader

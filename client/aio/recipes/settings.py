@@ -11,7 +11,9 @@ from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, Typ
 
 from ....lazy_dataclasses import dataclass
 from ...arguments import patience
+from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike
+from ...error_handler.retry_modes import is_temporary
 from ...errors import (
     Compacted,
     EtcdError,
@@ -19,15 +21,9 @@ from ...errors import (
     SettingsError,
     WaitTimedOut,
 )
-from ...policies.retries import is_temporary
-from ...runtime import events
-from ...runtime.async_background import Background
-from ...runtime.async_waiting import call, call_back, run_blocking, shielded, undone_by
-from ...runtime.clock import monotonic
-from ...runtime.reentrancy import at_ease
-from ...settings.local_copy import LocalCopy, Releases
-from ...settings.release import Layer, Pointer, Release, to_json, unpublished
-from ...settings.values import (
+from ...recipes.configuration.cache_file import LocalCopy, Releases
+from ...recipes.configuration.release import Layer, Pointer, Release, to_json, unpublished
+from ...recipes.configuration.values import (
     Section,
     find,
     merged,
@@ -36,7 +32,11 @@ from ...settings.values import (
     resolved,
     same_names,
 )
-from ...streams.key_watch import KeyWatch
+from ...runtime import events
+from ...runtime.async_background import Background
+from ...runtime.async_waiting import call, call_back, run_blocking, shielded, undone_by
+from ...runtime.clock import monotonic
+from ...runtime.reentrancy import at_ease
 from ...streams.watch import watch_after
 from ..drivers.streams import AsyncStreams
 from ..kv import AsyncKV

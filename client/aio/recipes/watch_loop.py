@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Final, Protocol, TypeVar
 
+from ...error_handler.backoff import Pauses
 from ...errors import ClientClosed, EtcdError
-from ...policies.backoff import Pauses
 from ...runtime.async_background import Background, Work
 from ...runtime.async_waiting import Condition, sleep
 from ...runtime.clock import monotonic

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from tooz import ToozError
 from tooz.coordination import OperationTimedOut, ToozConnectionError
 
+from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError
-from ...policies.retries import is_temporary
 
 
 @contextmanager

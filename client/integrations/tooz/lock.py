@@ -13,9 +13,9 @@ from urllib.parse import quote
 from tooz import locking, utils
 
 from ...errors import ClaimLost, Compacted, LeaseNotFound, WaitTimedOut
-from ...lock_queue import SHARED, prefix_of
 from ...operations.compare import Compare, lease, version
 from ...operations.txn import get, put
+from ...recipes.lock_queue import SHARED, prefix_of
 from ...results import RangeResult
 from ...runtime.clock import monotonic
 from ...sync.client import Client

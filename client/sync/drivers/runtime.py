@@ -10,13 +10,13 @@ import weakref
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
+from ...channel.channel import Connections
+from ...channel.runtime import LinkChanged
+from ...channel.subchannel import Link
 from ...config import Config
-from ...connections.link import Link
-from ...connections.pool import Connections
-from ...connections.runtime import LinkChanged
 from ...endpoints import EndpointLike
 from ...errors import raise_as_misuse
-from ...operations.discovery import Discovery
+from ...operations.endpoint_discovery import Discovery
 from ...runtime import forks, reentrancy
 from ...runtime.clock import monotonic
 from ...runtime.flow import Ask, AwaitChange, Flow, LookUp, Send, Sleep, Step

@@ -8,7 +8,7 @@ from typing import Any, Final, Self, TypeAlias
 
 import grpc
 
-from ...registry.channel import (
+from ...recipes.discovery.channel import (
     RESOLVE_SECONDS,
     PresentChannels,
     ServiceMethod,
@@ -16,7 +16,7 @@ from ...registry.channel import (
     Targets,
     resolve,
 )
-from ...registry.instance import Instance
+from ...recipes.discovery.instance import Instance
 from ...runtime.background import Background
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], None]

@@ -8,10 +8,10 @@ from collections.abc import Generator
 from ....protos.etcdserverpb import SnapshotRequest
 from ....protos.rpcs import MAINTENANCE_SNAPSHOT
 from ...operations.snapshot import SnapshotReceiver
-from ...operations.snapshot_source import SnapshotAttempt, SnapshotSource
 from ...runtime.flow import CallFailed
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
+from ...streams.snapshot_source import SnapshotAttempt, SnapshotSource
 from .streams import SyncStreams
 
 

@@ -18,10 +18,12 @@ from weakref import WeakSet
 
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
-from ...assembly import assemble
-from ...calls.caller import Caller
 from ...config import Config
+from ...core.assembly import assemble
+from ...core.core import Streams
 from ...errors import ClientClosed, EtcdError, InvalidArgument, NotSent
+from ...interceptors.caller import Caller
+from ...operations.lease import revoke
 from ...runtime import forks, reentrancy, uwsgi
 from ...runtime.background import Background, Work, stop_all
 from ...runtime.callbacks import call_back
@@ -31,10 +33,8 @@ from ...runtime.threads import OwnThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Condition
 from ...streams.attempt import StreamAttempt
-from ...streams.lease import revoke
 from ...streams.pump import Pump
 from ...streams.release import RELEASE_SECONDS, Backlog
-from ...streams.shared_streams import Streams
 from ...streams.stream import Actions, CancelStream, Q, R, StreamMachine
 from .runtime import SyncRuntime
 

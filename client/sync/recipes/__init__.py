@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 from ...lazy import names_from
 
 if TYPE_CHECKING:
-    from ...mirroring.decoding import As as As
-    from ...mirroring.progress import MirrorProgress as MirrorProgress
     from ...operations.stm import Isolation as Isolation
-    from ...periods import Every as Every
-    from ...registry.layouts import Layout as Layout
+    from ...recipes.discovery.layouts import Layout as Layout
+    from ...recipes.mirroring.decoding import As as As
+    from ...recipes.mirroring.progress import MirrorProgress as MirrorProgress
+    from ...recipes.periods import Every as Every
     from ..election import Election as Election
     from ..lock import Leadership as Leadership
     from ..lock import Lock as Lock
@@ -38,11 +38,11 @@ else:
     __getattr__ = names_from(
         __name__,
         {
-            "Every": "...periods",
-            "As": "...mirroring.decoding",
-            "MirrorProgress": "...mirroring.progress",
+            "Every": "...recipes.periods",
+            "As": "...recipes.mirroring.decoding",
+            "MirrorProgress": "...recipes.mirroring.progress",
             "Isolation": "...operations.stm",
-            "Layout": "...registry.layouts",
+            "Layout": "...recipes.discovery.layouts",
             "Election": "..election",
             "Leadership": "..lock",
             "Lock": "..lock",

@@ -8,6 +8,8 @@ from functools import partial
 from random import Random
 from typing import Final
 
+from ...error_handler.backoff import Pauses
+from ...error_handler.retry_modes import is_temporary
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -20,11 +22,17 @@ from ...errors import (
     RequestTooLarge,
     WaitTimedOut,
 )
-from ...job_keys import JobKeys, Outlook, Taken, claimed, is_lost, is_overtaken, new_worker_id
-from ...job_rules import WORKER_LOST, RetryRules
 from ...operations.txn import Txn, commit_until_known
-from ...policies.backoff import Pauses
-from ...policies.retries import is_temporary
+from ...recipes.job_keys import (
+    JobKeys,
+    Outlook,
+    Taken,
+    claimed,
+    is_lost,
+    is_overtaken,
+    new_worker_id,
+)
+from ...recipes.job_rules import WORKER_LOST, RetryRules
 from ...results import KeyValue, TxnResult
 from ...runtime import events
 from ...runtime.clock import monotonic

@@ -13,8 +13,8 @@ from weakref import WeakSet
 from ...arguments import patience
 from ...errors import EtcdError, InvalidArgument, WaitTimedOut
 from ...keys import text_of
-from ...mirroring.changes import Change, PendingChanges
-from ...mirroring.contents import Contents
+from ...recipes.mirroring.changes import Change, PendingChanges
+from ...recipes.mirroring.contents import Contents
 from ...results import KeyValue, RangeResult
 from ...runtime.background import Background
 from ...runtime.clock import monotonic

@@ -26,9 +26,19 @@ from ...errors import (
     WaitTimedOut,
 )
 from ...keys import prefix_end
-from ...mirroring.contents import shown
-from ...mirroring.copying import PAGE_KEYS, Page, Route, Write, in_parts, most_nested, nested
-from ...mirroring.progress import (
+from ...operations.compare import mod_revision
+from ...operations.txn import Txn, get, put
+from ...recipes.mirroring.contents import shown
+from ...recipes.mirroring.copying import (
+    PAGE_KEYS,
+    Page,
+    Route,
+    Write,
+    in_parts,
+    most_nested,
+    nested,
+)
+from ...recipes.mirroring.progress import (
     MIRRORS,
     OWN_KEYS,
     UNCOUNTED,
@@ -37,9 +47,7 @@ from ...mirroring.progress import (
     overlapping,
     progress_key,
 )
-from ...mirroring.takeover import Destination, Source, interference, obstacle
-from ...operations.compare import mod_revision
-from ...operations.txn import Txn, get, put
+from ...recipes.mirroring.takeover import Destination, Source, interference, obstacle
 from ...results import KeyValue, RangeResult
 from ..kv import KV
 

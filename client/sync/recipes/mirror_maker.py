@@ -22,8 +22,8 @@ from ...errors import (
     TimedOut,
     WaitTimedOut,
 )
-from ...mirroring.contents import shown
-from ...mirroring.copying import (
+from ...recipes.mirroring.contents import shown
+from ...recipes.mirroring.copying import (
     FIRST_PAGE_KEYS,
     Route,
     compare,
@@ -31,9 +31,9 @@ from ...mirroring.copying import (
     share,
     step,
 )
-from ...mirroring.lag import LagMeter, MirrorLag, Question
-from ...mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress
-from ...mirroring.takeover import is_same_history
+from ...recipes.mirroring.lag import LagMeter, MirrorLag, Question
+from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress
+from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep, undone_by

@@ -8,10 +8,10 @@ from functools import partial
 from random import Random
 from typing import Final, TypeVar
 
+from ...error_handler.backoff import Pauses
+from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError
-from ...periods import Task
-from ...policies.backoff import Pauses
-from ...policies.retries import is_temporary
+from ...recipes.periods import Task
 from ...runtime.waiting import call, run_until, sleep
 from ..drivers.streams import SyncStreams
 from ..election import Election

@@ -6,7 +6,7 @@ from __future__ import annotations
 from typing import Self
 
 from ...errors import InvalidArgument
-from ...mirroring.contents import MirroredKeys
+from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.waiting import shielded, undone_by
 from ..drivers.streams import SyncStreams
 from .live_view import LiveView

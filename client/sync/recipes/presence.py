@@ -10,9 +10,9 @@ from functools import partial
 from random import Random
 from typing import Final, TypeAlias
 
+from ...error_handler.retry_modes import is_temporary
 from ...errors import ClientClosed, EtcdError, LeaseNotFound, PermissionDenied
 from ...operations.txn import Txn, get, put
-from ...policies.retries import is_temporary
 from ...results import KeyValue, RangeResult
 from ...runtime import events
 from ...runtime.clock import monotonic

@@ -11,12 +11,12 @@ from types import TracebackType
 from typing import Any, Final, Self
 
 from ....lazy_dataclasses import dataclass
+from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members
-from ...policies.retries import is_temporary
-from ...registry.address import host_towards, is_for_others, own_host, split_address
-from ...registry.instance import Instance, check_instance
-from ...registry.layouts import Layout
+from ...recipes.discovery.address import host_towards, is_for_others, own_host, split_address
+from ...recipes.discovery.instance import Instance, check_instance
+from ...recipes.discovery.layouts import Layout
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import level_of_caller

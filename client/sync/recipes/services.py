@@ -9,12 +9,12 @@ from itertools import accumulate
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError, NoInstances
 from ...lazy import LazyModule
-from ...policies.retries import is_temporary
-from ...registry.instance import Instance
-from ...registry.live_instances import LiveInstances
-from ...registry.local_copy import InstancesCopy, UnusableCopy
+from ...recipes.discovery.cache_file import InstancesCopy, UnusableCopy
+from ...recipes.discovery.instance import Instance
+from ...recipes.discovery.live_instances import LiveInstances
 from ...results import RangeResult
 from ...runtime import events
 from ...runtime.background import Background

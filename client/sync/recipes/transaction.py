@@ -8,10 +8,10 @@ from random import Random, SystemRandom
 from typing import TypeVar
 
 from ...arguments import INT64_MIN, whole_number
+from ...error_handler.retry_modes import Retry
 from ...errors import Compacted, InvalidArgument, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.stm import Attempt, Isolation, check_isolation, pause_seconds
-from ...policies.retries import Retry
 from ...runtime.waiting import call, sleep
 from ..kv import KV
 

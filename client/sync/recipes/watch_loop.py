@@ -8,8 +8,8 @@ from collections.abc import Callable
 from random import Random
 from typing import Final, Protocol, TypeVar
 
+from ...error_handler.backoff import Pauses
 from ...errors import ClientClosed, EtcdError
-from ...policies.backoff import Pauses
 from ...runtime.background import Background, Work
 from ...runtime.clock import monotonic
 from ...runtime.waiting import Condition, sleep

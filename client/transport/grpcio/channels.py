@@ -18,10 +18,10 @@ import grpc
 from ....lazy_dataclasses import dataclass
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
+from ...channel.endpoint_view import LinkState
 from ...config import ChannelArgument, Config
-from ...endpoint_view import LinkState
+from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls
-from ...proxy import parse_proxy
 from ...runtime.flow import CallFailed
 from ..certificates import read_certificates
 

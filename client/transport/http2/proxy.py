@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import Final
 
-from ...proxy import Proxy
+from ...config_sources.proxy import Proxy
 
 _MOST_BYTES: Final = 16 * 1024
 _END: Final = b"\r\n\r\n"

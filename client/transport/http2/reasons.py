@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from typing import Any, Final
 
-from ..cause import cause
+from ...channel.failure_reason import cause
 from .setup import ConnectionSetup
 
 NO_SETTINGS: Final = "it accepted, but sent no HTTP/2 settings"

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final
 from ....lazy_dataclasses import dataclass
 from ....protos.rpc import Rpc
 from ...config import Config
+from ...config_sources.proxy import Proxy, parse_proxy
 from ...endpoints import Endpoint
-from ...proxy import Proxy, parse_proxy
 from .request_heads import RequestHeads
 
 if TYPE_CHECKING:

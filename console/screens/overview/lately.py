@@ -9,8 +9,8 @@ from math import inf
 from typing import Final, TypeVar
 
 from ....client.errors import SettingsError
-from ....client.registry.layouts import OwnLayout
-from ....client.settings.release import Pointer
+from ....client.recipes.configuration.release import Pointer
+from ....client.recipes.discovery.layouts import OwnLayout
 from ....lazy_dataclasses import dataclass
 from ...key_range import ALL_KEYS, KeyRange
 from ...look import Look

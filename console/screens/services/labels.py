@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from ....client.registry.catalog import VERSION, Registration
+from ....client.recipes.discovery.catalog import VERSION, Registration
 from ....lazy_dataclasses import dataclass
 
 MOST_COLUMNS: Final = 3

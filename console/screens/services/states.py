@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 from typing import Final, Literal, TypeAlias
 
-from ....client.registry.live_instances import is_protected
+from ....client.recipes.discovery.live_instances import is_protected
 from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, at, say
 from ...sources.lives import End, KnownInstance, Life

@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from ....client.errors import SettingsError
-from ....client.settings.release import Layer, Pointer, Trial
-from ....client.settings.values import DEFAULT_ENV
+from ....client.recipes.configuration.release import Layer, Pointer, Trial
+from ....client.recipes.configuration.values import DEFAULT_ENV
 from ....lazy_dataclasses import dataclass
 from ...key_range import KeyRange
 from ...look import Look

@@ -8,7 +8,7 @@ from typing import Any
 
 from ....client.aio.recipes.releases import AsyncReleases
 from ....client.errors import InvalidArgument, SettingsError
-from ....client.settings.release import Layer, Trial
+from ....client.recipes.configuration.release import Layer, Trial
 from ...fields import Fields
 from ...screen import CannotDo, Done, Writer
 from ...sentences import Sentence, say

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from ....client.errors import SettingsError
-from ....client.mirroring.decoding import adapter
-from ....client.settings.model import StoredModel
-from ....client.settings.values import below, is_reference
+from ....client.recipes.configuration.model import StoredModel
+from ....client.recipes.configuration.values import below, is_reference
+from ....client.recipes.mirroring.decoding import adapter
 from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from .typed import ABSENT, kind_of, leaves, names_in

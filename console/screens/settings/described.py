@@ -12,8 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import field
 from typing import Any, Final, TypeAlias
 
-from ....client.mirroring.decoding import adapter
-from ....client.settings.values import Section, below
+from ....client.recipes.configuration.values import Section, below
+from ....client.recipes.mirroring.decoding import adapter
 from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from .typed import Kind, Typed, names_in

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from itertools import groupby
 from typing import Final
 
-from ....client.settings.release import Layer, Pointer, SettingsUser, Trial
+from ....client.recipes.configuration.release import Layer, Pointer, SettingsUser, Trial
 from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from ...sources.applications import InForce

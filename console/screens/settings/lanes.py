@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import Final
 
 from ....client.errors import SettingsError
-from ....client.settings.release import Layer, Pointer, SettingsUser
+from ....client.recipes.configuration.release import Layer, Pointer, SettingsUser
 from ...sentences import Sentence, say
 from ...sources.releases import Listed
 from ...sources.versions import Versions

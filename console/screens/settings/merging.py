@@ -7,8 +7,8 @@ from contextlib import suppress
 from typing import Any
 
 from ....client.errors import InvalidArgument, SettingsError
-from ....client.settings.release import Layer, layers
-from ....client.settings.values import DEFAULT_ENV, merged
+from ....client.recipes.configuration.release import Layer, layers
+from ....client.recipes.configuration.values import DEFAULT_ENV, merged
 from ...look import Look
 from ...sources.applications import Applications, InForce, SettingsKeys
 from ...sources.releases import Releases

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from ....client.errors import SettingsError
-from ....client.settings.values import differences
+from ....client.recipes.configuration.values import differences
 from ....lazy_dataclasses import dataclass
 from ...look import Look
 from .described import NOTHING, Described, Description, description_of

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, TypeAlias, cast, get_args
 
-from ....client.settings.values import differences
+from ....client.recipes.configuration.values import differences
 from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 

@@ -11,7 +11,7 @@ import grpc
 import pytest
 
 from etcd_pinwheel.cli.program import run
-from etcd_pinwheel.client.policies.diagnosis import ASK_DOCTOR, MAY_HAVE_HAPPENED
+from etcd_pinwheel.client.error_handler.classification import ASK_DOCTOR, MAY_HAVE_HAPPENED
 
 
 class Silent(grpc.GenericRpcHandler):

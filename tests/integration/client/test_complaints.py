@@ -28,7 +28,7 @@ from etcd_pinwheel import (
     Tls,
     prefix_end,
 )
-from etcd_pinwheel.client.policies.backoff import Backoff
+from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.failing import wait_for_reason
 

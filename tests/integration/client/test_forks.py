@@ -165,7 +165,7 @@ def test_a_child_notices_a_fork_that_python_was_not_told_of(
 DISCOVERED = """
     import os, sys
     from etcd_pinwheel import Client
-    from etcd_pinwheel.client.srv import SrvRecord
+    from etcd_pinwheel.client.config_sources.srv import SrvRecord
 
     host, _, port = sys.argv[1].rpartition(":")
     def resolve(name):

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from playwright.sync_api import expect
 
-from etcd_pinwheel.client.registry.instance import Instance
-from etcd_pinwheel.client.registry.layouts import OwnLayout
+from etcd_pinwheel.client.recipes.discovery.instance import Instance
+from etcd_pinwheel.client.recipes.discovery.layouts import OwnLayout
 
 pytestmark = pytest.mark.process
 

@@ -16,10 +16,10 @@ import pytest
 import etcd_pinwheel
 from etcd_pinwheel import Config
 from etcd_pinwheel.balancers import HealthAwareOptions
-from etcd_pinwheel.client.policies.diagnosis import Cause
-from etcd_pinwheel.client.policies.error_handler import ROUND_ROBIN_TABLE, Verdict
-from etcd_pinwheel.client.policies.health_aware import HEALTH_AWARE_TABLE
-from etcd_pinwheel.client.policies.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
+from etcd_pinwheel.client.error_handler.classification import Cause
+from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE, Verdict
+from etcd_pinwheel.client.error_handler.health_aware import HEALTH_AWARE_TABLE
+from etcd_pinwheel.client.error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
 from etcd_pinwheel.server_stub.config.flag import Support
 from etcd_pinwheel.server_stub.config.flags import FLAGS
 from etcd_pinwheel.server_stub.local import LocalMember

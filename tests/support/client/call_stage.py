@@ -8,12 +8,12 @@ from random import Random
 from typing import Any
 
 from etcd_pinwheel.balancers.round_robin import RoundRobin
-from etcd_pinwheel.client.calls.caller import Caller
-from etcd_pinwheel.client.connections.pool import Connections, Link
-from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Connections, Link
+from etcd_pinwheel.client.channel.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.policies.backoff import Backoff, QuorumBackoff
-from etcd_pinwheel.client.policies.error_handler import ROUND_ROBIN_TABLE
+from etcd_pinwheel.client.error_handler.backoff import Backoff, QuorumBackoff
+from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE
+from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (

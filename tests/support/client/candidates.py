@@ -10,8 +10,8 @@ from typing import Any
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.lock import AsyncLeadership
 from etcd_pinwheel.client.errors import ConnectionLost, EtcdError
-from etcd_pinwheel.client.lock_queue import LockQueue
-from etcd_pinwheel.client.streams import lease as flows
+from etcd_pinwheel.client.operations import lease as flows
+from etcd_pinwheel.client.recipes.lock_queue import LockQueue
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantRequest, LeaseKeepAliveResponse
 

@@ -9,9 +9,9 @@ from typing import Any
 
 from google.protobuf.message import Message
 
+from etcd_pinwheel.client.error_handler.classification import Trouble
+from etcd_pinwheel.client.error_handler.decision import Kind
 from etcd_pinwheel.client.errors import LeaseNotFound
-from etcd_pinwheel.client.policies.diagnosis import Trouble
-from etcd_pinwheel.client.policies.error_handler import Kind
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (

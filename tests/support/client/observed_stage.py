@@ -6,10 +6,10 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from etcd_pinwheel.client.calls.observed_call import ObservedCall
-from etcd_pinwheel.client.connections.credentials import Credentials
-from etcd_pinwheel.client.policies.backoff import Backoff, QuorumBackoff
-from etcd_pinwheel.client.policies.error_handler import ROUND_ROBIN_TABLE
+from etcd_pinwheel.client.channel.credentials import Credentials
+from etcd_pinwheel.client.error_handler.backoff import Backoff, QuorumBackoff
+from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE
+from etcd_pinwheel.client.interceptors.telemetry import ObservedCall
 from etcd_pinwheel.client.runtime.flow import Send
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.client.telemetry.record import CallRecord, code_of

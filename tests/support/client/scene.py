@@ -8,11 +8,11 @@ from random import Random
 from typing import Any
 
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.calls.caller import Caller
-from etcd_pinwheel.client.connections.pool import Connections, Link
-from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Connections, Link
+from etcd_pinwheel.client.channel.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.policies.backoff import Backoff
+from etcd_pinwheel.client.error_handler.backoff import Backoff
+from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"

@@ -10,8 +10,8 @@ import pytest
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from etcd_pinwheel.balancers.api import Action, Event, Failure, Need, Standing
-from etcd_pinwheel.client.connections.pool import Link
-from etcd_pinwheel.client.connections.probe import HEALTH_CHECK
+from etcd_pinwheel.client.channel.channel import Link
+from etcd_pinwheel.client.channel.probe import HEALTH_CHECK
 from etcd_pinwheel.client.runtime.flow import Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse, StatusResponse
 from etcd_pinwheel.protos.rpcs import KV_RANGE, MAINTENANCE_STATUS

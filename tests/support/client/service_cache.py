@@ -8,7 +8,7 @@ from typing import Any
 from etcd_pinwheel import (
     Instance,
 )
-from etcd_pinwheel.client.registry.local_copy import InstancesCopy
+from etcd_pinwheel.client.recipes.discovery.cache_file import InstancesCopy
 
 PREFIX = "services/web/"
 A, B, C = (Instance(name, f"{name}:80") for name in "abc")

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from etcd_pinwheel import Client, EtcdError
-from etcd_pinwheel.client.endpoint_view import EndpointView, LinkState
-from etcd_pinwheel.client.policies.retries import is_temporary
+from etcd_pinwheel.client.channel.endpoint_view import EndpointView, LinkState
+from etcd_pinwheel.client.error_handler.retry_modes import is_temporary
 from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
 from tests.support.real_etcds import ETCD
 

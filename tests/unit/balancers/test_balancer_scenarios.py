@@ -12,8 +12,8 @@ import pytest
 
 from etcd_pinwheel.balancers.api import FailedOver, Failure, Health, Need
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.policies.diagnosis import Cause
-from etcd_pinwheel.client.policies.error_handler import Kind, Verdict
+from etcd_pinwheel.client.error_handler.classification import Cause
+from etcd_pinwheel.client.error_handler.decision import Kind, Verdict
 from tests.support.balancers.driver import Driver, settled
 
 POLICIES = list(BUILT_IN)

@@ -20,9 +20,9 @@ from etcd_pinwheel.client.sync import recipes
 NOT_AT_THE_START = (
     *("asyncio", "difflib", "grpc", "hashlib", "ssl", "structlog", "tempfile", "tomllib"),
     "etcd_pinwheel.client.doctor",
-    "etcd_pinwheel.client.mirroring",
-    "etcd_pinwheel.client.registry",
-    "etcd_pinwheel.client.settings.release",
+    "etcd_pinwheel.client.recipes.mirroring",
+    "etcd_pinwheel.client.recipes.discovery",
+    "etcd_pinwheel.client.recipes.configuration.release",
     "etcd_pinwheel.client.sync.election",
     "etcd_pinwheel.client.sync.lock",
     "etcd_pinwheel.client.sync.recipes.settings",

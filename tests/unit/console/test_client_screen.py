@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcd_pinwheel.balancers import Standing
-from etcd_pinwheel.client.endpoint_view import EndpointView, LinkState
+from etcd_pinwheel.client.channel.endpoint_view import EndpointView, LinkState
 from etcd_pinwheel.console.screens.client import because, headline
 from etcd_pinwheel.console.sources.endpoints import state_of
 

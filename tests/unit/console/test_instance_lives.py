@@ -5,8 +5,8 @@ import json
 import pytest
 
 from etcd_pinwheel import KeyValue
-from etcd_pinwheel.client.registry.instance import Instance
-from etcd_pinwheel.client.registry.layouts import KratosLayout, OwnLayout
+from etcd_pinwheel.client.recipes.discovery.instance import Instance
+from etcd_pinwheel.client.recipes.discovery.layouts import KratosLayout, OwnLayout
 from etcd_pinwheel.client.streams.watch import EventType, WatchEvent
 from etcd_pinwheel.console.screens.services.labels import columns
 from etcd_pinwheel.console.screens.services.lanes import timeline

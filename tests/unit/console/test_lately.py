@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from etcd_pinwheel.client.registry.instance import Instance
-from etcd_pinwheel.client.registry.layouts import OwnLayout
-from etcd_pinwheel.client.settings.release import Pointer, Trial
+from etcd_pinwheel.client.recipes.configuration.release import Pointer, Trial
+from etcd_pinwheel.client.recipes.discovery.instance import Instance
+from etcd_pinwheel.client.recipes.discovery.layouts import OwnLayout
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.screens.overview.lately import (
     deleted_folders,

@@ -3,7 +3,7 @@
 import pytest
 
 from etcd_pinwheel import KeyValue
-from etcd_pinwheel.client.lock_queue import LockQueue
+from etcd_pinwheel.client.recipes.lock_queue import LockQueue
 from etcd_pinwheel.console.screens.locks import title
 from etcd_pinwheel.console.screens.locks.lanes import timeline
 from etcd_pinwheel.console.sources.claims import KEPT_CLAIMS, KEPT_OF_LOCK, FormerClaims

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
+from etcd_pinwheel.client.recipes.configuration.release import Layer, Pointer, SettingsUser, Trial
 from etcd_pinwheel.client.results import KeyValue
-from etcd_pinwheel.client.settings.release import Layer, Pointer, SettingsUser, Trial
 from etcd_pinwheel.console.screens.settings.instances import (
     groups,
     inherits_of,

@@ -12,7 +12,7 @@ from etcd_pinwheel.cli.output.output import Output
 from etcd_pinwheel.cli.output.progress import Progress
 from etcd_pinwheel.cli.verbs.make_mirror import COUNT_SECONDS, follow
 from etcd_pinwheel.client.errors import MirrorConflict
-from etcd_pinwheel.client.mirroring.lag import MirrorLag
+from etcd_pinwheel.client.recipes.mirroring.lag import MirrorLag
 from etcd_pinwheel.server_stub.local import LocalMember
 
 

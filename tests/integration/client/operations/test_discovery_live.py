@@ -15,7 +15,7 @@ import dns.rrset
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client, DiscoveryFailed, NotSent, SrvRecord
-from etcd_pinwheel.client.srv import dns_resolver
+from etcd_pinwheel.client.config_sources.srv import dns_resolver
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.plugins.servers import BINARIES
 from tests.support.waiting import wait_until

@@ -21,7 +21,7 @@ from etcd_pinwheel import (
     NotSent,
     TimedOut,
 )
-from etcd_pinwheel.client.operations import snapshot_source
+from etcd_pinwheel.client.streams import snapshot_source
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.client.forged_snapshots import Connect, signed
 from tests.support.real_etcds import ETCDUTL, since

@@ -15,10 +15,10 @@ import grpc
 import pytest
 
 from etcd_pinwheel import NotSent, Unauthenticated
-from etcd_pinwheel.client.aio.drivers.transports.grpcio import GrpcioStream
-from etcd_pinwheel.client.policies.backoff import Pauses
+from etcd_pinwheel.client.error_handler.backoff import Pauses
 from etcd_pinwheel.client.runtime.flow import CallFailed
 from etcd_pinwheel.client.streams import stream
+from etcd_pinwheel.client.transport.grpcio.async_driver import GrpcioStream
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import (

@@ -19,7 +19,7 @@ import pytest
 
 from etcd_pinwheel import CallError, Client, NotSent, OutcomeUnknown, Refused, TimedOut
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.policies.diagnosis import Cause, Trouble, diagnose, error_class
+from etcd_pinwheel.client.error_handler.classification import Cause, Trouble, diagnose, error_class
 from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT

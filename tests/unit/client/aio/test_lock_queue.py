@@ -23,7 +23,10 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.aio.claim_key import ClaimKey
 from etcd_pinwheel.client.aio.key_deletion import KeyDeletion
 from etcd_pinwheel.client.aio.lock import read_holder
-from etcd_pinwheel.client.lock_queue import (
+from etcd_pinwheel.client.error_handler.decision import Kind
+from etcd_pinwheel.client.error_handler.retry_modes import is_temporary
+from etcd_pinwheel.client.operations.txn import Txn
+from etcd_pinwheel.client.recipes.lock_queue import (
     Joined,
     Position,
     change,
@@ -32,9 +35,6 @@ from etcd_pinwheel.client.lock_queue import (
     leave,
     prefix_of,
 )
-from etcd_pinwheel.client.operations.txn import Txn
-from etcd_pinwheel.client.policies.error_handler import Kind
-from etcd_pinwheel.client.policies.retries import is_temporary
 from etcd_pinwheel.client.results import TxnResult
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.candidates import JOB, QUEUE, Candidate, settle

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.client.lock_queue import LockQueue
+from etcd_pinwheel.client.recipes.lock_queue import LockQueue
 from tests.support.client.candidates import Candidate, settle
 from tests.support.client.fake_store import Store
 

@@ -16,11 +16,12 @@ from etcd_pinwheel import (
     OutcomeUnknown,
     RequestTooLarge,
 )
-from etcd_pinwheel.client.calls.caller import Caller
-from etcd_pinwheel.client.lock_queue import LockQueue, change, leave
+from etcd_pinwheel.client.interceptors.caller import Caller
+from etcd_pinwheel.client.operations import lease
 from etcd_pinwheel.client.operations.txn import commit_until_known
+from etcd_pinwheel.client.recipes.lock_queue import LockQueue, change, leave
 from etcd_pinwheel.client.runtime.flow import CallFailed, Flow
-from etcd_pinwheel.client.streams import lease
+from etcd_pinwheel.client.streams.lease import open_until_known
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code, Refusal
 from tests.support.client.scene import A, B, C, Scene
@@ -43,7 +44,7 @@ WRITES: list[Callable[[Caller], Flow[Any]]] = [
     entering,
     lambda call: commit_until_known(call, change(OWN, 1, b"two")),
     lambda call: commit_until_known(call, leave(OWN.key, 1, OWN.create_revision)),
-    lambda call: lease.open_until_known(call, 10)(),
+    lambda call: open_until_known(call, 10)(),
     revoking,
 ]
 KINDS = ["enter", "rename", "leave", "grant", "revoke"]

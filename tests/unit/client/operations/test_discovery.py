@@ -20,14 +20,14 @@ from etcd_pinwheel import (
     Member,
     SrvRecord,
 )
-from etcd_pinwheel.client.assembly import assemble
-from etcd_pinwheel.client.connections.endpoint_set import EndpointSet
-from etcd_pinwheel.client.connections.pool import Connections
-from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Connections
+from etcd_pinwheel.client.channel.endpoint_set import EndpointSet
+from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.config_sources.srv import endpoints_of, srv_names
+from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Tls
-from etcd_pinwheel.client.operations.discovery import Discovery, choose_endpoints
+from etcd_pinwheel.client.operations.endpoint_discovery import Discovery, choose_endpoints
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, LookUp, Send
-from etcd_pinwheel.client.srv import endpoints_of, srv_names
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import StatusResponse
 from etcd_pinwheel.protos.rpcs import MAINTENANCE_STATUS

@@ -20,8 +20,8 @@ from etcd_pinwheel import (
     version,
 )
 from etcd_pinwheel.balancers.api import Need
+from etcd_pinwheel.client.error_handler.decision import Kind
 from etcd_pinwheel.client.operations import txn as txn_module
-from etcd_pinwheel.client.policies.error_handler import Kind
 from etcd_pinwheel.protos import etcdserverpb as pb
 
 

@@ -11,9 +11,9 @@ import pytest
 
 from etcd_pinwheel.balancers.api import Failure, Health, Need
 from etcd_pinwheel.balancers.health_aware import HealthAware
-from etcd_pinwheel.client.connections.link import Link
-from etcd_pinwheel.client.connections.pool import Connections
-from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Connections
+from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.subchannel import Link
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, Flow
 from etcd_pinwheel.client.streams.attempt import StreamAttempt

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from etcd_pinwheel.client.core.core import Streams
 from etcd_pinwheel.client.errors import (
     CallError,
     ConnectionLost,
@@ -19,7 +20,6 @@ from etcd_pinwheel.client.errors import (
 )
 from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM
 from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal
-from etcd_pinwheel.client.streams.shared_streams import Streams
 from etcd_pinwheel.client.streams.stream import StreamMachine
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
 from etcd_pinwheel.client.streams.watcher import Watcher

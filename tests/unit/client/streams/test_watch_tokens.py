@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.client.connections.credentials import PATIENCE_SECONDS
+from etcd_pinwheel.client.channel.credentials import PATIENCE_SECONDS
 from etcd_pinwheel.client.errors import (
     ClientClosed,
     EtcdError,

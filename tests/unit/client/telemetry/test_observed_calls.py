@@ -8,10 +8,10 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from etcd_pinwheel import Client, ClientClosed, NotSent, TimedOut
-from etcd_pinwheel.client.calls.caller import Caller
-from etcd_pinwheel.client.calls.observed_call import ObservedCall
-from etcd_pinwheel.client.connections.credentials import Credentials
-from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.credentials import Credentials
+from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.interceptors.caller import Caller
+from etcd_pinwheel.client.interceptors.telemetry import ObservedCall
 from etcd_pinwheel.client.runtime.flow import CallFailed, Send
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.client.telemetry.record import Attempt, CallRecord, Pause, code_of

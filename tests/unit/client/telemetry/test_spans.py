@@ -18,7 +18,7 @@ from opentelemetry.semconv.schemas import Schemas
 from opentelemetry.trace import SpanKind, StatusCode
 
 from etcd_pinwheel import TimedOut
-from etcd_pinwheel.client.connections.credentials import Credentials
+from etcd_pinwheel.client.channel.credentials import Credentials
 from etcd_pinwheel.client.runtime.flow import Send
 from etcd_pinwheel.client.telemetry import spans
 from etcd_pinwheel.client.telemetry.observer import Observer

@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 from etcd_pinwheel import Config
-from etcd_pinwheel.client.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.endpoint_view import LinkState
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from etcd_pinwheel.client.transport.grpcio.channels import (
     ConnectivityTracker,

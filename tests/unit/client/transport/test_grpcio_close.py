@@ -5,8 +5,8 @@ from contextlib import asynccontextmanager
 
 import grpc.aio
 
-from etcd_pinwheel.client.aio.drivers.transports import grpcio
-from etcd_pinwheel.client.aio.drivers.transports.grpcio import GrpcioConnection, GrpcioTransport
+from etcd_pinwheel.client.transport.grpcio import async_driver
+from etcd_pinwheel.client.transport.grpcio.async_driver import GrpcioConnection, GrpcioTransport
 from etcd_pinwheel.protos.etcdserverpb import WatchCreateRequest, WatchRequest
 from etcd_pinwheel.protos.rpcs import WATCH_WATCH
 from etcd_pinwheel.server_stub.local import LocalCluster
@@ -35,7 +35,7 @@ async def test_waits_for_a_canceled_stream():
 
 
 async def test_does_not_wait_for_the_open_stream_of_another_channel(monkeypatch):
-    monkeypatch.setattr(grpcio, "STATUS_SECONDS", None)
+    monkeypatch.setattr(async_driver, "STATUS_SECONDS", None)
     async with open_stream() as stream, asyncio.timeout(20):
         tasks = asyncio.all_tasks()
         await close_transport()

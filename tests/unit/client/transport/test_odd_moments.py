@@ -11,14 +11,14 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import AsyncClient, NotSent
-from etcd_pinwheel.client.aio.drivers.transports import connecting
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.sync.drivers.transports.http2 import Http2Stream, _Stream
+from etcd_pinwheel.client.transport.http2 import async_dialer
 from etcd_pinwheel.client.transport.http2.calls import UnaryCall
 from etcd_pinwheel.client.transport.http2.response_head import parse
 from etcd_pinwheel.client.transport.http2.session import Session
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
+from etcd_pinwheel.client.transport.http2.thread_driver import Http2Stream, _Stream
 from etcd_pinwheel.http2 import frames
 from etcd_pinwheel.http2.client import ClientSide
 from etcd_pinwheel.http2.delivery import Delivery
@@ -75,7 +75,7 @@ async def test_a_connection_that_is_lost_at_once_is_made_again(
     def twice(host: str, port: int) -> list[Any]:
         return [(socket.AF_INET, (host, port))] * 2
 
-    monkeypatch.setattr(connecting, "numeric_addresses", twice)
+    monkeypatch.setattr(async_dialer, "numeric_addresses", twice)
     server = await asyncio.start_server(settings_and_end, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
     async with (
@@ -109,11 +109,11 @@ async def test_a_connection_is_closed_if_connecting_is_cancelled_at_its_end(
     async def both(_: Any) -> list[str]:
         return ["first", "second"]
 
-    monkeypatch.setattr(connecting, "NEXT_SECONDS", 0.0)
-    monkeypatch.setattr(connecting, "_addresses", both)
-    monkeypatch.setattr(connecting, "_connect_to", connect_to)
+    monkeypatch.setattr(async_dialer, "NEXT_SECONDS", 0.0)
+    monkeypatch.setattr(async_dialer, "_addresses", both)
+    monkeypatch.setattr(async_dialer, "_connect_to", connect_to)
     setup = connection_setup(Config(), Endpoint("etcd:2379"))
-    connected = asyncio.create_task(connecting.connect(setup))
+    connected = asyncio.create_task(async_dialer.connect(setup))
     await gives_up.wait()
     connected.cancel()
     with pytest.raises(asyncio.CancelledError):

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, InvalidArgument, WaitTimedOut
-from etcd_pinwheel.client.job_rules import MOST_SCHEDULED_BYTES, WORKER_LOST
+from etcd_pinwheel.client.recipes.job_rules import MOST_SCHEDULED_BYTES, WORKER_LOST
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 pytestmark = pytest.mark.process

@@ -22,7 +22,7 @@ from etcd_pinwheel import (
     put,
 )
 from etcd_pinwheel.client.aio.recipes import mirror_maker as aio_maker
-from etcd_pinwheel.client.mirroring.copying import Route
+from etcd_pinwheel.client.recipes.mirroring.copying import Route
 from etcd_pinwheel.client.sync.recipes import mirror_maker as sync_maker
 from etcd_pinwheel.client.sync.recipes.mirror_copy import MirrorCopy
 from etcd_pinwheel.protos.errors import Code

@@ -26,7 +26,7 @@ from etcd_pinwheel import (
     TraefikLayout,
 )
 from etcd_pinwheel.client.aio.recipes import registration as aio_registration
-from etcd_pinwheel.client.registry.layouts import Layout, OwnLayout
+from etcd_pinwheel.client.recipes.discovery.layouts import Layout, OwnLayout
 from etcd_pinwheel.client.sync.recipes import registration as sync_registration
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.plugins.servers import BINARIES, QUICK

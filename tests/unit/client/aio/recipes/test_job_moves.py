@@ -18,8 +18,8 @@ from etcd_pinwheel.client.aio import watch
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.recipes import job_claim, job_queue
 from etcd_pinwheel.client.errors import LeaseNotFound, RequestTooLarge, WaitTimedOut
-from etcd_pinwheel.client.job_keys import MOST_BYTES_MOVED, JobKeys
-from etcd_pinwheel.client.job_rules import GIVEN_BACK, WORKER_LOST
+from etcd_pinwheel.client.recipes.job_keys import MOST_BYTES_MOVED, JobKeys
+from etcd_pinwheel.client.recipes.job_rules import GIVEN_BACK, WORKER_LOST
 from etcd_pinwheel.client.streams.lease import open_until_known
 from etcd_pinwheel.protos.errors import Code, Refused
 from etcd_pinwheel.protos.etcdserverpb import (

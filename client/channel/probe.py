@@ -1,0 +1,151 @@
+"""Asks a member for its health."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from typing import Any, Final
+
+from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
+
+from ...balancers.api import Health
+from ...protos import errors as table
+from ...protos.errors import Code
+from ...protos.etcdserverpb import RangeRequest, StatusRequest, StatusResponse
+from ...protos.rpc import Rpc
+from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
+from ..error_handler.classification import GOS_DEADLINE
+from ..runtime.flow import REQUIRE_LEADER, CallFailed, Flow, Metadata, Send
+from .subchannel import Link
+
+HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(
+    "/grpc.health.v1.Health/Check", HealthCheckRequest, HealthCheckResponse
+)
+
+_UNREACHED: Final = frozenset({Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED})
+"""Codes that mean no answer, or not that of a healthy member."""
+
+_NOTHING_MUCH: Final = RangeRequest(key=b"\0", count_only=True)
+"""A read of a key that does not exist."""
+
+
+def examine(
+    link: Link,
+    timeout_seconds: float,
+    *,
+    linearizable: bool = False,
+    brief: bool = False,
+    token: Metadata = (),
+) -> Flow[Health]:
+    """Ask a member whether it is serving, then for its status, then perhaps for a read.
+
+    Each request has ``timeout_seconds``; the first one without an answer ends the probe. A
+    partitioned member says for a while that it is serving and has a leader; only a linearizable
+    read shows that it is cut off. Servers without the health service, and learners, which refuse
+    it, are judged by the other answers. ``brief``: send only the linearizable read. ``token``: the
+    metadata of Status and the read; a refusal of the token, or of the user, is an answer, too.
+    """
+    if brief:
+        return (yield from _by_a_read(link, timeout_seconds, token))
+    try:
+        serving = yield from _is_serving(link, timeout_seconds)
+        status = yield from _status(link, timeout_seconds, token)
+    except CallFailed as failed:
+        return Health(serving=False, reason=failed.text, answered=False)
+    not_serving = "" if serving else "says that it is not serving"
+    if status is None:
+        if not_serving:
+            return Health(serving=False, reason=not_serving)
+        found = yield from _by_a_read(link, timeout_seconds, token)
+        return replace(found, serving=True, answered=True)
+    has_leader = status.leader != 0
+    reason = not_serving or "; ".join(status.errors)
+    if linearizable and serving and has_leader and not status.isLearner:
+        trouble = yield from _reading_linearizably(link, timeout_seconds, token)
+        if trouble:
+            has_leader, reason = False, f"no linearizable read: {trouble}"
+    return Health(
+        serving=serving,
+        has_leader=has_leader,
+        learner=status.isLearner,
+        corrupt=_says_that_it_is_corrupt(status),
+        raft_term=status.raftTerm,
+        applied_index=status.raftAppliedIndex,
+        reason=reason,
+        leads=has_leader and status.leader == status.header.member_id,
+    )
+
+
+def _status(link: Link, timeout_seconds: float, token: Metadata) -> Flow[StatusResponse | None]:
+    """Ask for the member's status; None: it refuses. Raises CallFailed without an answer.
+
+    With authentication on, etcd answers only known users (3.4.43, 3.5.29, 3.6.10 and
+    3.7.0 on), and some releases only to root.
+    """
+    try:
+        reply: StatusResponse = yield Send(
+            link, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds, token or None
+        )
+    except CallFailed as failed:
+        if code_meant(failed) in _UNREACHED:
+            raise
+        return None
+    return reply
+
+
+_CORRUPT_MEMBER: Final = re.compile(r"\bmemberID:(\d+)\s+alarm:CORRUPT\b")
+
+
+def _says_that_it_is_corrupt(status: StatusResponse) -> bool:
+    """Whether the alarm is about this member: every member reports the alarms of all."""
+    own = str(status.header.member_id)
+    return any(own in _CORRUPT_MEMBER.findall(error) for error in status.errors)
+
+
+def _is_serving(link: Link, timeout_seconds: float) -> Flow[bool]:
+    """Ask grpc.health.v1. Raises CallFailed without an answer."""
+    try:
+        reply: Any = yield Send(link, HEALTH_CHECK, HealthCheckRequest(), timeout_seconds, None)
+    except CallFailed as failed:
+        if failed.code in _UNREACHED and failed.text != table.NOT_SUPPORTED_FOR_LEARNER.text:
+            raise
+        return True
+    return bool(reply.status != HealthCheckResponse.NOT_SERVING)
+
+
+def _reading_linearizably(link: Link, timeout_seconds: float, token: Metadata) -> Flow[str]:
+    """Send a linearizable read; return what went wrong, or an empty text.
+
+    A refusal is an answer, too: a missing permission is reported after the quorum has answered.
+    """
+    try:
+        yield Send(link, KV_RANGE, _NOTHING_MUCH, timeout_seconds, token or None)
+    except CallFailed as failed:
+        return failed.text or failed.code.name if code_meant(failed) in _UNREACHED else ""
+    return ""
+
+
+def _by_a_read(link: Link, timeout_seconds: float, token: Metadata) -> Flow[Health]:
+    """Judge a member by one linearizable read; without a leader it refuses that at once."""
+    try:
+        yield Send(link, KV_RANGE, _NOTHING_MUCH, timeout_seconds, REQUIRE_LEADER + token)
+    except CallFailed as failed:
+        if failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text:
+            return Health(serving=True, learner=True)
+        if failed.text == table.CORRUPT.text:
+            return Health(serving=True, corrupt=True)
+        if failed.text == table.NO_LEADER.text:
+            return Health(serving=True, has_leader=False)
+        if code_meant(failed) in _UNREACHED:
+            answered = failed.text in table.BY_TEXT
+            reason = f"no linearizable read: {failed.text or failed.code.name}"
+            return Health(serving=answered, has_leader=False, reason=reason, answered=answered)
+    return Health(serving=True)
+
+
+def code_meant(failed: CallFailed) -> Code:
+    """Return the code that a failure means; etcd sends some errors with another code."""
+    if failed.text == GOS_DEADLINE:
+        return Code.DEADLINE_EXCEEDED
+    row = table.BY_TEXT.get(failed.text)
+    return failed.code if row is None else row.code

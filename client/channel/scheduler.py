@@ -1,0 +1,78 @@
+"""What connections have to do later, with one timer for all of it."""
+
+from __future__ import annotations
+
+import math
+import weakref
+from collections.abc import Callable, Iterable, Iterator
+from typing import TypeAlias
+
+from ...lazy_dataclasses import dataclass
+from .subchannel import Link
+
+
+@dataclass(frozen=True, slots=True)
+class Reconnect:
+    """Replace an endpoint's connection, which failed, was lost, or may be dead."""
+
+    endpoint: str
+
+
+@dataclass(frozen=True, slots=True)
+class SetAlarm:
+    """Set the timer to this time; it replaces the earlier one."""
+
+    time: float
+
+
+Task: TypeAlias = Reconnect | SetAlarm
+
+
+class Timetable:
+    """When to wake the balancer, and when to connect to which endpoint again."""
+
+    def __init__(self) -> None:
+        self.balancer_wakes_at = math.inf
+        self._alarm_at = math.inf
+        """When the timer fires; ``math.inf``: it is not set."""
+        self._woken_at = -math.inf
+        """The latest time that the timer fired for. It may be slightly ahead of the clock."""
+
+    def tasks(self, links: Iterable[Link], now: float) -> Iterator[Task]:
+        """Yield what is due, and the timer for the rest, unless it is set already."""
+        now = max(now, self._woken_at)
+        alarm_at = self.balancer_wakes_at
+        for link in links:
+            if not link.wanted:
+                continue
+            attempts = link.attempts
+            if attempts.late_at <= now:
+                attempts.fail(now)
+            if attempts.due is not None and attempts.due <= now:
+                yield Reconnect(link.url)
+            else:
+                due = attempts.late_at if attempts.due is None else attempts.due
+                alarm_at = min(alarm_at, due)
+        if alarm_at < math.inf and alarm_at != self._alarm_at:
+            self._alarm_at = alarm_at
+            yield SetAlarm(alarm_at)
+
+    def wake(self, moment: float) -> bool:
+        """Record that the timer for that time fired; return whether to wake the balancer."""
+        self._woken_at = max(self._woken_at, moment)
+        if self._alarm_at <= moment:
+            self._alarm_at = math.inf
+        if self.balancer_wakes_at > moment:
+            return False
+        self.balancer_wakes_at = math.inf
+        return True
+
+
+def waking(woken: weakref.WeakMethod[Callable[[float], None]], moment: float) -> Callable[[], None]:
+    """Make a timer's callback, which must not keep a dropped client alive."""
+
+    def wake() -> None:
+        if (living := woken()) is not None:
+            living(moment)
+
+    return wake

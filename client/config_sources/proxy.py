@@ -1,0 +1,40 @@
+"""An HTTP proxy as users write it."""
+
+from __future__ import annotations
+
+from dataclasses import field
+from urllib.parse import unquote, urlsplit
+
+from ...lazy_dataclasses import dataclass
+from ..arguments import is_text
+from ..errors import ConfigError
+
+
+@dataclass(frozen=True, slots=True)
+class Proxy:
+    """An HTTP proxy, with its user and password if it needs them."""
+
+    host: str
+    port: int
+    authorization: str = field(default="", repr=False)
+
+
+def parse_proxy(url: str) -> Proxy:
+    """Parse ``http://user:password@host:port``. Raises ConfigError, without the password."""
+    problem = "an HTTP proxy is needed, as http://host:port"
+    if not is_text(url):
+        raise ConfigError("proxy", problem)
+    try:
+        parts = urlsplit(url if "://" in url else f"http://{url}")
+        host, port = parts.hostname, parts.port
+    except ValueError:
+        raise ConfigError("proxy", problem) from None
+    if parts.scheme != "http" or not host or parts.path.strip("/"):
+        raise ConfigError("proxy", problem)
+    authorization = ""
+    if parts.username is not None:
+        import base64
+
+        user = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
+        authorization = base64.b64encode(user.encode()).decode()
+    return Proxy(host, 80 if port is None else port, authorization)

@@ -1,0 +1,69 @@
+"""A watch that calls back, and so needs no thread or task of its own."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ..streams.stream import Actions
+from ..streams.watch import WatchOptions
+from ..streams.watcher import RawBatch, WatcherState
+from .core import Streams
+
+
+class KeyWatch:
+    """Calls back when something may have changed, or when the watch has ended.
+
+    Progress counts as a change. The callbacks run on the thread or task of the stream, and must not
+    block.
+    """
+
+    def __init__(
+        self,
+        streams: Streams[Any],
+        options: WatchOptions,
+        on_change: Callable[[], None],
+        on_end: Callable[[Exception | None], None],
+    ) -> None:
+        self._streams = streams
+        self._machine, self._pump = streams.for_watches(require_leader=options.require_leader)
+        self._watcher = options.watcher()
+        self._on_change = on_change
+        self._on_end = on_end
+        self._is_over = False
+        self._pump.subscribe(self._watcher, self._notified)
+        self._pump.update(lambda now: self._machine.add(self._watcher, now))
+
+    def stop(self) -> None:
+        """End the watch; nothing is reported any more."""
+        if self._is_over:
+            return
+        self._is_over = True
+        if self._streams.is_forked:
+            return  # the thread that holds a lock may not exist in this process
+        self._pump.update(lambda now: self._machine.remove(self._watcher, now))
+        self._pump.unsubscribe(self._watcher)
+
+    def _notified(self) -> None:
+        has_news = False
+        while self._take() is not None:
+            has_news = True
+        if self._is_over:
+            return
+        if has_news:
+            self._on_change()
+        elif self._watcher.state is WatcherState.ENDED:
+            self._is_over = True
+            self._pump.unsubscribe(self._watcher)
+            self._on_end(self._watcher.error)
+
+    def _take(self) -> RawBatch | None:
+        batch: RawBatch | None = None
+
+        def take(now: float) -> Actions[Any]:
+            nonlocal batch
+            batch, actions = self._machine.take(self._watcher, now)
+            return actions
+
+        self._pump.update(take)
+        return batch

@@ -1,0 +1,6 @@
+"""The error handler: classifies a failed attempt, then decides to retry, fail over or raise."""
+
+from .classification import Cause
+from .decision import ROUND_ROBIN_TABLE, ErrorTable, Kind, Row, Verdict
+
+__all__ = ["ROUND_ROBIN_TABLE", "Cause", "ErrorTable", "Kind", "Row", "Verdict"]

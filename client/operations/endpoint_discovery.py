@@ -1,0 +1,239 @@
+"""Finds the client's endpoints: from the cluster's list of members, or from DNS.
+
+With the setting ``discovery_srv``, DNS is always asked; otherwise the cluster is. A failure is
+reported, and leaves the endpoints as they are.
+
+Members may advertise addresses that this client cannot reach, or that lead elsewhere: a container's
+address, or ``localhost``, where another cluster may run. So unless the client is connected to one
+of the found endpoints, it checks them on separate connections before it uses them.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Collection, Iterable, Sequence
+from random import Random
+from typing import Any, Final
+
+from ...protos.errors import Code
+from ...protos.etcdserverpb import StatusRequest, StatusResponse
+from ...protos.rpcs import MAINTENANCE_STATUS
+from ..channel.endpoint_set import EndpointSet
+from ..channel.endpoint_view import LinkState
+from ..channel.probe import code_meant
+from ..config import Config
+from ..config_sources.srv import (
+    SrvRecord,
+    SrvResolver,
+    dns_resolver,
+    endpoints_of,
+    records_of,
+    srv_names,
+)
+from ..endpoints import Endpoint
+from ..error_handler.backoff import Backoff
+from ..errors import ClientClosed, ConfigError, DiscoveryFailed, EtcdError
+from ..interceptors.caller import Caller
+from ..runtime import events
+from ..runtime.clock import monotonic
+from ..runtime.flow import AwaitChange, CallFailed, Flow, LookUp, Send
+from . import members
+from .members import Member
+
+FIRST_PAUSE_SECONDS: Final = 0.25
+"""The pause before DNS is asked again while no endpoint is known; it doubles each time."""
+
+_NEEDS_TOKEN: Final = frozenset(
+    {Code.UNAUTHENTICATED, Code.PERMISSION_DENIED, Code.INVALID_ARGUMENT}
+)
+"""How an etcd with authentication refuses a call without a valid token."""
+
+
+def choose_endpoints(
+    found: Iterable[Member], known: Sequence[Endpoint], *, has_tls: bool = False
+) -> tuple[Endpoint, ...]:
+    """Return one endpoint for each member.
+
+    Left out are learners, which serve few calls, and members that have not started yet, which have
+    no name. An address that is known already is preferred, with its TLS settings. A new one has to
+    be like the known ones, with TLS or without: discovery moves no client from TLS to plain text.
+
+    ``has_tls``: whether the client has TLS settings, which allow new endpoints only with TLS.
+    """
+    by_url = {endpoint.url: endpoint for endpoint in known}
+    in_use = {True} if has_tls else {endpoint.secure for endpoint in known} or {True, False}
+    chosen: dict[str, Endpoint] = {}
+    for member in found:
+        if member.learner or not member.name:
+            continue
+        offered = [each for each in map(_endpoint, member.client_urls) if each is not None]
+        places = [by_url[each.url] for each in offered if each.url in by_url]
+        places += [each for each in offered if each.secure in in_use]
+        if places:
+            chosen.setdefault(places[0].url, places[0])
+    return tuple(chosen.values())
+
+
+def _endpoint(url: str) -> Endpoint | None:
+    try:
+        return Endpoint(url)
+    except ConfigError:
+        return None
+
+
+class Discovery:
+    """Finds the endpoints of one client, once or periodically."""
+
+    def __init__(
+        self,
+        config: Config,
+        endpoint_set: EndpointSet[Any],
+        call: Caller,
+        random: Random,
+        clock: Callable[[], float] = monotonic,
+    ) -> None:
+        """Raises ConfigError when DNS is needed and no resolver is installed."""
+        self._config = config
+        self._endpoint_set = endpoint_set
+        self._call = call
+        self._random = random
+        self._backoff = Backoff(
+            random, first_seconds=FIRST_PAUSE_SECONDS, most_seconds=config.reconnect_backoff_max
+        )
+        self._clock = clock
+        self._resolver: SrvResolver | None = None
+        if config.discovery_srv is not None:
+            self._resolver = config.srv_resolver or dns_resolver(config.connect_timeout)
+
+    @property
+    def runs_in_background(self) -> bool:
+        """Whether the settings require :meth:`in_background`."""
+        return self._config.discovery_srv is not None or self._config.sync_interval is not None
+
+    def once(self, timeout: float | None = None) -> Flow[tuple[Endpoint, ...]]:
+        """Find the endpoints, use them from now on, and return them.
+
+        Raises DiscoveryFailed, or what listing the members raises; then nothing has changed.
+        """
+        deadline = self._call.deadline(timeout)
+        if self._config.discovery_srv is not None:
+            found = yield from self._ask_dns(self._config.discovery_srv)
+            if self._connected():
+                yield from self._check_reachable(found, None, deadline)
+            self._endpoint_set.change(found, "srv")
+        else:
+            listed = yield from members.list_(self._call, timeout=timeout)
+            found = choose_endpoints(
+                listed, self._endpoint_set.endpoints, has_tls=self._config.has_tls
+            )
+            if not found:
+                raise DiscoveryFailed("no voting member has an address that this client could use")
+            yield from self._check_reachable(found, {member.id for member in listed}, deadline)
+            self._endpoint_set.change(found, "sync")
+        return self._endpoint_set.endpoints
+
+    def _connected(self) -> set[str]:
+        """Return the URLs of the connected endpoints."""
+        views = self._call.connections.view().values()
+        return {view.url for view in views if view.state is LinkState.READY}
+
+    def _check_reachable(
+        self, found: Sequence[Endpoint], ids: Collection[int] | None, deadline: float
+    ) -> Flow[None]:
+        """Raise DiscoveryFailed unless one of the endpoints is connected, or leads to a member."""
+        if not self._connected().isdisjoint(each.url for each in found):
+            return
+        problems = []
+        for each in found:
+            problem = yield from self._find_problem(each, ids, deadline)
+            if problem is None:
+                return
+            problems.append(f"{each.url}: {problem}")
+        reasons = "; ".join(problems)
+        raise DiscoveryFailed(f"no member answers at the addresses found: {reasons}")
+
+    def _find_problem(
+        self, endpoint: Endpoint, ids: Collection[int] | None, deadline: float
+    ) -> Flow[str | None]:
+        """Return why an endpoint leads to none of the members; None: it does.
+
+        A refusal for a missing token is an answer too.
+        """
+        registration = self._call.connections.visit(endpoint)
+        seconds = min(self._config.connect_timeout, self._call.left(deadline))
+        credentials = self._call.credentials
+        try:
+            reply: StatusResponse = yield Send(
+                registration.link,
+                MAINTENANCE_STATUS,
+                StatusRequest(),
+                None if seconds == math.inf else seconds,
+                (credentials.metadata or None) if credentials else None,
+            )
+        except CallFailed as failed:
+            self._call.connections.check_open()
+            return None if code_meant(failed) in _NEEDS_TOKEN else failed.text or failed.code.name
+        finally:
+            registration.leave()
+        if ids is not None and reply.header.member_id not in ids:
+            return "a member of another cluster"
+        return None
+
+    def in_background(self) -> Flow[None]:
+        """Find the endpoints, periodically if so configured, until the client is closed."""
+        failures = 0
+        while self._call.connections.closed is None:
+            try:
+                yield from self.once()
+                failures = 0
+            except ClientClosed:
+                return
+            except Exception as error:  # the next attempt may succeed, whatever it was
+                failures += 1
+                reason = str(error) if isinstance(error, EtcdError) else repr(error)
+                self._call.connections.missing = reason
+                events.endpoints_sync_failed(reason, failures)
+            pause_seconds = self._pause_seconds(failures)
+            if pause_seconds is None:
+                return
+            yield from self._rest(pause_seconds)
+
+    def _pause_seconds(self, failures: int) -> float | None:
+        """Return the pause before the next attempt, with 10 % jitter; None: there is none."""
+        if not self._endpoint_set.endpoints:
+            return self._backoff.seconds(failures)
+        interval = self._config.sync_interval
+        return None if interval is None else interval * self._random.uniform(0.9, 1.1)
+
+    def _rest(self, seconds: float) -> Flow[None]:
+        """Wait for so many seconds, or until the client is closed."""
+        connections = self._call.connections
+        until = self._clock() + seconds
+        while connections.closed is None and (left := until - self._clock()) > 0:
+            yield AwaitChange(connections.version, left)
+
+    def _ask_dns(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
+        """Look up both lists of endpoints; if either fails, all fails: it may be the right one.
+
+        A client with TLS settings looks up only the list for TLS, so that a forged DNS answer
+        cannot turn TLS off.
+        """
+        names = srv_names(domain, self._config.discovery_srv_name)
+        lists: list[list[SrvRecord]] = [[], []]
+        for at, name in enumerate(names[:1] if self._config.has_tls else names):
+            lists[at] = yield from self._look_up(name)
+            self._call.connections.check_open()  # a resolver may take long
+        found = endpoints_of(*lists)
+        if not found:
+            raise DiscoveryFailed(f"DNS knows no members of {domain}: {', '.join(names)}")
+        return found
+
+    def _look_up(self, name: str) -> Flow[list[SrvRecord]]:
+        assert self._resolver is not None
+        try:
+            records = yield LookUp(self._resolver, name)
+            return records_of(records)
+        except EtcdError:
+            raise
+        except Exception as error:
+            raise DiscoveryFailed(f"{name} could not be looked up: {error}") from error

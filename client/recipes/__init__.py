@@ -1,0 +1,1 @@
+"""The sans-I/O halves of the recipes: key layouts, transactions and state machines."""

@@ -1,0 +1,114 @@
+"""Checks values against the program's own model.
+
+Its error texts never show a value, which may be secret.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from functools import reduce
+from typing import Any, Final, TypeVar, cast
+
+from ...errors import SettingsError
+from ..mirroring.decoding import adapter
+from .values import Section, below, is_reference, name_with_dots
+
+M = TypeVar("M")
+
+_UNKNOWN: Final = ("extra_forbidden", "unexpected_keyword_argument")
+"""The types of pydantic's errors about names that a model, or a dataclass, does not have."""
+_DECIMAL_COMMA: Final = re.compile(r"\s*[-+]?\d+,\d+\s*")
+
+
+def checker(model: type[M]) -> Callable[[Mapping[str, Any]], M]:
+    """Return the function that makes the model's object of values, or raises SettingsError.
+
+    ``model``: a pydantic model, a dataclass or a TypedDict; or ``Section``, for any values.
+    """
+    if model is Section:
+        return cast("Callable[[Mapping[str, Any]], M]", Section)
+    validate = adapter(model).validate_python
+
+    def check(values: Mapping[str, Any]) -> M:
+        try:
+            made: M = validate(values)
+        except Exception as error:
+            raise SettingsError("; ".join(_problems(error))) from None
+        return made
+
+    return check
+
+
+class StoredModel:
+    """Checks values as they are stored, against the program's own model.
+
+    They have references instead of secrets, which are not checked: only instances resolve them.
+    """
+
+    def __init__(self, model: type[Any]) -> None:
+        """``model``: ``dict`` stands for any names, ``Section`` for any without dots."""
+        self._adapter = None if model in (Section, dict) else adapter(model)
+        self._may_have_dots = model is not Section
+
+    def check(self, values: Mapping[str, Any]) -> None:
+        """Raise SettingsError for what the model refuses."""
+        if self._adapter is None:
+            return
+        try:
+            self._adapter.validate_python(values)
+        except Exception as error:
+            if problems := _problems(error, with_references=False):
+                raise SettingsError("; ".join(problems)) from None
+
+    def check_names(self, own: Mapping[str, Any], values: Mapping[str, Any]) -> None:
+        """Raise SettingsError for names that the model ignores: most likely they are misspelt.
+
+        ``own``: those to check. ``values``: them and all that they are merged with.
+        """
+        if self._adapter is None:
+            problem = "" if self._may_have_dots else name_with_dots(own)
+            if problem:
+                raise SettingsError(f"{problem}. If that is meant, give releases() the model dict")
+            return
+        used: Any = {}
+        try:
+            used = self._adapter.dump_python(self._adapter.validate_python(values))
+            self._adapter.validate_python(values, extra="forbid")
+        except Exception as error:
+            unknown = [
+                reduce(below, each["loc"], "")
+                for each in getattr(error, "errors", list)()
+                if each["type"] in _UNKNOWN
+                and _has(own, each["loc"])
+                and not _has(used, each["loc"])  # a model may allow others, and keep them
+            ]
+            if unknown:
+                raise SettingsError(f"the model has no {', '.join(unknown)}") from None
+
+
+def _has(values: Any, path: Iterable[str | int]) -> bool:
+    for name in path:
+        try:
+            values = values[name]
+        except (LookupError, TypeError):
+            return False
+    return True
+
+
+def _problems(error: Exception, *, with_references: bool = True) -> list[str]:
+    """Return what is wrong with which setting."""
+    errors = getattr(error, "errors", None)
+    if errors is None:  # it was raised by the model's own code
+        return [f"the settings do not fit the model: {type(error).__name__}"]
+    problems = []
+    for each in errors(include_url=False):
+        if is_reference(each["input"]) and not with_references:
+            continue
+        text = f"{'.'.join(map(str, each['loc'])) or 'all'}: {each['msg']}"
+        if isinstance(each["input"], str) and _DECIMAL_COMMA.fullmatch(each["input"]):
+            text += " (with a decimal point, not a comma)"
+        elif each["type"].startswith("date"):
+            text += " (e.g. 2024-01-31)"
+        problems.append(text)
+    return problems

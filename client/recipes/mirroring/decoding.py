@@ -1,0 +1,60 @@
+"""How values become what a program works with."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from dataclasses import is_dataclass
+from typing import Any, TypeAlias, TypeVar, cast, get_origin, is_typeddict
+
+from ....extras import install
+from ...errors import InvalidArgument
+
+V = TypeVar("V")
+
+As: TypeAlias = type[V] | Callable[[bytes], V]
+"""``bytes``, ``str``, ``int``, ...; a dataclass, a pydantic model or a type like ``list[int]``,
+which the value holds as JSON; or a function of the bytes, e.g. ``json.loads``."""
+
+
+def decoder(wanted: As[V]) -> Callable[[bytes], V]:
+    """Return the function that makes a value what was asked for. Raises InvalidArgument."""
+    if wanted is bytes:
+        return cast("Callable[[bytes], V]", bytes)
+    if wanted is str:
+        return cast("Callable[[bytes], V]", bytes.decode)
+    if wanted in (dict, list):
+        return cast("Callable[[bytes], V]", lambda data: _of_type(cast("type[V]", wanted), data))
+    if needs_validation(wanted):
+        validate: Callable[[bytes], V] = adapter(wanted).validate_json
+        return validate
+    if not callable(wanted) or wanted is bool:  # bool(b"false") is true
+        raise InvalidArgument(f"a type, or a function of the value's bytes, is needed: {wanted!r}")
+    return cast("Callable[[bytes], V]", wanted)
+
+
+def _of_type(wanted: type[V], data: bytes) -> V:
+    value = json.loads(data)
+    if not isinstance(value, wanted):
+        raise ValueError(f"a JSON {wanted.__name__} is needed, not {type(value).__name__}")
+    return value
+
+
+def needs_validation(wanted: Any) -> bool:
+    """Whether values are checked against a type's fields, which pydantic does."""
+    is_model = isinstance(wanted, type) and hasattr(wanted, "__pydantic_validator__")
+    return (
+        is_model or is_dataclass(wanted) or is_typeddict(wanted) or get_origin(wanted) is not None
+    )
+
+
+def adapter(wanted: Any) -> Any:
+    """Return pydantic's adapter of a type. Raises InvalidArgument."""
+    try:
+        from pydantic import PydanticUserError, TypeAdapter
+    except ImportError:
+        raise InvalidArgument(f"{wanted!r} needs pydantic: {install('settings')}") from None
+    try:
+        return TypeAdapter(wanted)
+    except PydanticUserError as error:
+        raise InvalidArgument(f"{wanted!r} cannot be used: {error.message}") from None

@@ -1,0 +1,267 @@
+"""grpc.aio as transport of the asyncio client: its channels are opened, watched and closed."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import weakref
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from typing import Any, Final
+
+import grpc
+import grpc.aio
+
+from ....protos.errors import Code
+from ....protos.etcdserverpb import StatusRequest
+from ....protos.rpc import Rpc
+from ....protos.rpcs import MAINTENANCE_STATUS
+from ...channel.endpoint_set import EndpointSet
+from ...channel.endpoint_view import LinkState
+from ...channel.runtime import LinkChanged
+from ...channel.subchannel import Link
+from ...runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from .channels import (
+    ASK_SECONDS,
+    ChannelSetup,
+    ConnectivityTracker,
+    call_failed,
+    check_files,
+    connect_failure,
+    multi_callable,
+)
+
+UNWATCHED_SECONDS = 0.5
+"""The time that closing waits for gRPC to notify a channel's state watcher."""
+
+STATUS_SECONDS: Final = 5.0
+"""The maximum time that closing waits for gRPC to finish the streams that were canceled."""
+
+UNREADABLE: Final = "the response is not a message of the expected type"
+
+
+class GrpcioTransport:
+    """The channels of one client's links."""
+
+    def __init__(
+        self,
+        endpoint_set: EndpointSet[ChannelSetup],
+        in_background: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]],
+    ) -> None:
+        """``in_background`` runs a coroutine in a separate task."""
+        self._endpoint_set = endpoint_set
+        self._in_background = in_background
+
+    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+        """Give a link its channel, which connects; see :meth:`.Runtime.open`."""
+        check_files()
+        setup = self._endpoint_set.setup(link.endpoint)
+        if setup.credentials is None:
+            channel = grpc.aio.insecure_channel(setup.target, setup.options)
+        else:
+            channel = grpc.aio.secure_channel(setup.target, setup.credentials, setup.options)
+        link.channel = GrpcioConnection(channel)
+        link.watcher = self._in_background(_watch(link, channel, setup.server_name, changed))
+
+    def discard_all(self) -> None:
+        """Do nothing: in a forked child grpcio must not be touched."""
+
+    def close(self, link: Link) -> None:
+        """Close a link's channel in the background; its watcher then ends, too."""
+        connection, link.channel = link.channel, None
+        link.callables.clear()
+        if connection is not None:
+            self._in_background(connection.channel.close(None))
+
+    async def close_all(self, links: list[Link]) -> None:
+        """Close these links, and wait for their watchers and for gRPC's own tasks."""
+        watchers = [link.watcher for link in links if link.channel is not None]
+        for link in links:
+            self.close(link)
+        try:
+            if watchers:
+                await asyncio.wait(watchers, timeout=UNWATCHED_SECONDS)
+        finally:
+            for watcher in watchers:
+                watcher.cancel()
+        if finishing := [task for task in asyncio.all_tasks() if _finishes_stream(task)]:
+            await asyncio.wait(finishing, timeout=STATUS_SECONDS)
+
+    async def close_orphans(self, links: list[Link]) -> None:
+        """Close links whose event loop was closed, and with it all that ran there."""
+        for link in links:
+            connection, link.channel = link.channel, None
+            if connection is not None:
+                await connection.channel.close(None)
+
+
+class GrpcioConnection:
+    """A channel, which is used for one connection; see :class:`.Connection`."""
+
+    is_settled = True
+    """Streams wait in the channel until it is connected."""
+
+    def __init__(self, channel: grpc.aio.Channel) -> None:
+        self.channel: Final = channel
+
+    def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
+        call = multi_callable(self.channel, rpc)
+
+        async def send(request: Any, timeout: float | None, metadata: Metadata | None) -> Any:
+            try:
+                reply = await call(request, timeout=timeout, metadata=metadata)
+            except BaseException as error:
+                failed = _translated(error, LINK_CLOSED)
+                if failed is None:
+                    raise
+                raise failed from error
+            if reply is None:  # how grpc.aio reports a reply that it cannot parse
+                raise CallFailed(Code.INTERNAL, UNREADABLE)
+            return reply
+
+        return send
+
+    def stream(
+        self,
+        rpc: Rpc[Any, Any],
+        metadata: Metadata,
+        timeout_seconds: float | None = None,
+        *,
+        only: Any = None,
+    ) -> GrpcioStream:
+        return GrpcioStream(multi_callable(self.channel, rpc), metadata, timeout_seconds, only)
+
+
+class GrpcioStream:
+    """A stream of grpc.aio, whose own task takes the requests from a queue."""
+
+    def __init__(
+        self, call: Any, metadata: Metadata, timeout_seconds: float | None, only: Any
+    ) -> None:
+        self._requests: asyncio.Queue[Any] = asyncio.Queue()
+        requests = self._taken() if only is None else only
+        try:
+            self._call = call(requests, timeout=timeout_seconds, metadata=metadata)
+        except grpc.aio.UsageError as error:
+            raise CallFailed(Code.UNAVAILABLE, LINK_CLOSED) from error
+        self._replies = aiter(self._call)
+
+    async def _taken(self) -> Any:
+        message = await self._requests.get()
+        _cancel_writer_when_done(self._call)  # not earlier: an eager task starts within __init__
+        while message is not None:
+            yield message
+            message = await self._requests.get()
+
+    def send(self, message: Any) -> None:
+        self._requests.put_nowait(message)
+
+    def cancel(self) -> None:
+        # Both steps raise RuntimeError if the event loop is closed, which has ended the stream too
+        with suppress(RuntimeError):
+            self._requests.put_nowait(None)
+        with suppress(RuntimeError):
+            self._call.cancel()
+
+    def __aiter__(self) -> GrpcioStream:
+        return self
+
+    async def __anext__(self) -> Any:
+        try:
+            return await anext(self._replies)
+        except StopAsyncIteration:
+            raise
+        except asyncio.CancelledError:
+            if not _closed_under_call():
+                raise
+            raise CallFailed(Code.UNAVAILABLE, CLOSED_UNDER_STREAM) from None
+        except BaseException as error:
+            failed = _translated(error, CLOSED_UNDER_STREAM)
+            if failed is None:
+                raise
+            raise failed from error
+
+
+def _cancel_writer_when_done(call: Any) -> None:
+    """Cancel the current task, which writes the call's requests, as soon as the call ends.
+
+    A write that is in flight at that moment fails, and grpc.aio then overwrites the server's status
+    with "Internal error from Core". That would hide a rejected token, for example.
+    """
+    writer = asyncio.current_task()
+    if writer is not None:
+        # grpc stores ``self`` with the callback. The proxy avoids that reference cycle, which
+        # would keep the call and its channel alive (see _translated).
+        type(call).add_done_callback(weakref.proxy(call), lambda _: writer.cancel())
+
+
+def _finishes_stream(task: asyncio.Task[Any]) -> bool:
+    """Return whether this is grpc.aio's status task for a stream that has already ended.
+
+    grpc.aio reports a canceled stream as done at once, but the task runs until gRPC Core confirms
+    it from another thread. No API exposes the task. Its coroutine is compiled with Cython and has
+    no frame, so only the garbage collector can tell which call it belongs to.
+    """
+    coroutine = task.get_coro()
+    if getattr(coroutine, "__qualname__", "") != "_AioCall._handle_status_once_received":
+        return False
+    variables = gc.get_referents(*gc.get_referents(coroutine))
+    return any(type(each).__name__ == "_AioCall" and each.done() for each in variables)
+
+
+def _translated(error: BaseException, closed: str) -> CallFailed | None:
+    """Return the failure that an error of grpc.aio means; None: it is none of grpc's.
+
+    The traceback is dropped: as long as the error lives, it would keep grpc's call alive. A living
+    call keeps its channel from ending, and when the channel ends at last it would call into an
+    event loop that is closed by then.
+    """
+    if isinstance(error, grpc.RpcError):
+        error.__traceback__ = None
+        return call_failed(error)
+    if isinstance(error, grpc.aio.UsageError):  # the channel was closed meanwhile
+        return CallFailed(Code.UNAVAILABLE, closed)
+    if isinstance(error, asyncio.CancelledError) and _closed_under_call():
+        return CallFailed(Code.CANCELLED, "the connection was closed")
+    if isinstance(error, KeyError):  # older grpc.aio raises it for an unknown status code
+        return CallFailed(Code.UNKNOWN, f"an unknown status code: {error}")
+    return None
+
+
+def _closed_under_call() -> bool:
+    """Whether a call was cancelled with its channel, not with the task that awaits it."""
+    task = asyncio.current_task()
+    return task is not None and not task.cancelling()
+
+
+async def _watch(
+    link: Link,
+    channel: grpc.aio.Channel,
+    server_name: str,
+    changed: weakref.WeakMethod[LinkChanged],
+) -> None:
+    """Report what happens to a channel's connection, for as long as the client lives."""
+    tracker = ConnectivityTracker()
+    try:
+        connectivity = channel.get_state(try_to_connect=True)
+        while link.channel is not None:
+            if (state := tracker.update(connectivity)) is not None:
+                reason = await _ask_why(link, server_name) if state is LinkState.FAILING else ""
+                if (report := changed()) is None:
+                    return
+                report(link, state, reason)
+                del report
+            await channel.wait_for_state_change(connectivity)
+            connectivity = channel.get_state()
+    except grpc.aio.UsageError:  # closed meanwhile
+        return
+
+
+async def _ask_why(link: Link, server_name: str) -> str:
+    """Find out why a channel fails: it refuses calls with the reason, without sending them."""
+    try:
+        await link.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
+    except CallFailed as failed:
+        if failed.code is Code.UNAVAILABLE:  # else it has just been connected
+            return connect_failure(failed.text, server_name)
+    return ""

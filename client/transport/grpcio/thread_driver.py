@@ -1,0 +1,329 @@
+"""grpcio as transport of the blocking client: channels are watched, and kept out of forks."""
+
+from __future__ import annotations
+
+import os
+import threading
+import weakref
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
+from importlib import import_module
+from queue import SimpleQueue
+from typing import Any, Final
+
+import grpc
+
+from ....protos.errors import Code
+from ....protos.etcdserverpb import StatusRequest
+from ....protos.rpc import Rpc
+from ....protos.rpcs import MAINTENANCE_STATUS
+from ...channel.endpoint_set import EndpointSet
+from ...channel.endpoint_view import LinkState
+from ...channel.runtime import LinkChanged
+from ...channel.subchannel import Link
+from ...runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ...runtime.green_threads import check_threads
+from ...runtime.helper_threads import here
+from ...runtime.interrupts import wait
+from .channels import (
+    ASK_SECONDS,
+    ChannelSetup,
+    ConnectivityTracker,
+    call_failed,
+    check_files,
+    connect_failure,
+    multi_callable,
+)
+from .green_threads import check_grpc_yields
+from .watched_channel import WatchedChannel, Watcher
+
+
+class GrpcioTransport:
+    """The channels of one client's links.
+
+    Closing a channel takes up to 0.2 s, grpc's interval for checking whether it is still watched.
+    So one background thread closes them, many at a time if need be.
+    """
+
+    def __init__(
+        self,
+        endpoint_set: EndpointSet[ChannelSetup],
+        in_background: Callable[[Callable[[], None]], None],
+    ) -> None:
+        """``in_background`` runs a function on a thread; it raises RuntimeError without one."""
+        self._endpoint_set = endpoint_set
+        self._in_background = in_background
+        self._lock = threading.RLock()
+        """Held to begin or end watching channels, and throughout a fork."""
+        self._watched: list[Link] = []
+        self._unwatched: list[WatchedChannel] = []
+        """Those that grpc may still be watching. Invariant: a thread waits for the end of that."""
+        self._to_close: list[Link] = []
+        self._is_closing = False
+        """Invariant: at most one thread closes links."""
+        _born.add(self)
+
+    def begin(self) -> None:
+        """Raise InvalidArgument if gevent or eventlet have replaced the threads, but not grpc's."""
+        check_threads()
+        check_grpc_yields()
+
+    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+        """Give a link its channel, which connects; see :meth:`.Runtime.open`."""
+        check_files()
+        setup = self._endpoint_set.setup(link.endpoint)
+        if setup.credentials is None:
+            channel = grpc.insecure_channel(setup.target, setup.options)
+        else:
+            channel = grpc.secure_channel(setup.target, setup.credentials, setup.options)
+        watched = WatchedChannel(channel, _watcher(link, setup.server_name, changed))
+        with self._lock:
+            link.channel, link.watcher = GrpcioConnection(channel), watched
+            try:
+                watched.watch()
+            except BaseException:  # no thread could be started: the link can be opened again
+                link.channel = None
+                link.callables.clear()
+                channel.close()
+                raise
+            self._watched.append(link)
+
+    def discard_all(self) -> None:
+        """Do nothing: in a forked child grpcio must not be touched."""
+
+    def close(self, link: Link) -> None:
+        """Close a link's channel in the background.
+
+        Without a thread to do it, the next call of ``close`` or ``close_all`` does.
+        """
+        with self._lock:
+            self._to_close.append(link)
+        with suppress(RuntimeError):
+            self._close_in_background()
+
+    def close_all(self, links: list[Link]) -> None:
+        """Close these links; the caller waits for the background threads."""
+        with self._lock:
+            self._to_close += links
+        try:
+            self._close_in_background()
+        except RuntimeError:
+            self._close_pending()
+
+    def _close_in_background(self) -> None:
+        """Have a thread close what is to be closed. Raises RuntimeError without one.
+
+        The thread is started under the lock, so that a caller who finds it closing can wait.
+        """
+        with self._lock:
+            if self._is_closing or not self._to_close:
+                return
+            self._is_closing = True
+            try:
+                self._in_background(self._close_pending)
+            except BaseException:
+                self._is_closing = False
+                raise
+
+    def _close_pending(self) -> None:
+        try:
+            while links := self._next_to_close():
+                self._close_channels(links)
+        except BaseException:
+            with self._lock:
+                self._is_closing = False
+            raise
+
+    def _next_to_close(self) -> list[Link]:
+        """Take the links to close; when there are none, the closing thread has finished."""
+        with self._lock:
+            links, self._to_close = self._to_close, []
+            if not links:
+                self._is_closing = False
+            return links
+
+    def _close_channels(self, links: list[Link]) -> None:
+        with self._lock:
+            open_ = [link for link in dict.fromkeys(links) if link.channel is not None]
+            watched: list[WatchedChannel] = [link.watcher for link in open_]
+            for link in links:
+                link.channel = None
+                link.callables.clear()
+            self._watched = [link for link in self._watched if link not in links]
+            self._unwatched += watched
+            for each in watched:
+                each.unwatch()
+        for each in watched:
+            each.await_unwatched()
+        with self._lock:
+            self._unwatched = [each for each in self._unwatched if each not in watched]
+        for each in watched:
+            each.channel.close()
+
+    # Forks, and the interpreter's end
+
+    def before_fork(self) -> None:
+        """Stop watching: grpc cannot prepare for a fork while a thread is inside it."""
+        self._lock.acquire()
+        self._unwatch_all()
+
+    def after_fork(self, *, in_child: bool) -> None:
+        """Go on watching; in the child there is nothing left to watch."""
+        if in_child:
+            self._watched.clear()
+            self._unwatched.clear()
+            self._to_close.clear()
+            self._is_closing = False
+        for link in self._watched:
+            link.watcher.watch()
+        self._lock.release()
+
+    def at_exit(self) -> None:
+        """Stop watching: at the interpreter's end grpc waits for threads that no longer run."""
+        with self._lock:
+            self._unwatch_all()
+
+    def _unwatch_all(self) -> None:
+        watched: list[WatchedChannel] = [link.watcher for link in self._watched]
+        for each in watched:
+            each.unwatch()
+        for each in watched + self._unwatched:
+            each.await_unwatched()
+
+
+def _watcher(link: Link, server_name: str, changed: weakref.WeakMethod[LinkChanged]) -> Watcher:
+    """Make the callback for a channel's states; grpc calls it on a thread of its own."""
+    tracker = ConnectivityTracker()
+
+    def update(connectivity: grpc.ChannelConnectivity) -> None:
+        report = changed()
+        if report is None or link.channel is None:
+            return
+        state = tracker.update(connectivity)
+        if state is not None:
+            report(link, state, _ask_why(link, server_name) if state is LinkState.FAILING else "")
+
+    return update
+
+
+def _ask_why(link: Link, server_name: str) -> str:
+    """Find out why a channel fails: it refuses calls with the reason, without sending them."""
+    try:
+        link.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
+    except CallFailed as failed:
+        if failed.code is Code.UNAVAILABLE:  # else it has just been connected
+            return connect_failure(failed.text, server_name)
+    return ""
+
+
+class GrpcioConnection:
+    """A channel, which is used for one connection; see :class:`.Connection`."""
+
+    is_settled = True
+    """Streams wait in the channel until it is connected."""
+
+    def __init__(self, channel: grpc.Channel) -> None:
+        self.channel: Final = channel
+
+    def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
+        call: Any = multi_callable(self.channel, rpc)
+
+        def send(request: Any, timeout: float | None, metadata: Metadata | None) -> Any:
+            try:
+                job = here.job
+                if job is not None and (timeout is None or job.cancels_calls):
+                    # It can be interrupted, and takes longer than a plain call
+                    future = call.future(request, timeout=timeout, metadata=metadata)
+                    return wait(future.cancel, future.result)
+                return wait(None, call, request, timeout, metadata)
+            except grpc.RpcError as error:
+                raise call_failed(error) from error
+            except ValueError as error:  # grpc's way to say that the channel was closed meanwhile
+                raise CallFailed(Code.UNAVAILABLE, LINK_CLOSED) from error
+
+        return send
+
+    def stream(
+        self,
+        rpc: Rpc[Any, Any],
+        metadata: Metadata,
+        timeout_seconds: float | None = None,
+        *,
+        only: Any = None,
+    ) -> GrpcioStream:
+        # Tracing turns the result of a ``unary_stream`` into a plain generator, which cannot be
+        # cancelled. On the wire a ``stream_stream`` with one request is the same.
+        call: Any = self.channel.stream_stream(
+            rpc.path,
+            request_serializer=rpc.request.SerializeToString,
+            response_deserializer=rpc.reply.FromString,
+        )
+        return GrpcioStream(call, metadata, timeout_seconds, only)
+
+
+class GrpcioStream:
+    """A stream of grpcio, whose own thread takes the requests from a queue."""
+
+    def __init__(
+        self, call: Any, metadata: Metadata, timeout_seconds: float | None, only: Any
+    ) -> None:
+        self._requests: SimpleQueue[Any] = SimpleQueue()
+        self._is_cancelled = False
+        if only is not None:
+            self.send(only)
+            self.send(None)
+        try:
+            self._call = call(self._taken(), timeout=timeout_seconds, metadata=metadata)
+        except ValueError as error:  # grpc's way to say that the channel was closed meanwhile
+            raise CallFailed(Code.UNAVAILABLE, LINK_CLOSED) from error
+
+    def _taken(self) -> Iterator[Any]:
+        while (message := self._requests.get()) is not None:
+            yield message
+
+    def send(self, message: Any) -> None:
+        self._requests.put(message)
+
+    def cancel(self) -> None:
+        self._is_cancelled = True
+        self.send(None)  # else grpc's thread would wait here for ever (grpc issue 21995)
+        self._call.cancel()
+
+    def __iter__(self) -> GrpcioStream:
+        return self
+
+    def __next__(self) -> Any:
+        try:
+            return wait(self.cancel, next, self._call)
+        except grpc.RpcError as error:
+            if self._is_cancelled:  # then grpc would wait for details that never come
+                raise CallFailed(Code.CANCELLED, CLOSED_UNDER_STREAM) from None
+            raise call_failed(error) from error
+        except ValueError as error:  # grpc's way to say that the channel was closed meanwhile
+            raise CallFailed(Code.UNAVAILABLE, CLOSED_UNDER_STREAM) from error
+
+
+import_module("grpc._channel")  # else grpc does it when the first channel is made
+_born: weakref.WeakSet[GrpcioTransport] = weakref.WeakSet()
+_forking: list[GrpcioTransport] = []
+
+
+def _before_fork() -> None:
+    _forking.extend(_born)
+    for channels in _forking:
+        channels.before_fork()
+
+
+def _after_fork(*, in_child: bool) -> None:
+    for channels in _forking:
+        channels.after_fork(in_child=in_child)
+    _forking.clear()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(
+        before=_before_fork,
+        after_in_parent=partial(_after_fork, in_child=False),
+        after_in_child=partial(_after_fork, in_child=True),
+    )

@@ -1,0 +1,110 @@
+"""Connects to a member: to the first of its addresses that completes all handshakes (gRFC A61)."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures.thread  # noqa: F401, asyncio imports it to look up the first name
+import socket
+
+from ...channel.failure_reason import cause
+from .addresses import NEXT_SECONDS, Address, interleaved, numeric_addresses, shown, why_none
+from .async_socket import Wire
+from .reasons import connect_reason
+from .setup import ConnectionSetup
+
+
+async def connect(setup: ConnectionSetup) -> Wire:
+    """Return an open connection. Raises ConnectionError, which says why there is none."""
+    addresses = await _addresses(setup)
+    if len(addresses) == 1:
+        return await _connect_to(addresses[0], setup)
+    reasons: list[str] = []
+    waiting = list(reversed(addresses))
+    attempts: set[asyncio.Task[Wire]] = set()
+    winner: Wire | None = None
+    try:
+        while waiting or attempts:
+            if waiting:
+                attempts.add(asyncio.ensure_future(_connect_to(waiting.pop(), setup)))
+            ended, _ = await asyncio.wait(
+                attempts,
+                timeout=NEXT_SECONDS if waiting else None,
+                return_when=asyncio.FIRST_COMPLETED,
+            )
+            for attempt in ended:
+                attempts.discard(attempt)
+                if (error := attempt.exception()) is None:
+                    winner = attempt.result()
+                    return winner
+                reasons.append(cause(error))
+        raise ConnectionError(why_none(reasons))
+    finally:
+        try:
+            await _give_up(attempts)
+        except asyncio.CancelledError:
+            if winner is not None:
+                winner.close()
+            raise
+
+
+async def _give_up(attempts: set[asyncio.Task[Wire]]) -> None:
+    for attempt in attempts:
+        attempt.add_done_callback(_close)
+        attempt.cancel()
+    if attempts:
+        await asyncio.wait(attempts)
+
+
+def _close(attempt: asyncio.Task[Wire]) -> None:
+    """Close the connection of an attempt that has succeeded after all."""
+    if not attempt.cancelled() and attempt.exception() is None:
+        attempt.result().close()
+
+
+async def _addresses(setup: ConnectionSetup) -> list[Address]:
+    if setup.is_unix:
+        return [(socket.AF_UNIX, setup.address)]
+    host, port = setup.host_and_port
+    if found := numeric_addresses(host, port):
+        return found
+    try:
+        async with asyncio.timeout(setup.connect_seconds):
+            loop = asyncio.get_running_loop()
+            return interleaved(await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+    except TimeoutError:
+        raise ConnectionError(f"the name {host!r} was not resolved in time") from None
+    except OSError as error:
+        raise ConnectionError(f"the name {host!r} cannot be resolved: {error}") from error
+
+
+async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
+    """Connect to one address. Raises ConnectionError with the address in its text."""
+    family, where = address
+    try:
+        connecting = socket.socket(family, socket.SOCK_STREAM)
+    except OSError as error:
+        raise ConnectionError(f"{shown(address)}: {cause(error)}") from None
+    wire = Wire(setup, connecting)
+    try:
+        async with asyncio.timeout(setup.connect_seconds):
+            connecting.setblocking(False)
+            if not setup.is_unix:
+                connecting.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            loop = asyncio.get_running_loop()
+            await loop.sock_connect(connecting, where)
+            if setup.is_unix:
+                await loop.create_unix_connection(lambda: wire, sock=connecting)
+            else:
+                await loop.create_connection(lambda: wire, sock=connecting)
+            await wire.opened
+            return wire
+    except BaseException as error:
+        is_connected = wire.is_connected
+        if is_connected:
+            wire.close()
+        else:
+            connecting.close()
+        if not isinstance(error, Exception):
+            raise
+        reason = connect_reason(error, setup, is_connected=is_connected)
+        raise ConnectionError(f"{shown(address)}: {reason}") from None

@@ -1,0 +1,256 @@
+"""Our own HTTP/2 as transport of the asyncio client."""
+
+from __future__ import annotations
+
+import asyncio
+import weakref
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
+from typing import Any, Final, Self
+
+from ....http2.client import GoAway
+from ....http2.delivery import Delivery
+from ....protos.errors import Code
+from ....protos.rpc import Rpc
+from ...channel.endpoint_set import EndpointSet
+from ...channel.endpoint_view import LinkState
+from ...channel.failure_reason import cause
+from ...channel.runtime import LinkChanged
+from ...channel.subchannel import Link
+from ...runtime.clock import monotonic
+from ...runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from .async_dialer import connect
+from .async_socket import Wire
+from .awaited_call import AwaitedCall
+from .calls import StreamCall, parsed
+from .setup import ConnectionSetup
+from .subchannels import Http2Links, LinkReport
+
+LOST_AT_ONCE: Final = "the server closed the connection at once"
+
+
+class Http2Transport(Http2Links):
+    """The connections of one client's links."""
+
+    def __init__(
+        self,
+        endpoint_set: EndpointSet[ConnectionSetup],
+        in_background: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]],
+    ) -> None:
+        """``in_background`` runs a coroutine in a task of its own."""
+        super().__init__(endpoint_set)
+        self._in_background = in_background
+
+    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+        """Connect a link; see :meth:`.Runtime.open`."""
+        setup, report = self.prepare(link, changed)
+        connection = Http2Connection(setup, report)
+        link.channel = connection
+        self._open.add(connection)
+        link.watcher = self._in_background(connection.connect())
+
+    def close(self, link: Link) -> None:
+        """Close a link's connection."""
+        connection, link.channel = link.channel, None
+        link.callables.clear()
+        if connection is not None:
+            connection.close()
+            link.watcher.cancel()
+
+    async def close_all(self, links: list[Link]) -> None:
+        """Close these links; the caller waits for the tasks."""
+        for link in links:
+            self.close(link)
+        await asyncio.sleep(0)  # lets asyncio close the sockets
+
+    async def close_orphans(self, links: list[Link]) -> None:
+        """Close links whose event loop was closed, and with it all that ran there."""
+        for link in links:
+            connection, link.channel = link.channel, None
+            link.callables.clear()
+            if connection is not None:
+                connection.discard()
+
+
+class Http2Connection:
+    """One connection to an endpoint; see :class:`.Connection`."""
+
+    def __init__(
+        self,
+        setup: ConnectionSetup,
+        report: LinkReport,
+    ) -> None:
+        self._setup: Final = setup
+        self._report = report
+        self._wire: Wire | None = None
+        self._failed: str | None = None
+        """Why there is no connection, nor will be."""
+        self._settled: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        """Done when it is connected, or cannot be."""
+
+    async def connect(self) -> None:
+        """Connect, once, and report the result and later the loss."""
+        try:
+            wire = await connect(self._setup)
+        except asyncio.CancelledError:
+            self._settle(LINK_CLOSED)
+            raise
+        except Exception as error:  # also without memory or file descriptors: there may be again
+            self._settle(cause(error))
+            self._report(LinkState.FAILING, cause(error))
+            return
+        if self._failed is not None:
+            wire.close()
+            return
+        if not wire.is_connected:  # lost before this task went on
+            self._settle(LOST_AT_ONCE)
+            self._report(LinkState.FAILING, LOST_AT_ONCE)
+            return
+        self._wire = wire
+        wire.on_lost, wire.on_goaway = self._on_lost, self._on_goaway
+        self._settle(None)
+        self._report(LinkState.READY, "")
+        if wire.http2.goaway is not None:
+            self._on_goaway(wire.http2.goaway)
+
+    def _settle(self, failed: str | None) -> None:
+        self._failed = self._failed or failed
+        if not self._settled.done():
+            self._settled.set_result(None)
+
+    def _on_lost(self, text: str) -> None:
+        self._report(LinkState.CLOSED, text)
+
+    def _on_goaway(self, goaway: GoAway) -> None:
+        assert self._wire is not None
+        self._report.of_goaway(goaway, self._wire.http2)()
+
+    def close(self) -> None:
+        """Close it; the calls on it fail."""
+        self._settle(LINK_CLOSED)
+        wire = self._wire
+        if wire is not None:
+            wire.on_lost = wire.on_goaway = None
+            wire.close()
+
+    def discard(self) -> None:
+        """Close the socket, whose event loop was closed."""
+        self._failed = LINK_CLOSED
+        if self._wire is not None:
+            self._wire.discard()
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether it is connected, or cannot be."""
+        return self._settled.done()
+
+    async def _connected(self, timeout_seconds: float | None) -> None:
+        """Wait until it is connected. Raises CallFailed."""
+        if not self._settled.done():
+            await asyncio.wait((self._settled,), timeout=timeout_seconds)
+        if self._wire is None:
+            text = self._failed or "not connected in time"
+            raise CallFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
+
+    # Calls
+
+    def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
+        heads, parse = self._setup.heads(rpc), rpc.reply.FromString
+        max_bytes, clock = self._setup.max_receive_bytes, monotonic
+
+        def send(request: Any, timeout: float | None, metadata: Metadata | None) -> Awaitable[Any]:
+            wire = self._wire
+            if wire is None:
+                return send_when_connected(request, timeout, metadata)
+            block = heads.block(timeout, metadata)
+            call = AwaitedCall(wire, block, max_bytes, request.SerializeToString(), parse)
+            if timeout is not None:
+                call.deadline = deadline = clock() + timeout
+                if deadline < wire.expires_at:
+                    wire.expire_at(deadline)
+            wire.http2.start(call)
+            wire.flush_soon()
+            return call
+
+        async def send_when_connected(
+            request: Any,
+            timeout: float | None,
+            metadata: Metadata | None,
+        ) -> Any:
+            began = clock()
+            await self._connected(timeout)
+            left = None if timeout is None else max(timeout - (clock() - began), 0.0)
+            return await send(request, left, metadata)
+
+        return send
+
+    def stream(
+        self,
+        rpc: Rpc[Any, Any],
+        metadata: Metadata,
+        timeout_seconds: float | None = None,
+        *,
+        only: Any = None,
+    ) -> Http2Stream:
+        if self._wire is None:
+            raise CallFailed(Code.UNAVAILABLE, self._failed or LINK_CLOSED, Delivery.NOT_SENT)
+        block = self._setup.heads(rpc).block(timeout_seconds, metadata)
+        call = _Stream(self._wire.http2, block, self._setup.max_receive_bytes)
+        stream = Http2Stream(self._wire, call, rpc)
+        if timeout_seconds is not None:
+            call.deadline = monotonic() + timeout_seconds
+            if call.deadline < self._wire.expires_at:
+                self._wire.expire_at(call.deadline)
+        if only is not None:
+            call.send(only.SerializeToString())
+            call.end_requests()
+        return stream
+
+
+class _Stream(StreamCall):
+    """A stream that one task reads."""
+
+    waiter: asyncio.Future[None] | None = None
+
+    def on_news(self) -> None:
+        waiter, self.waiter = self.waiter, None
+        if waiter is not None and not waiter.done():
+            waiter.set_result(None)
+
+    on_end = on_news
+
+
+class Http2Stream:
+    """An open stream; see :class:`.MessageStream`."""
+
+    def __init__(self, wire: Wire, call: _Stream, rpc: Rpc[Any, Any]) -> None:
+        self._wire = wire
+        self._call = call
+        self._parse = rpc.reply.FromString
+        wire.http2.start(call)
+        wire.flush_soon()
+
+    def send(self, message: Any) -> None:
+        self._call.send(message.SerializeToString())
+        self._wire.flush_soon()
+
+    def cancel(self) -> None:
+        if not self._call.ended:
+            with suppress(RuntimeError):  # its event loop was closed, which ended it, too
+                self._call.abort(CallFailed(Code.CANCELLED, CLOSED_UNDER_STREAM))
+                self._wire.flush_soon()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Any:
+        call = self._call
+        while (message := call.take()) is None:
+            if call.ended:
+                if call.failed is None:
+                    raise StopAsyncIteration
+                raise call.failed
+            call.waiter = asyncio.get_running_loop().create_future()
+            await call.waiter
+        self._wire.flush_soon()
+        return parsed(self._parse, message)

@@ -1,0 +1,76 @@
+"""A unary call that its task awaits directly."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Generator
+from contextvars import Context
+from typing import Any
+
+from .async_socket import Wire
+from .calls import UnaryCall, parsed
+
+
+class AwaitedCall(UnaryCall):
+    """A future-like object (see ``asyncio.isfuture``) that one task awaits.
+
+    With a Future, the event loop would need a turn to resume the task, and another to write its
+    next request. Here all tasks whose answers were read together are resumed at once, by
+    :class:`.Wire`, and what they send is written in the same turn.
+    """
+
+    _asyncio_future_blocking = False
+    _is_cancelled = False
+    _callback: Callable[..., Any] | None = None
+    _context: Context
+
+    def __init__(
+        self,
+        wire: Wire,
+        block: bytes,
+        max_bytes: int,
+        request: bytes,
+        parse: Callable[[Any], Any],
+    ) -> None:
+        UnaryCall.__init__(self, wire.http2, block, max_bytes, request)
+        self._wire = wire
+        self._parse = parse
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        if not self.ended:
+            self._asyncio_future_blocking = True
+            yield self
+        if self.failed is not None:
+            raise self.failed
+        return parsed(self._parse, self.message)
+
+    def on_end(self) -> None:
+        self._wire.resume_soon(self)
+
+    def resume(self) -> None:
+        """Let the task go on. Not within another task."""
+        callback, self._callback = self._callback, None
+        if callback is not None:
+            self._context.run(callback, self)
+
+    # What a task needs of a future
+
+    def get_loop(self) -> asyncio.AbstractEventLoop:
+        return self._wire.loop
+
+    def add_done_callback(self, callback: Callable[..., Any], *, context: Context) -> None:
+        self._callback, self._context = callback, context
+        if self.ended:
+            self._wire.resume_soon(self)
+
+    def cancel(self, msg: Any = None) -> bool:
+        if self.ended:
+            return False
+        self._wire.cancel(self)
+        self.ended = self._is_cancelled = True
+        self._wire.resume_soon(self)
+        return True
+
+    def result(self) -> None:
+        if self._is_cancelled:
+            raise asyncio.CancelledError

@@ -1,0 +1,381 @@
+"""One HTTP/2 connection that threads share: the one that waits reads for all.
+
+A thread that waits for an answer becomes the *reader* if there is none: it waits for the socket and
+wakes the others when their answers arrive. When it has its own, it hands over to one of them. So a
+program with one thread needs no other, and no answer is passed between threads. Writing is shared
+in the same way: what is sent while a thread is writing goes with its next write.
+
+Rule 1: the lock guards everything here, and is never held across a call of the system. The socket
+does not block.
+Rule 2: if threads wait, one of them is the reader, or has been woken to become it.
+Rule 3: a loss is reported before the calls fail, so that those that are retried go elsewhere.
+"""
+
+from __future__ import annotations
+
+import math
+import select
+import socket
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Final, Protocol
+
+from ....http2.client import PATIENCE_SECONDS, GoAway
+from ...runtime.clock import monotonic
+from ...runtime.helper_threads import locked
+from ...runtime.interrupts import wait
+from .calls import GrpcCall
+from .keep_alive import SOON_SECONDS
+from .polling import close_poll, new_poll
+from .session import Session
+from .thread_dialer import READ_BYTES
+
+BUSY_SECONDS: Final = 0.2
+"""How long the socket is left to the callers before :meth:`SharedSocket.watch` looks again."""
+FRESH_SECONDS: Final = 0.001
+"""A socket that was read so recently need not be checked before a call."""
+CLOSED: Final = "the connection was closed"
+_LONGEST_MS: Final = 2**31 - 1
+
+
+class Waiter(Protocol):
+    """A call whose thread waits."""
+
+    wake: Any
+    """The lock that its thread sleeps on; None: it does not."""
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether there is something to return or to raise."""
+        raise NotImplementedError
+
+
+class _Nobody:
+    """Marks that a thread reads which does not wait for an answer."""
+
+    wake: Any = None
+    is_settled = False
+
+
+_NOBODY: Final = _Nobody()
+
+
+class SharedSocket:
+    """Moves the bytes of a :class:`.Session` for all threads that use it."""
+
+    def __init__(
+        self,
+        connected: socket.socket,
+        session: Session,
+        on_lost: Callable[[str], None],
+        on_goaway: Callable[[GoAway], None],
+    ) -> None:
+        """Both are called once at most, without the lock."""
+        self.lock: Final = threading.Lock()
+        self.http2: Final = session.http2
+        self._session = session
+        self._socket = connected
+        self._on_lost = on_lost
+        self._on_goaway = on_goaway
+        self._unsent = b""
+        """What the socket did not take yet."""
+        self._is_writing = False
+        self._reader: Waiter | None = None
+        self._followers: dict[Waiter, None] = {}
+        self._check_at = 0.0
+        """When to check next whether the server is still there."""
+        self._is_leaving = False
+        """Whether the server's GOAWAY was reported."""
+        self._is_lost = False
+        self._has_ended = False
+        self._is_watched = True
+        self._looks_at = math.inf
+        """When :meth:`watch` looks again at the latest, and writes what could wait."""
+        self._rest = locked()
+        """Released to end :meth:`watch`, which sleeps on it."""
+        self._woken, self._waker = socket.socketpair()
+        """Interrupt whoever waits for the socket."""
+        self._woken.setblocking(False)
+        self._poll = self._make_poll()
+        self.send(lambda: None)
+
+    # For calls
+
+    def start(self, call: GrpcCall) -> None:
+        """Start a call, and write what there is to write.
+
+        If the server has closed the connection, that is noticed before anything of it is written.
+        """
+        if self._reader is None and monotonic() - self._session.heard_at > FRESH_SECONDS:
+            self._read_what_is_there()
+        with self.lock:
+            self.http2.start(call)
+            data = self._take()
+        if data:
+            self._write(data)
+
+    def send(self, action: Callable[[], None]) -> None:
+        """Do something with a call, and write what that sends."""
+        with self.lock:
+            action()
+            data = self._take()
+        if data:
+            self._write(data)
+
+    def end(self, call: GrpcCall, action: Callable[[], None]) -> None:
+        """End a call from any thread; the one that waits for it returns."""
+        self.send(action)
+        if self._reader is call:  # type: ignore[comparison-overlap]
+            self._interrupt()
+
+    def await_settled(self, waiter: Waiter, deadline: float) -> bool:
+        """Wait until a call is settled; return False when time is up."""
+        while True:
+            wake: Any = None
+            with self.lock:
+                if waiter.is_settled:
+                    return True
+                if self._reader is None:
+                    self._reader = waiter
+                else:
+                    waiter.wake = wake = locked()
+                    self._followers[waiter] = None
+            try:
+                if wake is None:
+                    return self._read_until(waiter, deadline)
+                left = max(deadline - monotonic(), 0.0)
+                if not wait(wake.release, wake.acquire, True, min(left, threading.TIMEOUT_MAX)):
+                    return False
+            finally:
+                with self.lock:
+                    self._leave(waiter, reads=wake is None)
+
+    def _leave(self, waiter: Waiter, *, reads: bool) -> None:
+        """Stop waiting, and have another thread read if nobody does. The lock is held."""
+        if reads:
+            self._reader = None
+        else:
+            waiter.wake = None
+            del self._followers[waiter]
+        if self._reader is None:
+            if self._followers:
+                release(next(iter(self._followers)).wake)
+            self._close_if_unused()
+
+    def _read_until(self, waiter: Waiter, deadline: float) -> bool:
+        """Read for all threads until this one's call is settled; return False when time is up."""
+        self._check_at = min(self._check_at, monotonic() + SOON_SECONDS)
+        while not waiter.is_settled:
+            now = monotonic()
+            if now >= deadline:
+                return False
+            if now >= self._check_at:
+                self._check_alive(now)
+            until = min(deadline, self._check_at)
+            if wait(self._interrupt, self._poll.poll, _milliseconds(until - now)):
+                self._read()
+        return True
+
+    def _read_what_is_there(self) -> None:
+        """Read without waiting, unless another thread reads."""
+        with self.lock:
+            if self._reader is not None or self._has_ended:
+                return
+            self._reader = _NOBODY
+        try:
+            if self._poll.poll(0):
+                self._read()
+        finally:
+            with self.lock:
+                self._leave(_NOBODY, reads=True)
+
+    # For the connection's own thread
+
+    def watch(self) -> None:
+        """Read while no caller does, until the connection ends or :meth:`unwatch` is called."""
+        poll = self._make_poll()
+        while True:
+            with self.lock:
+                if self._has_ended or not self._is_watched or sys.is_finalizing():
+                    self._is_watched = False
+                    self._looks_at = math.inf
+                    self._close_if_unused()
+                    return
+                is_busy = self._reader is not None
+            if is_busy:
+                self._looks_at = monotonic() + BUSY_SECONDS
+                self._rest.acquire(True, BUSY_SECONDS)
+                continue
+            now = monotonic()
+            if now >= self._check_at:
+                self._check_alive(now)
+            self._looks_at = self._check_at
+            if poll.poll(_milliseconds(self._check_at - now)):
+                self._read_what_is_there()
+
+    def unwatch(self) -> None:
+        """End :meth:`watch`; the connection stays."""
+        with self.lock:
+            self._is_watched = False
+            release(self._rest)
+            self._interrupt()
+
+    # The end
+
+    def close(self, error: Exception | None = None) -> None:
+        """Close the connection; its calls fail. The server is told why if it reads."""
+        with self.lock:
+            if self._has_ended:
+                return
+            self._has_ended = True
+            with suppress(Exception):  # the encryption may be what has failed
+                self._unsent += self._session.last_words(error)
+            if not self._is_writing:
+                with suppress(OSError):
+                    self._socket.send(self._unsent)
+            self.http2.end(CLOSED if error is None else lost(error))
+            with suppress(OSError):
+                self._socket.shutdown(socket.SHUT_RDWR)
+            release(self._rest)
+            self._interrupt()
+            self._close_if_unused()
+
+    def discard(self) -> None:
+        """Close the sockets in a forked child, where the connection is the parent's."""
+        close_poll(self._poll)
+        for each in (self._socket, self._woken, self._waker):
+            each.close()
+
+    def _lose(self, error: Exception) -> None:
+        """Report the loss of the connection, and then end its calls. The lock is not held."""
+        with self.lock:
+            is_first, self._is_lost = not self._is_lost and not self._has_ended, True
+            self.http2.take_no_more()
+        if is_first:
+            try:
+                self._on_lost(lost(error))
+            finally:
+                self.close(error)
+
+    def _close_if_unused(self) -> None:
+        """Close the sockets when no thread uses them any more. The lock is held."""
+        is_used = self._is_writing or self._is_watched or self._reader is not None
+        if self._has_ended and not is_used:
+            self.discard()
+
+    # Reading and writing, without the lock
+
+    def _read(self) -> None:
+        """Read what has arrived, and answer it. Only the reader may do so."""
+        try:
+            data = self._socket.recv(READ_BYTES)
+        except BlockingIOError:  # it was an interrupt
+            with suppress(BlockingIOError):
+                self._woken.recv(READ_BYTES)
+            self.send(lambda: None)
+            return
+        except OSError as error:
+            self._lose(error)
+            return
+        if not data:
+            self._lose(ConnectionError("the server closed the connection"))
+            return
+        try:
+            with self.lock:
+                self._session.receive(data)
+                goaway = None if self._is_leaving else self.http2.goaway
+                self._is_leaving = self.http2.goaway is not None
+                if can_wait := self.http2.can_wait or self._can_wait_for_a_call():
+                    self._check_at = min(self._check_at, self._session.heard_at + PATIENCE_SECONDS)
+                unsent = b"" if can_wait else self._take()
+        except Exception as error:  # a violation of HTTP/2, TLS, or a bug: the calls get the text
+            self._lose(error)
+            return
+        if unsent:
+            self._write(unsent)
+        if goaway is not None:
+            self._on_goaway(goaway)
+
+    def _can_wait_for_a_call(self) -> bool:
+        """Whether the answer to a ping may go with the next call. If none comes, it is late by
+        BUSY_SECONDS at most."""
+        is_soon = self._looks_at - self._session.heard_at <= BUSY_SECONDS
+        return is_soon and self.http2.can_wait_for_a_call
+
+    def _take(self) -> bytes:
+        """Return what to write, unless another thread is writing. The lock is held."""
+        if self._is_writing or self._has_ended:
+            return b""
+        data = self._unsent or self._session.take()
+        self._is_writing = bool(data)
+        return data
+
+    def _write(self, data: bytes) -> None:
+        """Write what :meth:`_take` returned, and what other threads have sent meanwhile.
+
+        What the socket does not take is left to the reader.
+        """
+        while data:
+            try:
+                sent = self._socket.send(data)
+            except BlockingIOError:
+                sent = 0
+            except OSError:  # reading will tell why
+                sent = len(data)
+            with self.lock:
+                self._is_writing = False
+                was_blocked, self._unsent = bool(self._unsent), data[sent:]
+                if was_blocked or self._unsent:
+                    self._await_writable(bool(self._unsent))
+                    data = b"" if self._unsent else self._take()
+                else:
+                    data = self._take()
+                if self._has_ended:
+                    self._close_if_unused()
+
+    def _await_writable(self, is_blocked: bool) -> None:
+        """Have the reader wait for the socket to take more, or not any more. The lock is held."""
+        self.http2.outbox.writable = not is_blocked
+        events = select.POLLIN | select.POLLOUT if is_blocked else select.POLLIN
+        self._poll.modify(self._socket, events)
+        self._interrupt()
+
+    def _check_alive(self, now: float) -> None:
+        """Ping a silent server, or give it up."""
+        is_there = True
+
+        def check() -> None:
+            nonlocal is_there
+            is_there, self._check_at = self._session.check_alive(now)
+
+        self.send(check)
+        if not is_there:
+            self._lose(ConnectionError("no answer to a ping"))
+
+    def _make_poll(self) -> Any:
+        poll = new_poll()
+        poll.register(self._socket, select.POLLIN)
+        poll.register(self._woken, select.POLLIN)
+        return poll
+
+    def _interrupt(self) -> None:
+        with suppress(OSError):
+            self._waker.send(b"\0")
+
+
+def lost(error: Exception | None) -> str:
+    """Return the text of the calls on a connection that was lost."""
+    return f"the connection was lost: {error}"
+
+
+def release(lock: Any) -> None:
+    """Release a lock that may be free already."""
+    with suppress(RuntimeError):
+        lock.release()
+
+
+def _milliseconds(seconds: float) -> int:
+    """Round up to what ``poll`` takes."""
+    return min(math.ceil(max(seconds, 0.0) * 1000), _LONGEST_MS) if seconds < 1e6 else _LONGEST_MS

@@ -1,0 +1,138 @@
+"""Connects to a member: to the first of its addresses that completes all handshakes (gRFC A61).
+
+One thread tries them all, with sockets that do not block.
+"""
+
+from __future__ import annotations
+
+import os
+import selectors
+import socket
+from collections.abc import Callable
+from typing import Any, Final, cast
+
+from ....http2.client import GoAway
+from ...runtime.clock import monotonic
+from .addresses import NEXT_SECONDS, Address, interleaved, numeric_addresses, shown, why_none
+from .reasons import connect_reason
+from .session import Session
+from .setup import ConnectionSetup
+
+READ_BYTES: Final = 64 * 1024
+
+_LOOK_SECONDS: Final = 0.1
+"""How often it is checked whether the connection is still wanted."""
+
+
+def addresses_of(setup: ConnectionSetup) -> list[Address]:
+    """Return where to connect to; looking up a name may take any time. Raises ConnectionError."""
+    if setup.is_unix:
+        return [(socket.AF_UNIX, setup.address)]
+    host, port = setup.host_and_port
+    if found := numeric_addresses(host, port):
+        return found
+    try:
+        return interleaved(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+    except OSError as error:
+        raise ConnectionError(f"the name {host!r} cannot be resolved: {error}") from error
+
+
+class Attempt:
+    """An attempt to connect to one address."""
+
+    def __init__(
+        self, address: Address, setup: ConnectionSetup, on_goaway: Callable[[GoAway], None]
+    ) -> None:
+        self.address = address
+        self.session = Session(setup, monotonic, on_goaway)
+        self.until = monotonic() + setup.connect_seconds
+        self.events = selectors.EVENT_WRITE
+        """What to wait for."""
+        self._steps = self.session.opening()
+        self.is_connected = False
+        self._unsent = b""
+        family, where = address
+        self.socket = socket.socket(family, socket.SOCK_STREAM)
+        self.socket.setblocking(False)
+        if not setup.is_unix:
+            self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        try:
+            self.socket.connect(where)
+        except BlockingIOError:
+            pass
+        except BaseException:
+            self.socket.close()
+            raise
+
+    def go_on(self) -> bool:
+        """Go on with the handshakes; return whether all are complete. Raises what went wrong."""
+        received: Any = None
+        if not self.is_connected:
+            if code := self.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                raise OSError(code, os.strerror(code))
+            self.is_connected = True
+        elif self.events == selectors.EVENT_READ:
+            received = self.socket.recv(READ_BYTES)
+            if not received:
+                raise ConnectionError("the server closed the connection")
+        if not self._unsent:
+            try:
+                self._unsent = self._steps.send(received)
+            except StopIteration:
+                return True
+        sent = self.socket.send(self._unsent) if self._unsent else 0
+        self._unsent = self._unsent[sent:]
+        self.events = selectors.EVENT_WRITE if self._unsent else selectors.EVENT_READ
+        return False
+
+
+def connect(
+    addresses: list[Address],
+    setup: ConnectionSetup,
+    on_goaway: Callable[[GoAway], None],
+    is_wanted: Callable[[], bool],
+) -> Attempt:
+    """Return the first attempt that succeeds. Raises ConnectionError, which says why none did."""
+    waiting = list(reversed(addresses))
+    reasons: list[str] = []
+    next_at = 0.0
+    with selectors.DefaultSelector() as selector:
+        attempts: dict[Attempt, None] = {}
+
+        def fail(attempt: Attempt, error: BaseException) -> None:
+            reason = connect_reason(error, setup, is_connected=attempt.is_connected)
+            reasons.append(f"{shown(attempt.address)}: {reason}")
+            selector.unregister(attempt.socket)
+            attempt.socket.close()
+            del attempts[attempt]
+
+        try:
+            while (waiting or attempts) and is_wanted():
+                now = monotonic()
+                if waiting and (now >= next_at or not attempts):
+                    address = waiting.pop()
+                    next_at = now + NEXT_SECONDS
+                    try:
+                        attempt = Attempt(address, setup, on_goaway)
+                    except OSError as error:
+                        reason = connect_reason(error, setup, is_connected=False)
+                        reasons.append(f"{shown(address)}: {reason}")
+                        continue
+                    attempts[attempt] = None
+                    selector.register(attempt.socket, attempt.events, attempt)
+                for key, _ in selector.select(_LOOK_SECONDS):
+                    attempt = cast("Attempt", key.data)
+                    try:
+                        if attempt.go_on():
+                            selector.unregister(attempt.socket)
+                            del attempts[attempt]
+                            return attempt
+                        selector.modify(attempt.socket, attempt.events, attempt)
+                    except Exception as error:
+                        fail(attempt, error)
+                for attempt in [each for each in attempts if each.until <= monotonic()]:
+                    fail(attempt, TimeoutError())
+            raise ConnectionError(why_none(reasons))
+        finally:
+            for attempt in attempts:
+                attempt.socket.close()

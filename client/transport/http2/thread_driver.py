@@ -1,0 +1,316 @@
+"""Our own HTTP/2 as transport of the blocking client."""
+
+from __future__ import annotations
+
+import math
+import weakref
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final, Self
+
+from ....http2.client import GoAway
+from ....http2.delivery import Delivery
+from ....protos.errors import Code
+from ....protos.rpc import Rpc
+from ...channel.endpoint_set import EndpointSet
+from ...channel.endpoint_view import LinkState
+from ...channel.failure_reason import cause
+from ...channel.runtime import LinkChanged
+from ...channel.subchannel import Link
+from ...runtime.clock import monotonic
+from ...runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ...runtime.green_threads import check_threads
+from ...runtime.waiting import Event
+from .calls import StreamCall, UnaryCall, parsed
+from .setup import ConnectionSetup
+from .shared_socket import SharedSocket, lost, release
+from .subchannels import Http2Links, LinkReport
+from .thread_dialer import addresses_of, connect
+
+
+class Http2Transport(Http2Links):
+    """The connections of one client's links, each with a thread that reads while no caller does."""
+
+    def __init__(
+        self,
+        endpoint_set: EndpointSet[ConnectionSetup],
+        in_background: Callable[[Callable[[], None]], None],
+        look_up: Callable[..., Any],
+    ) -> None:
+        """``in_background`` runs a function on a thread; it raises RuntimeError without one.
+
+        ``look_up`` calls a function that may take any time, and that closing does not wait for.
+        """
+        super().__init__(endpoint_set)
+        self._in_background = in_background
+        self._look_up = look_up
+
+    def begin(self) -> None:
+        """Raise InvalidArgument if gevent or eventlet have replaced the threads since."""
+        check_threads()
+
+    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+        """Connect a link; see :meth:`.Runtime.open`."""
+        setup, report = self.prepare(link, changed)
+        connection = Http2Connection(setup, self._look_up, report)
+        link.channel = connection
+        try:
+            self._in_background(connection.run)
+        except BaseException:  # no thread could be started: the link can be opened again
+            link.channel = None
+            link.callables.clear()
+            raise
+        self._open.add(connection)
+
+    def close(self, link: Link) -> None:
+        """Close a link's connection; its thread ends soon after."""
+        connection, link.channel = link.channel, None
+        link.callables.clear()
+        if connection is not None:
+            connection.close()
+
+    def close_all(self, links: list[Link]) -> None:
+        """Close these links; the caller waits for the threads."""
+        for link in links:
+            self.close(link)
+
+    def at_exit(self) -> None:
+        """End the threads, but not the connections: other exit handlers may need them."""
+        for connection in list(self._open):
+            connection.unwatch()
+
+
+class Http2Connection:
+    """One connection to an endpoint; see :class:`.Connection`."""
+
+    def __init__(
+        self,
+        setup: ConnectionSetup,
+        look_up: Callable[..., Any],
+        report: LinkReport,
+    ) -> None:
+        self._setup: Final = setup
+        self._look_up = look_up
+        self._report = report
+        self._socket: SharedSocket | None = None
+        self._failed: str | None = None
+        """Why there is no connection, nor will be."""
+        self._settled = Event()
+        """Set when it is connected, or cannot be."""
+        self._is_reported = False
+        """Whether the first report was made: that it is connected."""
+        self._early: Callable[[], None] | None = None
+        """The report that has to wait for it."""
+
+    def run(self) -> None:
+        """Connect, once, report the result, and read while no caller does; on its own thread."""
+        try:
+            shared = self._socket = self._connect()
+        except Exception as error:  # also without memory or file descriptors: there may be again
+            self._settle(cause(error))
+            self._report(LinkState.FAILING, cause(error))
+            return
+        try:
+            self._serve(shared)
+        except Exception as error:
+            self._on_lost(lost(error))
+            shared.close(error)
+
+    def _connect(self) -> SharedSocket:
+        addresses = self._look_up(addresses_of, self._setup)
+        attempt = connect(addresses, self._setup, self._goes_away, lambda: self._failed is None)
+        try:
+            return SharedSocket(attempt.socket, attempt.session, self._on_lost, self._on_goaway)
+        except BaseException:
+            attempt.socket.close()
+            raise
+
+    def _serve(self, shared: SharedSocket) -> None:
+        """Report that it is connected, and read while no caller does."""
+        if self._failed is not None:  # closed meanwhile
+            shared.close()
+        else:
+            self._settle(None)
+            self._report(LinkState.READY, "")
+            with shared.lock:
+                self._is_reported, early = True, self._early
+            if early is not None:
+                early()
+        shared.watch()
+
+    def _settle(self, failed: str | None) -> None:
+        self._failed = self._failed or failed
+        self._settled.set()
+
+    def _goes_away(self, goaway: GoAway) -> None:
+        """Do nothing while its frames are being read; SharedSocket reports it afterwards."""
+
+    def _tell(self, shared: SharedSocket, report: Callable[[], None]) -> None:
+        """Report that it is of no more use, but not before it was reported as connected."""
+        with shared.lock:
+            if not self._is_reported:
+                self._early = report
+                return
+        report()
+
+    def _on_lost(self, text: str) -> None:
+        assert self._socket is not None
+        self._tell(self._socket, partial(self._report, LinkState.CLOSED, text))
+
+    def _on_goaway(self, goaway: GoAway) -> None:
+        assert self._socket is not None
+        self._tell(self._socket, self._report.of_goaway(goaway, self._socket.http2))
+
+    def close(self) -> None:
+        """Close it; the calls on it fail."""
+        self._settle(LINK_CLOSED)
+        if self._socket is not None:
+            self._socket.close()
+
+    def discard(self) -> None:
+        """Close its sockets, and nothing else."""
+        if self._socket is not None:
+            self._socket.discard()
+
+    def unwatch(self) -> None:
+        """End its thread; callers can go on using it."""
+        if self._socket is not None:
+            self._socket.unwatch()
+        else:
+            self._settle(LINK_CLOSED)
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether it is connected, or cannot be."""
+        return self._socket is not None or self._failed is not None
+
+    def _connected(self, timeout_seconds: float | None) -> SharedSocket:
+        """Wait until it is connected. Raises CallFailed."""
+        if timeout_seconds is None:
+            self._settled.wait()
+        else:
+            self._settled.wait(timeout_seconds)
+        if self._socket is None:
+            text = self._failed or "not connected in time"
+            raise CallFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
+        return self._socket
+
+    # Calls
+
+    def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
+        heads, parse = self._setup.heads(rpc), rpc.reply.FromString
+        max_bytes = self._setup.max_receive_bytes
+
+        def send(request: Any, timeout: float | None, metadata: Metadata | None) -> Any:
+            deadline = math.inf if timeout is None else monotonic() + timeout
+            shared = self._socket
+            if shared is None:
+                shared = self._connected(timeout)
+                timeout = None if timeout is None else max(deadline - monotonic(), 0.0)
+            block = heads.block(timeout, metadata)
+            call = _Unary(shared.http2, block, max_bytes, request.SerializeToString())
+            shared.start(call)
+            try:
+                if not shared.await_settled(call, deadline):
+                    shared.send(call.expire)
+            except BaseException:
+                shared.send(partial(shared.http2.cancel, call))
+                raise
+            if call.failed is not None:
+                raise call.failed
+            return parsed(parse, call.message)
+
+        return send
+
+    def stream(
+        self,
+        rpc: Rpc[Any, Any],
+        metadata: Metadata,
+        timeout_seconds: float | None = None,
+        *,
+        only: Any = None,
+    ) -> Http2Stream:
+        if self._socket is None:
+            raise CallFailed(Code.UNAVAILABLE, self._failed or LINK_CLOSED, Delivery.NOT_SENT)
+        block = self._setup.heads(rpc).block(timeout_seconds, metadata)
+        call = _Stream(self._socket.http2, block, self._setup.max_receive_bytes)
+        if timeout_seconds is not None:
+            call.deadline = monotonic() + timeout_seconds
+        if only is not None:
+            call.send(only.SerializeToString())
+            call.end_requests()
+        return Http2Stream(self._socket, call, rpc)
+
+
+class _Unary(UnaryCall):
+    """A unary call that a thread waits for."""
+
+    wake: Any = None
+
+    @property
+    def is_settled(self) -> bool:
+        return self.ended
+
+    def on_end(self) -> None:
+        if self.wake is not None:
+            release(self.wake)
+
+
+class _Stream(StreamCall):
+    """A stream that one thread reads."""
+
+    wake: Any = None
+
+    @property
+    def is_settled(self) -> bool:
+        return self.ended or bool(self._messages)
+
+    def on_news(self) -> None:
+        if self.wake is not None:
+            release(self.wake)
+
+    on_end = on_news
+
+
+class Http2Stream:
+    """An open stream; see :class:`.MessageStream`."""
+
+    def __init__(self, shared: SharedSocket, call: _Stream, rpc: Rpc[Any, Any]) -> None:
+        self._shared = shared
+        self._call = call
+        self._parse = rpc.reply.FromString
+        shared.start(call)
+
+    def send(self, message: Any) -> None:
+        self._shared.send(partial(self._call.send, message.SerializeToString()))
+
+    def cancel(self) -> None:
+        failed = CallFailed(Code.CANCELLED, CLOSED_UNDER_STREAM)
+        self._shared.end(self._call, partial(self._call.abort, failed))
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> Any:
+        call = self._call
+        while True:
+            message, has_ended = self._take()
+            if message is not None:
+                return parsed(self._parse, message)
+            if has_ended:
+                if call.failed is None:
+                    raise StopIteration
+                raise call.failed
+            if not self._shared.await_settled(call, call.deadline):
+                self._shared.send(call.expire)
+
+    def _take(self) -> tuple[bytes | None, bool]:
+        """Return the next message, if there is one, and whether the call had ended before."""
+        found: tuple[bytes | None, bool] = None, False
+
+        def take() -> None:
+            nonlocal found
+            found = self._call.take(), self._call.ended
+
+        self._shared.send(take)
+        return found

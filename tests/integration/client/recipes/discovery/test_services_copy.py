@@ -1,0 +1,170 @@
+"""The service cache file across real server outages."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import grpc
+import pytest
+from grpc_health.v1 import health, health_pb2, health_pb2_grpc
+
+from etcd_pinwheel import (
+    AsyncClient,
+    Client,
+    Instance,
+    NotSent,
+)
+from etcd_pinwheel.client.recipes.discovery import cache_file
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.client.service_cache import PREFIX, A, C, copied, saved, shown
+from tests.support.waiting import wait_until
+
+SOON = 30.0
+
+
+# Both clients
+
+
+def events(logged: list[dict[str, Any]], name: str) -> list[str]:
+    return [line["reason"] for line in logged if line["event"] == name]
+
+
+@pytest.mark.process
+def test_a_view_starts_from_its_copy_until_etcd_is_back(
+    proxy: FaultProxy,
+    direct: Client,
+    connect: Callable[..., Any],
+    tmp_path: Path,
+    logged: list[dict[str, Any]],
+) -> None:
+    path, changed = tmp_path / "web.json", threading.Event()
+    saved(path, A)
+    proxy.stall()
+    etcd = connect([proxy.endpoint], timeout=10 * SOON)
+    view = etcd.services("web", copy=path)
+    view.add_callback(lambda _: changed.set())
+    with direct.register("web", "b:80", id="b", drain=0), view as web:
+        assert (web.source, web.synced, shown(web.snapshot())) == ("copy", False, "(a)")
+        assert web.pick().address == "a:80"
+        assert events(logged, "local_copy_used")
+        proxy.heal()
+        web.sync(timeout=SOON)
+        assert (web.source, shown(web.snapshot())) == ("etcd", "b")
+        assert changed.wait(SOON)
+        assert wait_until(lambda: copied(path) == ["b"])
+
+
+@pytest.mark.process
+def test_the_copy_follows_from_opening_to_closing(
+    etcd: Any, direct: Client, tmp_path: Path, logged: list[dict[str, Any]]
+) -> None:
+    path = tmp_path / "web.json"
+    saved(path, C, prefix="test/" + PREFIX)
+    with direct.register("web", "a:80", id="a", drain=0), etcd.services("web", copy=path) as web:
+        assert copied(path) == ["a"]
+        with direct.register("web", "b:80", id="b", drain=0):
+            assert wait_until(lambda: copied(path) == ["a", "b"])
+        web.wait_for(lambda instances: "b" not in instances, timeout=SOON)
+    assert copied(path) == ["a"], "also what has changed in the pause between two writes"
+    (reason,) = events(logged, "local_copy_replaced")
+    assert "of test/services/web/" in reason
+
+
+@pytest.mark.process
+def test_without_a_usable_copy_the_error_says_why(
+    proxy: FaultProxy, connect: Callable[..., Any], tmp_path: Path
+) -> None:
+    proxy.refuse()
+    etcd, path = connect([proxy.endpoint], timeout=0.1), tmp_path / "web.json"
+    with pytest.raises(NotSent, match=r"instances of web: there is no local copy .*web\.json yet"):
+        etcd.services("web", copy=path).open()
+    saved(path, A)
+    with pytest.raises(NotSent, match="not of test/services/web/"):
+        etcd.namespace("test/").services("web", copy=path).open()
+    assert copied(path) == ["a"]
+
+
+@pytest.mark.process
+def test_a_copy_that_cannot_be_written_does_no_harm(
+    etcd: Any, direct: Client, tmp_path: Path, logged: list[dict[str, Any]]
+) -> None:
+    (tmp_path / "web.json").mkdir()
+    view = etcd.services("web", copy=tmp_path / "web.json")
+    with view as web, direct.register("web", "a:80", drain=0):
+        assert web.wait_for(len, timeout=SOON) == 1
+    assert "web.json cannot be written" in events(logged, "recipe_failing")[0]
+    assert [each.name for each in tmp_path.iterdir()] == ["web.json"]
+
+
+@pytest.mark.process
+async def test_a_disk_that_hangs_holds_up_neither_the_loop_nor_the_view(
+    server: LocalMember, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    disk, waits = threading.Event(), []
+    path = tmp_path / "web.json"
+    async with AsyncClient(server.endpoint) as etcd, etcd.services("web", copy=path) as web:
+        monkeypatch.setattr(cache_file, "write_copy", lambda *_: waits.append(disk.wait(SOON)))
+        async with etcd.register("web", "a:80", drain=0):
+            await web.wait_for(len, timeout=SOON)
+        await web.wait_for(lambda instances: not instances, timeout=SOON)
+        disk.set()
+    assert set(waits) == {True}
+
+
+@pytest.mark.process
+def test_a_channel_reaches_the_instances_of_a_copy(proxy: FaultProxy, tmp_path: Path) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        server = grpc.server(pool)
+        health_pb2_grpc.add_HealthServicer_to_server(health.HealthServicer(), server)
+        port = server.add_insecure_port("127.0.0.1:0")
+        saved(tmp_path / "web.json", Instance("a", f"127.0.0.1:{port}"))
+        proxy.refuse()
+        server.start()
+        try:
+            with (
+                Client(proxy.endpoint, timeout=0.1) as etcd,
+                etcd.services("web", copy=tmp_path / "web.json") as web,
+                web.grpc_channel() as channel,
+            ):
+                stub = health_pb2_grpc.HealthStub(channel)
+                assert stub.Check(health_pb2.HealthCheckRequest(), timeout=SOON).status == 1
+        finally:
+            server.stop(None).wait()
+
+
+@pytest.mark.process
+def test_the_copy_is_saved_also_if_the_client_is_closed_first(
+    server: LocalMember, direct: Client, tmp_path: Path
+) -> None:
+    etcd, path = Client(server.endpoint), tmp_path / "web.json"
+    with etcd.services("web", copy=path) as web:
+        for count, name in enumerate("ab", 1):
+            direct.register("web", f"{name}:80", id=name, drain=0).open()
+            web.wait_for(lambda instances, count=count: len(instances) == count, timeout=SOON)
+        etcd.close()
+    assert copied(path) == ["a", "b"]
+
+
+@pytest.mark.process
+def test_a_refusal_after_the_start_from_a_copy_is_reported(
+    tmp_path: Path, logged: list[dict[str, Any]]
+) -> None:
+    saved(path := tmp_path / "web.json", A)
+    with LocalMember("--bcrypt-cost=4") as member, FaultProxy(member.endpoint) as proxy:
+        with Client(member.endpoint) as admin:
+            admin.auth.add_user("root", "secret")
+            admin.auth.grant_role("root", "root")
+            admin.auth.enable()
+        proxy.refuse()
+        with (
+            Client(proxy.endpoint, timeout=0.2, reconnect_backoff_max=0.1) as etcd,
+            etcd.services("web", copy=path) as web,
+        ):
+            proxy.heal()
+            assert wait_until(lambda: events(logged, "recipe_failing"), SOON)
+            assert web.source == "copy"
+    assert "user name is empty" in events(logged, "recipe_failing")[0]

@@ -1,0 +1,184 @@
+"""Which ready token calls carry, and when there is no other; no wire, no clock."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import AsyncClient, Client, ClientClosed, NotSent, Unauthenticated
+from etcd_pinwheel.client.channel.credentials import PATIENCE_SECONDS, Fetch, Token
+from etcd_pinwheel.client.channel.preissued_token import TOLD_SECONDS, ReadyToken
+from etcd_pinwheel.protos.errors import Code
+
+NOW = 1000.0
+SIMPLE = "abcdefghijklmnop.12"
+
+
+def received(ready: ReadyToken, now: float = NOW) -> Token:
+    """Have a call ask the source."""
+    assert isinstance(ready.ask(), Fetch)
+    return ready.received(ready.source(), now)
+
+
+def test_the_same_token_is_tried_once_more_and_then_refused_until_the_next_call() -> None:
+    ready = ReadyToken("a.b.c")
+    for start in (NOW, NOW + 1):
+        for _ in range(2 if start == NOW else 1):
+            token = received(ready, start)
+            assert token.metadata == (("token", "a.b.c"),)
+            ready.reject(token)
+        with pytest.raises(Unauthenticated, match="invalid auth token") as refused:
+            received(ready, start)
+        ready.refused(refused.value)
+
+
+def test_a_token_that_has_served_since_is_tried_again() -> None:
+    ready = ReadyToken("a.b.c")
+    for _ in range(5):
+        token = received(ready)
+        token.known_to.add("a")
+        ready.reject(token)
+    ready = ReadyToken("a.b.c")
+    for later in range(5):  # streams do not say that they were served
+        ready.reject(received(ready, NOW + later * (PATIENCE_SECONDS + 1)))
+
+
+def test_a_late_refusal_does_not_count_against_the_second_attempt() -> None:
+    ready = ReadyToken("a.b.c")
+    first = received(ready)
+    ready.reject(first)
+    second = received(ready)
+    ready.reject(first)
+    assert ready.ask() is second
+
+
+def test_a_function_is_asked_for_each_token() -> None:
+    tokens = iter(["a.b.1", " a.b.2\n", "a.b.3"])
+    ready = ReadyToken(lambda: next(tokens))
+    for number in (1, 2, 3):
+        token = received(ready)
+        assert token.metadata == (("token", f"a.b.{number}"),)
+        ready.reject(token)
+
+
+def test_only_a_simple_token_may_be_news_to_a_member() -> None:
+    simple = received(ReadyToken(SIMPLE))
+    assert simple.may_be_news_to("a", NOW)
+    assert not simple.may_be_news_to("a", NOW + TOLD_SECONDS)
+    assert not received(ReadyToken("a.b.c")).may_be_news_to("a", NOW)
+
+
+@pytest.mark.parametrize(
+    ("value", "told"),
+    [
+        (None, "a value of type NoneType"),
+        (b"a.b.c", "a value of type bytes"),
+        (" \n", "an empty text"),
+        ("Bearer secret", "a text that cannot be sent"),
+        ("secret\x00", "a text that cannot be sent"),
+    ],
+)
+def test_a_function_that_returns_no_token(value: Any, told: str) -> None:
+    with pytest.raises(NotSent, match=f"the function 'token' returned {told}") as caught:
+        received(ReadyToken(lambda: value))
+    assert "secret" not in str(caught.value)
+
+
+def test_a_function_that_fails_says_so_in_the_call() -> None:
+    def fail() -> str:
+        raise FileNotFoundError("/run/secrets/etcd-token")
+
+    told = "nothing was sent: no token: the function 'token' failed: FileNotFoundError: /run"
+    with Client("127.0.0.1:1", token=fail) as etcd, pytest.raises(NotSent, match=told):
+        etcd.get("k")
+
+    async def get() -> None:
+        async with AsyncClient("127.0.0.1:1", token=fail) as etcd:
+            await etcd.get("k")
+
+    with pytest.raises(NotSent, match=told) as caught:
+        asyncio.run(get())
+    assert isinstance(caught.value.__cause__, NotSent)
+    assert isinstance(caught.value.__cause__.__cause__, FileNotFoundError)
+
+
+class Slow:
+    """A function that returns its token when it is told to."""
+
+    def __init__(self) -> None:
+        self.began, self.may_return = threading.Event(), threading.Event()
+        self.asked = self.returned = 0
+
+    def __call__(self) -> str:
+        self.asked += 1
+        self.began.set()
+        self.may_return.wait(20)
+        self.returned += 1
+        return "a.b.c"
+
+
+def test_a_slow_function_delays_neither_the_end_of_a_call_nor_closing() -> None:
+    """What it returns later is for the next call, so it is not called again meanwhile."""
+    slow, told = Slow(), "nothing was sent: no token: the function 'token' has not returned yet"
+    try:
+        with Client("127.0.0.1:1", token=slow) as etcd:
+            for _ in range(3):
+                with pytest.raises(NotSent, match=told) as caught:
+                    etcd.get("k", timeout=0.05)
+                assert caught.value.code is Code.DEADLINE_EXCEEDED
+            assert slow.began.wait(20)
+        assert (slow.asked, slow.returned) == (1, 0)
+    finally:
+        slow.may_return.set()
+
+
+async def test_nor_does_it_in_asyncio() -> None:
+    slow = Slow()
+    try:
+        async with AsyncClient("127.0.0.1:1", token=slow) as etcd:
+            for _ in range(3):
+                with pytest.raises(NotSent, match="the function 'token' has not returned yet"):
+                    await etcd.get("k", timeout=0.05)
+            assert await asyncio.to_thread(slow.began.wait, 20)
+        assert (slow.asked, slow.returned) == (1, 0)
+    finally:
+        slow.may_return.set()
+
+
+def test_closing_ends_a_call_that_waits_for_the_function() -> None:
+    slow = Slow()
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            with Client("127.0.0.1:1", token=slow) as etcd:
+                waiting = pool.submit(etcd.get, "k", timeout=20)
+                slow.began.wait(20)
+            with pytest.raises(ClientClosed):
+                waiting.result()
+            assert slow.returned == 0
+        finally:
+            slow.may_return.set()
+
+
+async def test_so_it_does_in_asyncio() -> None:
+    slow = Slow()
+    try:
+        async with AsyncClient("127.0.0.1:1", token=slow) as etcd:
+            waiting = asyncio.ensure_future(etcd.get("k", timeout=20))
+            await asyncio.to_thread(slow.began.wait, 20)
+        with pytest.raises(ClientClosed):
+            await waiting
+        assert slow.returned == 0
+    finally:
+        slow.may_return.set()
+
+
+def test_a_function_that_ends_the_program_ends_it_in_the_call() -> None:
+    def leave() -> str:
+        raise SystemExit(3)
+
+    with Client("127.0.0.1:1", token=leave) as etcd, pytest.raises(SystemExit):
+        etcd.get("k")

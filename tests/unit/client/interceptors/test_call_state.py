@@ -1,0 +1,69 @@
+"""How a call that was tried several times ends."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import (
+    Alarm,
+    AlarmType,
+    Compacted,
+    ConnectionLost,
+    LeaseNotFound,
+    NotSent,
+    Refused,
+)
+from etcd_pinwheel.client.channel.subchannel import Link
+from etcd_pinwheel.client.endpoints import Endpoint
+from etcd_pinwheel.client.error_handler.classification import diagnose
+from etcd_pinwheel.client.error_handler.decision import Kind
+from etcd_pinwheel.client.interceptors.attempts import CallState
+from etcd_pinwheel.client.operations import maintenance
+from etcd_pinwheel.client.runtime.flow import CallFailed
+from etcd_pinwheel.protos import errors as table
+from etcd_pinwheel.protos import rpcs
+from etcd_pinwheel.protos.errors import Code
+from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmMember, AlarmResponse
+from etcd_pinwheel.protos.rpc import Rpc
+from tests.support.client.scene import A, Scene
+
+BROKEN = CallFailed(Code.UNAVAILABLE, "Socket closed")
+UNSENT = CallFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
+COMPACTED = CallFailed(Code.OUT_OF_RANGE, table.COMPACTED.text)
+TOO_LARGE = CallFailed(Code.INVALID_ARGUMENT, table.REQUEST_TOO_LARGE.text)
+GONE = CallFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
+
+
+@pytest.mark.parametrize(
+    ("rpc", "kind", "failures", "raised"),
+    [
+        (rpcs.KV_PUT, Kind.NON_REPEATABLE, [TOO_LARGE], Refused),
+        (rpcs.KV_PUT, Kind.NON_REPEATABLE, [UNSENT, TOO_LARGE], Refused),
+        # A policy of the user's own may send a write again whose outcome is unknown
+        (rpcs.KV_PUT, Kind.NON_REPEATABLE, [BROKEN, TOO_LARGE], ConnectionLost),
+        (rpcs.KV_PUT, Kind.NON_REPEATABLE, [BROKEN, UNSENT], ConnectionLost),
+        (rpcs.LEASE_LEASE_REVOKE, Kind.NON_REPEATABLE, [BROKEN, GONE], LeaseNotFound),
+        # A read changes nothing, so its last answer is the best one
+        (rpcs.KV_RANGE, Kind.REPEATABLE, [BROKEN, COMPACTED], Compacted),
+        (rpcs.KV_RANGE, Kind.REPEATABLE, [UNSENT], NotSent),
+    ],
+)
+def test_no_refusal_hides_that_an_earlier_attempt_may_have_been_carried_out(
+    rpc: Rpc[Any, Any], kind: Kind, failures: list[CallFailed], raised: type[Exception]
+) -> None:
+    state = CallState(rpc, kind, started=0.0, deadline=5.0)
+    for failed in failures:
+        state.add(Link(Endpoint("http://a:2379")), diagnose(failed, time_left=True, rpc=rpc))
+    error = state.error(1.0, {})
+    assert isinstance(error, raised)
+    assert error.attempts == len(failures)
+
+
+def test_alarms_count_as_disarmed_though_the_first_answer_was_lost() -> None:
+    raised = AlarmMember(memberID=7, alarm=NOSPACE)
+    answers = [AlarmResponse(alarms=[raised]), BROKEN, AlarmResponse()]
+    scene = Scene("round_robin", A)
+    disarmed = scene.play(maintenance.disarm(scene.call), lambda _: answers.pop(0))
+    assert disarmed == (Alarm(7, AlarmType.NOSPACE),)

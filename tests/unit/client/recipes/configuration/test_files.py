@@ -1,0 +1,166 @@
+"""Files of settings, as people save them: the right values, or a message that names the cause."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+from dotenv import dotenv_values
+
+from etcd_pinwheel import InvalidArgument
+from etcd_pinwheel.client.recipes.configuration.files import (
+    json_problem,
+    load_settings,
+    read_defaults,
+    save_settings,
+)
+
+VALUES = {"name": "Jürgen", "ratio": 0.5, "db": {"size": 10}}
+TEXTS = {
+    "s.toml": 'name = "Jürgen"\nratio = 0.5\n[db]\nsize = 10\n',
+    "s.yaml": "name: Jürgen\nratio: 0.5\ndb:\n  size: 10\n",
+    "s.json": '{"name": "Jürgen", "ratio": 0.5, "db": {"size": 10}}\n',
+    "s.env": "NAME=Jürgen\nratio=0.5\nexport DB__SIZE=10\n",
+}
+ENCODINGS = ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]
+
+
+def expected(name: str) -> dict[str, Any]:
+    """A ``.env`` file has only texts; the model makes numbers of them."""
+    as_text = {"name": "Jürgen", "ratio": "0.5", "db": {"size": "10"}}
+    return as_text if name.endswith("env") else VALUES
+
+
+@pytest.mark.parametrize("encoding", ENCODINGS)
+@pytest.mark.parametrize("name", TEXTS)
+def test_encodings_and_line_ends(name: str, encoding: str, tmp_path: Path) -> None:
+    file = tmp_path / name
+    for line_end in ("\n", "\r\n", "\r"):
+        file.write_bytes(TEXTS[name].replace("\n", line_end).encode(encoding))
+        assert load_settings(file) == expected(name)
+
+
+@pytest.mark.parametrize("name", TEXTS)
+def test_other_code_pages_need_to_be_named(name: str, tmp_path: Path) -> None:
+    file = tmp_path / name.upper()
+    file.write_bytes(TEXTS[name].encode("cp1252"))
+    with pytest.raises(InvalidArgument, match=r"line 1 is not UTF-8.*encoding="):
+        load_settings(file)
+    assert load_settings(file, encoding="cp1252") == expected(name)
+    with pytest.raises(InvalidArgument, match="none called 'klingon'"):
+        load_settings(file, encoding="klingon")
+
+
+@pytest.mark.parametrize("name", TEXTS)
+def test_what_is_saved_can_be_read(name: str, tmp_path: Path) -> None:
+    file = tmp_path / name
+    values = {"quotes": 'it\'s "x" \\ # $HOME', "lines": "a\nb", "db": {"list": [1, "two"]}}
+    save_settings(values, file)
+    found = load_settings(file)
+    if name.endswith("env"):
+        assert found["db"].pop("list") == '[1, "two"]'
+        assert found == {**values, "db": {}}
+    else:
+        assert found == values
+
+
+@pytest.mark.parametrize("at", [",", "}"])
+def test_a_comma_is_found_where_pythons_report_it(at: str) -> None:
+    """From Python 3.13 on, the error is at the comma, and no longer at what follows it."""
+    text = '{"a": 1,\n}'
+    error = json.JSONDecodeError("", text, text.index(at))
+    assert json_problem(error).startswith("line 1 ends with a comma")
+
+
+def test_empty_files_have_no_settings(tmp_path: Path) -> None:
+    for name in TEXTS:
+        (tmp_path / name).write_text("\n")
+        assert load_settings(tmp_path / name) == {}
+    (tmp_path / ".env").write_text("A=1")
+    assert read_defaults(tmp_path / ".env") == {"a": "1"}
+    assert (read_defaults(None), read_defaults({"a": 1})) == ({}, {"a": 1})
+
+
+def test_yaml_is_that_of_today(tmp_path: Path) -> None:
+    """In YAML 1.1, Norway was false, and a time of day a number."""
+    (tmp_path / "s.yml").write_text("country: NO\ntime: 12:30\ncode: 010\n")
+    found = load_settings(tmp_path / "s.yml")
+    assert found == {"country": "NO", "time": "12:30", "code": 10}
+
+
+def test_variables_in_an_env_file_are_those_of_python_dotenv(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOST_OF_DB", "db1")
+    monkeypatch.setenv("DB_USER", "not from here")
+    file = tmp_path / ".env"
+    file.write_text(
+        "DB_USER=ann\nURL=postgres://${DB_USER}@${HOST_OF_DB}:${PORT_OF_DB:-5432}/shop\n"
+        "QUOTED='${DB_USER}'\nPRICE=$5\nDB_USER=${DB_USER}a\n"
+    )
+    found = load_settings(file)
+    assert found["url"] == "postgres://ann@db1:5432/shop"
+    assert found == {name.lower(): value for name, value in dotenv_values(file).items()}
+
+
+def test_a_value_with_a_variable_that_is_none(tmp_path: Path) -> None:
+    file = tmp_path / ".env"
+    file.write_text("A='x${NOT_SET_ANYWHERE}'")
+    with pytest.raises(InvalidArgument) as caught:
+        load_settings(file)
+    problem = "A has ${NOT_SET_ANYWHERE}, set neither above nor in the environment"
+    advice = "a value meant as it stands goes into a .yaml file"
+    assert str(caught.value) == f"{file}: {problem}; {advice}"
+    (tmp_path / "s.yaml").write_text("a: x${NOT_SET_ANYWHERE}")
+    assert load_settings(tmp_path / "s.yaml") == {"a": "x${NOT_SET_ANYWHERE}"}
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ({"a": "${HOME}"}, "A has .*, which readers of a .env file replace"),
+        ({"a b": 1}, "'A B' cannot be a name"),
+        ({"a": 1, "A": 2}, "two settings would be called A"),
+        ({"a": {"b": 1}, "a__b": 2}, "two settings would be called A__B"),
+    ],
+)
+def test_what_an_env_file_cannot_say(values: Any, message: str, tmp_path: Path) -> None:
+    file = tmp_path / ".env"
+    with pytest.raises(InvalidArgument, match=message):
+        save_settings(values, file)
+    assert not file.exists()
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "message"),
+    [
+        ("s.json", '{"a": 1, "a": 2}', "'a' is there twice"),
+        ("s.json", "[1]", "names with values"),
+        ("s.json", '{\n"a": 1 // more load\n}', "line 2 has a comment, and JSON has none"),
+        ("s.json", '{\n# more load\n"a": 1}', "line 2 has a comment"),
+        ("s.json", '/* more load */ {"a": 1}', "line 1 has a comment"),
+        ("s.json", '{\n"a": [1, 2],\n}', "line 2 ends with a comma, and nothing follows"),
+        ("s.json", '{"a": [\n1,\n2,\n\n]}', "line 3 ends with a comma, and nothing follows"),
+        ("s.json", '{"a": {{ size }}}', "line 1 has {{ size }}: fill in the template"),
+        ("s.toml", "a = 1\nb = {{ size }}", "line 2 has {{ size }}: fill in the template"),
+        ("s.json", "{“a”: 1}", "typographic quotes"),
+        ("s.toml", "a\N{NO-BREAK SPACE}= 1", "non-breaking"),
+        ("s.toml", '```\na = "1"\n```', "remove the lines"),
+        ("s.yaml", "a: 1\n\tb: 2", r"at line 2"),
+        ("s.yaml", "a: 1\na: 2", "duplicate"),
+        ("s.env", "A=1\nA__B=2", "'A__B' is within a setting that has a value: 'A'"),
+        ("s.env", "A__B=2\nA=1", "'A__B' is within a setting that has a value: 'A'"),
+        ("s.env", "A=1\na=2", "'a' and 'A' are the same setting"),
+        ("s.env", "A", "has no '='"),
+        ("s.env", "A=1\n\n\nB='1", "line 4 is not like"),
+        ("s.ini", "a=1", "has to end in one of"),
+        ("s.json", " " * 4_000_001, "bytes at most"),
+    ],
+)
+def test_what_is_wrong_is_said(name: str, text: str, message: str, tmp_path: Path) -> None:
+    (tmp_path / name).write_text(text)
+    with pytest.raises(InvalidArgument, match=message) as caught:
+        load_settings(tmp_path / name)
+    assert name in str(caught.value)

@@ -1,0 +1,197 @@
+"""YAML as people write it for this and for other readers, most of which follow YAML 1.1."""
+
+from __future__ import annotations
+
+import logging
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml as pyyaml
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcd_pinwheel import InvalidArgument, load_settings, save_settings
+from etcd_pinwheel.client.recipes.configuration.files import MAX_REMARKS, read_settings
+from etcd_pinwheel.client.recipes.configuration.yaml_file import in_yaml_1_1, read_yaml, write_yaml
+
+OCTAL = "a number that is octal in YAML 1.1"
+SWITCHES = {
+    "off": "off, a text here, and false in YAML 1.1: write false, or put it in quotes",
+    "Yes": "Yes, a text here, and true in YAML 1.1: write true, or put it in quotes",
+    "0644": f"{OCTAL}: put it in quotes if it is a text, or write it in decimal if it is octal",
+    "-012": f"{OCTAL}: put it in quotes if it is a text, or write it in decimal if it is octal",
+    "08540": "a number that is a text in YAML 1.1: put it in quotes if it is one",
+    "0o14": "a number that is a text in YAML 1.1: put it in quotes if it is one",
+    "1e3": "a number that is a text in YAML 1.1: put it in quotes if it is one",
+    "12:30": "a text that is a number in YAML 1.1: put it in quotes",
+    "0x_": "a text that is a number in YAML 1.1: put it in quotes",
+    "-0b__": "a text that is a number in YAML 1.1: put it in quotes",
+}
+"""Never a text itself, which may be a secret: what a warning says is logged."""
+SAME = [
+    *("true", "12", "-1.5", "0x1F", "007", "1_000", ".inf", ".nan", "text", "2026-01-02", "~", "y"),
+    *("'off'", '"12:30"', "!!str off", "&x !!str off", "|\n  off"),
+]
+
+
+@pytest.mark.parametrize("text", SWITCHES)
+def test_what_others_read_otherwise_is_said(text: str) -> None:
+    for written, line in ((f"a: 1\nb: {text}\n", 2), (f"a: {{b: [{text}]}}", 1)):
+        _, (remark,) = read_yaml(written)
+        assert remark == f"line {line} has {SWITCHES[text]}"
+
+
+@pytest.mark.parametrize("text", SWITCHES)
+def test_names_belong_in_quotes(text: str) -> None:
+    problem = SWITCHES[text].partition(": ")[0]
+    for written in (f"{text}: 1\n", f"a: {{{text}: 25}}"):
+        assert read_yaml(written)[1] == (f"line 1 has {problem}: put it in quotes",)
+
+
+@pytest.mark.parametrize("text", ["0x_", "0b_", "0o_", "-_", "._", "+._e+1"])
+def test_numbers_have_digits(text: str) -> None:
+    assert read_yaml(f"a: {text}\n")[0] == {"a": text}
+    assert pyyaml.safe_load(write_yaml({"a": text})) == {"a": text}
+
+
+@pytest.mark.parametrize("text", SAME)
+def test_what_all_read_alike_is_not(text: str) -> None:
+    assert read_yaml(f"a: {text}\n")[1] == ()
+
+
+def test_an_alias_is_remarked_on_once() -> None:
+    assert len(read_yaml("a: &a {b: off}\nc: *a\nd: {<<: *a}\n")[1]) == 1
+
+
+@given(st.text("0123456789.:-+eExob_", min_size=1, max_size=8))
+def test_numbers_are_those_of_pyyaml(text: str) -> None:
+    try:
+        theirs = pyyaml.safe_load(f"a: {text}\n")["a"]
+    except (pyyaml.YAMLError, ValueError, TypeError, KeyError):
+        return
+    if isinstance(theirs, int | float | str):
+        assert repr(in_yaml_1_1(text)) == repr(theirs)
+
+
+TEXTS = st.text(st.characters(codec="utf-8")) | st.sampled_from(
+    [*SWITCHES, *SAME, "on", "y", "=", "<<", "1.e+3", "1:2:3.5", "- a", "a: b", "#", "* x " * 30]
+)
+LEAVES = TEXTS | st.none() | st.booleans() | st.integers()
+LEAVES |= st.floats(allow_nan=False, allow_infinity=False)
+
+
+@given(
+    st.recursive(
+        LEAVES, lambda inner: st.lists(inner) | st.dictionaries(TEXTS, inner), max_leaves=8
+    )
+)
+def test_a_saved_file_means_the_same_to_others(value: Any) -> None:
+    written = write_yaml({"a": value})
+    assert repr(pyyaml.safe_load(written)) == repr({"a": value})
+    assert read_yaml(written) == ({"a": value}, ())
+
+
+def test_a_program_without_logging_is_told(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = tmp_path / "a.yaml"
+    file.write_text("signup: off\n")
+    log = logging.getLogger("etcd_pinwheel")
+    monkeypatch.setattr(log, "propagate", False)  # pytest listens above
+    assert load_settings(file) == {"signup": "off"}
+    told = capfd.readouterr().err
+    assert str(file) in told
+    assert "line 1 has off" in told
+
+
+def test_a_long_list_is_not_told_as_a_whole(tmp_path: Path, logged: Any) -> None:
+    file = tmp_path / "a.yaml"
+    file.write_text("- NO\n" * 12)
+    with pytest.raises(InvalidArgument, match="names with values"):
+        read_settings(file)
+    file.write_text("a:\n" + "- NO\n" * 12)
+    load_settings(file)
+    (event,) = logged
+    assert event["event"] == "settings_doubtful"
+    assert event["reason"].count("line ") == MAX_REMARKS
+    assert event["reason"].endswith("and 7 more")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "pool:\t3\nname: a\tb\n",
+        "pool: 3\t# more load\nname: a\tb\t\n",
+        "pool: \t3\n\t\n\t# a comment\nname:\ta\tb\t# another\n",
+        "{pool:\t3,\t'name':\t\"a\tb\"}\n",
+    ],
+)
+def test_tabs_between_words(text: str) -> None:
+    assert read_yaml(text) == ({"pool": 3, "name": "a\tb"}, ())
+
+
+def test_tabs_after_a_dash() -> None:
+    assert read_yaml("a:\n-\tb\n- \tc:\td\n") == ({"a": ["b", {"c": "d"}]}, ())
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("a:\n\tb: 2\n", "a tab indents this line, and YAML takes only spaces.*line 2"),
+        ("a: 1\n---\na: 2\n", "another document begins here.*line 2"),
+        ("a: 1\nhost: {{ db_host }}\n", "line 2 has {{ db_host }}: fill in the template"),
+        ("a: 1\nhost: {{ db_host }}.example\n", "line 2 has {{ db_host }}: fill in the template"),
+        ("{% if x %}\na: 1\n", "line 1 has {% if x %}: fill in the template"),
+        ("title: Billing: all\n", "has to be in quotes.*line 1"),
+        ("owner: @ann\n", "has to be in quotes.*line 1"),
+        ("files: *.txt\n", "has to be in quotes.*line 1"),
+        ('ports:\n  8080: a\n  "8080": b\n', "ports.8080 is there twice, as 8080 and as '8080'"),
+        ('true: a\n"true": b\n', "true is there twice"),
+    ],
+)
+def test_messages_name_the_cause(text: str, message: str, tmp_path: Path) -> None:
+    file = tmp_path / "a.yaml"
+    file.write_text(text)
+    with pytest.raises(InvalidArgument, match=message) as caught:
+        load_settings(file)
+    assert str(caught.value).startswith(str(file))
+
+
+QUOTES = "a text with ': ' has to be in quotes"
+SPACE = "a space is missing after the ':'"
+WITHIN = "this line is within a setting that has a value"
+ANY = f"{QUOTES}, or the line above has no ': ', or it has a value and is indented less"
+
+
+@pytest.mark.parametrize(
+    ("text", "cause", "line"),
+    [
+        ("a: 1\ntitle: Billing: all\n", QUOTES, 2),
+        ("- title: Billing: all\n", QUOTES, 1),
+        ("pool:5\nhost: x\n", SPACE, 1),
+        ("a: 1\npool:5\n\nhost: x\n", SPACE, 2),
+        ("a: 1\npool:5\n", SPACE, 2),
+        ("db:\n  pool:5\n  host: x\n", SPACE, 2),
+        ("db:\n  - pool:5\n    host: x\n", SPACE, 2),
+        ("db: prod\n  pool: 5\n", WITHIN, 2),
+        ("- db: prod\n\n    pool: 5\n", WITHIN, 3),
+        ("db: 'prod'  # the old one\n  # more load\n  pool: 5\n", WITHIN, 3),
+        ("text: Hello\n  world\n  note: x\n", ANY, 3),
+        ("host\npool: 5\n", ANY, 2),
+        ("url:\n  http://a.example\n  pool: 5\n", ANY, 3),
+        ("a: 1\nhost\npool: 5\n", "could not find expected ':'", 2),
+    ],
+)
+def test_names_where_none_can_be(text: str, cause: str, line: int) -> None:
+    with pytest.raises(ValueError, match=rf"\(at line {line}\)$") as caught:
+        read_yaml(text)
+    told = str(caught.value)
+    assert cause in told
+    assert (ANY in told) is (cause == ANY)
+
+
+def test_a_saved_text_is_in_quotes(tmp_path: Path) -> None:
+    file = tmp_path / "a.yaml"
+    save_settings({"country": "NO", "opens": "12:30", "name": "Ann"}, file)
+    assert file.read_text() == "country: 'NO'\nopens: '12:30'\nname: Ann\n"

@@ -1,0 +1,234 @@
+"""Observers get each leader of an election once, in order."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcd_pinwheel import Compacted, InvalidArgument, NotSent, PermissionDenied, WaitTimedOut
+from etcd_pinwheel.client.aio.election import AsyncLeaderWatch
+from etcd_pinwheel.client.errors import EtcdError
+from etcd_pinwheel.client.recipes.election_state import ElectionState
+from etcd_pinwheel.client.results import KeyValue
+from etcd_pinwheel.client.streams.watch import EventType, WatchBatch, WatchEvent
+from etcd_pinwheel.protos.errors import Code
+from tests.support.client.candidates import JOB, QUEUE
+from tests.support.client.fake_store import Store
+from tests.support.client.store_streams import StoreStreams
+from tests.support.client.virtual_loop import fresh_loop
+
+pytestmark = pytest.mark.usefixtures("virtual_time")
+
+State = tuple[int, int] | None
+
+
+class Observer:
+    """An observer of the store's election, which waits for nothing."""
+
+    def __init__(self, store: Store) -> None:
+        self.store = store
+        self.loop = fresh_loop()
+        self.streams = StoreStreams(store, self.loop)
+        self.leaders = AsyncLeaderWatch(self.streams, JOB)
+        self.told: list[State] = []
+
+    def do(self, work: Any, *failures: EtcdError) -> Any:
+        """Run some work to its end; its first requests fail with these errors."""
+        left = list(failures)
+        task = self.loop.create_task(work)
+        self.loop.settle()
+        while not task.done():
+            if requests := self.streams.runtime.requests:
+                if left:
+                    self.streams.fail(requests[0], left.pop(0))
+                else:
+                    self.streams.answer(requests[0])
+            else:
+                assert self.loop.skip_pause(), "it waits for ever"
+        return task.result()
+
+    def open(self) -> Observer:
+        self.do(self.leaders.open())
+        return self
+
+    @property
+    def watches(self) -> list[Any]:
+        """Its watches that the server has."""
+        return list(self.streams.watches.watches.values())
+
+    def deliver(self) -> None:
+        """Let the server send the next revision."""
+        for watch in self.watches:
+            self.streams.watches.deliver(watch)
+        self.loop.settle()
+
+    def take_all(self) -> None:
+        """Read all changes."""
+        while self.take_one():
+            pass
+
+    def take_one(self) -> bool:
+        """Read one change, if there is one."""
+        while True:
+            self.deliver()
+            try:
+                self.told.append(state(self.do(self.leaders.next_leader(0.0))))
+            except WaitTimedOut:
+                if not any(watch.next_events(self.store) for watch in self.watches):
+                    return False
+            else:
+                return True
+
+    def compact(self) -> None:
+        """End the watch if it needs a revision that was compacted."""
+        for watch in self.watches:
+            if watch.next_revision <= self.store.revision:
+                self.streams.watches.end(watch, compacted=self.store.revision)
+        self.loop.settle()
+
+    def lose_one(self) -> None:
+        """Take a revision from the watch that is then not applied."""
+        self.deliver()
+        if watch := self.leaders._watch:
+            with suppress(WaitTimedOut, Compacted):
+                self.do(watch.next_batch(0.0))
+
+
+def state(leader: Any) -> State:
+    return (leader.create_revision, leader.mod_revision) if leader else None
+
+
+def leads(store: Store) -> State:
+    """Return the leader, computed in another way than in the client."""
+    keys = sorted(store.keys.items(), key=lambda item: (item[1].create_revision, item[0]))
+    return next((state(kv) for key, kv in keys if key.startswith(JOB)), None)
+
+
+leases = st.integers(1, 4)
+changes = st.lists(
+    st.tuples(st.sampled_from(["put", "delete"]), leases), min_size=1, max_size=3, unique_by=repr
+)
+"""The changes of one revision: to several keys if a lease ends, or by a transaction."""
+
+
+def change(store: Store, what: list[tuple[str, int]]) -> None:
+    at = store.revision + 1
+    touched = set()
+    for verb, lease in what:
+        key = QUEUE.key_of(lease)
+        if key in touched:
+            continue  # a transaction changes a key once
+        touched.add(key)
+        if verb == "put":
+            store.put(key, b"", lease, at)
+        else:
+            store.delete(key, at)
+
+
+@given(
+    st.lists(changes, max_size=5),
+    st.lists(st.one_of(changes, st.sampled_from(["take", "elsewhere"])), max_size=40),
+)
+def test_every_leader_is_reported_once_and_in_order(before: list[Any], program: list[Any]) -> None:
+    store = Store()
+    for step in before:
+        change(store, step)
+    observer = Observer(store).open()
+    expected = [leads(store)]
+    for step in program:
+        if step == "take":
+            observer.take_one()
+        elif step == "elsewhere":
+            store.put(b"jobs", b"")
+        else:
+            change(store, step)
+            if leads(store) != expected[-1]:
+                expected.append(leads(store))
+    observer.take_all()
+    assert observer.told == expected
+    assert len(observer.streams.watches.created) == 1, "nothing was read again"
+
+
+steps = st.one_of(
+    changes, st.sampled_from(["take", "take", "compact", "interrupt", "compact and interrupt"])
+)
+
+
+@given(st.lists(steps, max_size=40))
+def test_after_a_gap_the_latest_leader_is_reported(program: list[Any]) -> None:
+    """Compactions and interrupts skip leaders, but not the latest, and none is repeated."""
+    store = Store()
+    change(store, [("put", 1)])
+    observer = Observer(store).open()
+    happened = [leads(store)]
+    for step in program:
+        if step == "take":
+            observer.take_one()
+        elif isinstance(step, str):
+            if "compact" in step:
+                observer.compact()
+            if "interrupt" in step:
+                observer.lose_one()
+        else:
+            change(store, step)
+            if leads(store) != happened[-1]:
+                happened.append(leads(store))
+    observer.take_all()
+    assert observer.told[-1] == leads(store)
+    assert all(one != other for one, other in zip(observer.told, observer.told[1:], strict=False))
+    remaining = iter(happened)
+    assert all(told in remaining for told in observer.told), "in the order of the history"
+    assert len(observer.watches) == 1, "no other watch is left open"
+
+
+def test_an_outage_while_it_starts_over_delays_it() -> None:
+    store = Store()
+    observer = Observer(store).open()
+    observer.take_all()
+    change(store, [("put", 1)])
+    observer.compact()
+    outage = [NotSent("nobody there", code=Code.UNAVAILABLE)] * 3
+    refused = PermissionDenied("...", code=Code.PERMISSION_DENIED)
+    with pytest.raises(PermissionDenied):
+        observer.do(observer.leaders.next_leader(), *outage, refused)
+    assert observer.loop.now > 0.0, "it has paused"
+    observer.take_all()
+    assert observer.told == [None, leads(store)]
+
+
+def test_it_can_be_closed_at_any_time() -> None:
+    store = Store()
+    observer = Observer(store)
+    with pytest.raises(InvalidArgument, match="open it first"):
+        observer.do(observer.leaders.next_leader())
+    observer.open()
+    with pytest.raises(InvalidArgument, match="opened once"):
+        observer.open()
+    observer.do(observer.leaders.close())
+    with pytest.raises(InvalidArgument, match="closed"):
+        observer.do(observer.leaders.next_leader())
+    assert observer.watches == []
+    late = Observer(store)
+    opening = late.loop.create_task(late.leaders.open())
+    late.loop.settle()
+    late.do(late.leaders.close())
+    late.streams.answer(late.streams.runtime.requests[0])
+    assert opening.done()
+    assert late.watches == []
+
+
+def test_old_batches_and_progress_change_nothing() -> None:
+    state = ElectionState()
+    assert state.replace([], 5)
+    assert not state.replace([], 6)
+    kv = KeyValue(b"job/1", b"", 6, 6, 1, 1)
+    event = WatchEvent(EventType.PUT, kv, None)
+    assert not state.apply(WatchBatch(6, (event,)))
+    assert not state.apply(WatchBatch(9, ()))
+    assert state.revision == 9
+    assert state.apply(WatchBatch(10, (event,)))
+    assert state.leader is kv

@@ -1,0 +1,72 @@
+"""Which period a task is done in, by the clocks of several machines."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import Any
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from etcd_pinwheel import InvalidArgument
+from etcd_pinwheel.client.recipes.periods import KINDS, task_for
+
+BERLIN = ZoneInfo("Europe/Berlin")
+
+
+def period(every: str, now: datetime) -> str:
+    return task_for("job", every, None, now).done.decode().removeprefix("job.once/done/")
+
+
+@pytest.mark.parametrize(
+    ("every", "name"),
+    [
+        ("minute", "2027-01-01T23:30Z"),
+        ("hour", "2027-01-01T23Z"),
+        ("day", "2027-01-02"),
+        ("week", "2026-W53"),
+        ("month", "2027-01"),
+    ],
+)
+def test_names(every: str, name: str) -> None:
+    assert period(every, datetime(2027, 1, 2, 0, 30, tzinfo=BERLIN)) == name
+
+
+@pytest.mark.parametrize("every", KINDS)
+def test_cron_starts_each_job_in_a_period_of_its_own(every: str) -> None:
+    """Also when summer time begins or ends, and at whichever hour the job is."""
+    steps = {"minute": timedelta(minutes=1), "hour": timedelta(hours=1)}
+    for month in (3, 10):
+        last_sunday = 28 if month == 3 else 25
+        begin = datetime(2027 if month == 3 else 2026, month, last_sunday - 1, tzinfo=BERLIN)
+        if every in steps:  # at regular times
+            stamps = [begin.timestamp() + steps[every].total_seconds() * n for n in range(72)]
+            starts = [datetime.fromtimestamp(stamp, BERLIN) for stamp in stamps]
+            assert len({period(every, start) for start in starts}) == len(starts)
+            continue
+        for hour in range(24):  # at the same time of the day
+            starts = [begin.replace(hour=hour) + timedelta(days=n) for n in range(3)]
+            names = [period(every, start) for start in starts]
+            assert names == sorted(names)
+            assert every != "day" or len(set(names)) == 3
+
+
+@pytest.mark.parametrize("every", ["daily", "", None, 60])
+def test_other_periods_are_refused(every: Any) -> None:
+    with pytest.raises(InvalidArgument, match="every: one of minute, hour, day, week, month"):
+        task_for("job", every, None, datetime.now(BERLIN))
+
+
+def test_a_machine_that_is_late_for_a_time_before_midnight() -> None:
+    """It takes the work for the next day's, unless the scheduler says which day it is for."""
+    planned = datetime(2026, 12, 22, 23, 59, tzinfo=BERLIN)
+    late = planned + timedelta(seconds=70)
+    assert (period("day", planned), period("day", late)) == ("2026-12-22", "2026-12-23")
+    named = [task_for("job", "day", "2026-12-22", now) for now in (planned, late)]
+    assert named[0] == named[1] == task_for("job", "day", None, planned)
+
+
+@pytest.mark.parametrize("wrong", ["", 20261222, b"2026-12-22"])
+def test_a_period_has_a_name(wrong: Any) -> None:
+    with pytest.raises(InvalidArgument, match="period: its name is needed, as '2026-12-22'"):
+        task_for("job", "day", wrong, datetime.now(BERLIN))
