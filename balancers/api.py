@@ -41,7 +41,7 @@ Endpoint: TypeAlias = str
 """A member's client address in its normal form, e.g. ``http://10.0.0.1:2379``."""
 
 
-class Need(Enum):
+class Consistency(Enum):
     """What a call needs from the member that serves it."""
 
     QUORUM = auto()
@@ -133,11 +133,11 @@ class FailedOver:
 
 
 @dataclass(frozen=True, slots=True)
-class Woken:
-    """The time of the last :class:`WakeAt` has come."""
+class TimerFired:
+    """The time of the last :class:`SetBalancerTimer` has come."""
 
 
-Event: TypeAlias = EndpointsChanged | Connected | Disconnected | Probed | FailedOver | Woken
+Event: TypeAlias = EndpointsChanged | Connected | Disconnected | Probed | FailedOver | TimerFired
 
 
 # Actions: from the balancer to the driver
@@ -184,17 +184,17 @@ class Probe:
 
 
 @dataclass(frozen=True, slots=True)
-class WakeAt:
-    """Send :class:`Woken` at this time. A later WakeAt replaces an earlier one."""
+class SetBalancerTimer:
+    """Send :class:`TimerFired` at this time. A later WakeAt replaces an earlier one."""
 
     time: float
 
 
-Action: TypeAlias = Connect | Disconnect | Drain | Probe | WakeAt
+Action: TypeAlias = Connect | Disconnect | Drain | Probe | SetBalancerTimer
 
 
 @dataclass(frozen=True, slots=True)
-class Standing:
+class EndpointStatus:
     """The status of one endpoint in the balancer; for people and metrics, not for decisions."""
 
     connected: bool
@@ -215,7 +215,9 @@ class Balancer(Protocol):
         """Record an event; return what to do about it, in order. Never raises."""
         ...
 
-    def pick(self, need: Need, now: float, tried: Sequence[Endpoint] = ()) -> Endpoint | None:
+    def pick(
+        self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
+    ) -> Endpoint | None:
         """Return the endpoint for a call, or None if no endpoint can serve it now.
 
         ``tried`` are the endpoints on which this call has failed already, the latest last. A policy
@@ -230,6 +232,13 @@ class Balancer(Protocol):
         cheap."""
         ...
 
-    def standings(self, now: float) -> Mapping[Endpoint, Standing]:
+    def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
         """Return the status of every endpoint."""
         ...
+
+
+# Former names, which applications and pickles still use
+Need: TypeAlias = Consistency
+Standing: TypeAlias = EndpointStatus
+WakeAt: TypeAlias = SetBalancerTimer
+Woken: TypeAlias = TimerFired

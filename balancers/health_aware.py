@@ -39,21 +39,21 @@ from .api import (
     Action,
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     Drain,
     Endpoint,
     EndpointsChanged,
+    EndpointStatus,
     Event,
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    Standing,
-    WakeAt,
-    Woken,
+    SetBalancerTimer,
+    TimerFired,
 )
 from .budget import Budget
 from .health_record import (
@@ -77,7 +77,7 @@ would still work on a probe that has timed out, and then on the next."""
 MAX_SKIPPED_INTERVALS: Final = 6
 """How many times in a row answered calls replace the probe. No call shows that a store is
 corrupt."""
-_QUORUM: Final = Need.QUORUM
+_QUORUM: Final = Consistency.QUORUM
 """A constant, since Python 3.11 takes ten times as long to look up a member of an Enum."""
 
 
@@ -121,7 +121,7 @@ class HealthAware:
                 actions = self._probe_ended(record, health, now)
             case FailedOver(endpoint, failure) if record := self._records.get(endpoint):
                 actions = self._suspect(record, f"failed over: {failure.name.lower()}", now)
-            case Woken():
+            case TimerFired():
                 self._wake_at = inf
                 actions = self._probe_due(now)
             case _:
@@ -129,7 +129,9 @@ class HealthAware:
         self._rebuild_pools()
         return self._with_wake_up(actions, now)
 
-    def pick(self, need: Need, now: float, tried: Sequence[Endpoint] = ()) -> Endpoint | None:
+    def pick(
+        self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
+    ) -> Endpoint | None:
         needs_quorum = need is _QUORUM
         pool = self._rotation if needs_quorum else self._any
         if tried or not pool:
@@ -182,9 +184,9 @@ class HealthAware:
                 self._restore(record, now)
         return () if now < self._next_check else self._check_others(now)
 
-    def standings(self, now: float) -> Mapping[Endpoint, Standing]:
+    def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
         return {
-            endpoint: Standing(
+            endpoint: EndpointStatus(
                 connected=record.connected,
                 eligible=record in (self._rotation or self._fallback),
                 ejected_until=max(now, record.hold_until) if record.out else None,
@@ -522,5 +524,5 @@ class HealthAware:
         due = min((each.probe_at for each in self._records.values() if each.connected), default=inf)
         if due < self._wake_at:
             self._wake_at = due
-            actions.append(WakeAt(due))
+            actions.append(SetBalancerTimer(due))
         return actions

@@ -17,14 +17,14 @@ from .api import (
     Action,
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     Endpoint,
     EndpointsChanged,
+    EndpointStatus,
     Event,
     Failure,
-    Need,
-    Standing,
 )
 
 ON_ERROR: Final = ("stay", "switch")
@@ -70,7 +70,9 @@ class PinnedMulti:
                 pass
         return ()
 
-    def pick(self, need: Need, now: float, tried: Sequence[Endpoint] = ()) -> Endpoint | None:
+    def pick(
+        self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
+    ) -> Endpoint | None:
         return self._pin
 
     def done(
@@ -80,9 +82,9 @@ class PinnedMulti:
             self._move_from(endpoint)
         return ()
 
-    def standings(self, now: float) -> Mapping[Endpoint, Standing]:
+    def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
         return {
-            endpoint: Standing(
+            endpoint: EndpointStatus(
                 connected=endpoint in self._up,
                 eligible=endpoint == self._pin,
                 pinned=endpoint == self._pin,

@@ -25,20 +25,20 @@ from .api import (
     Action,
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     Endpoint,
     EndpointsChanged,
+    EndpointStatus,
     Event,
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    Standing,
-    WakeAt,
-    Woken,
+    SetBalancerTimer,
+    TimerFired,
 )
 
 LEAST_HOLD_SECONDS: Final = 3.0
@@ -77,7 +77,9 @@ class PinnedSingle:
         actions = self._react(event, now)
         return [*actions, *self._request_tick(now)]
 
-    def pick(self, need: Need, now: float, tried: Sequence[Endpoint] = ()) -> Endpoint | None:
+    def pick(
+        self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
+    ) -> Endpoint | None:
         return self._pin
 
     def done(
@@ -85,12 +87,12 @@ class PinnedSingle:
     ) -> Sequence[Action]:
         return ()
 
-    def standings(self, now: float) -> Mapping[Endpoint, Standing]:
+    def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
         return {endpoint: self._standing(endpoint) for endpoint in self._endpoints}
 
-    def _standing(self, endpoint: Endpoint) -> Standing:
+    def _standing(self, endpoint: Endpoint) -> EndpointStatus:
         failed_at = self._unhealthy.get(endpoint)
-        return Standing(
+        return EndpointStatus(
             connected=endpoint in self._up,
             eligible=endpoint == self._pin,
             pinned=endpoint == self._pin,
@@ -111,7 +113,7 @@ class PinnedSingle:
                 return self._failed_over(endpoint, now)
             case Probed(endpoint, health):
                 return self._health_checked(endpoint, health, now)
-            case Woken():
+            case TimerFired():
                 return self._tick(now)
 
     def _change(self, endpoints: tuple[Endpoint, ...], now: float) -> Sequence[Action]:
@@ -212,7 +214,7 @@ class PinnedSingle:
         if alarm - now < 1e-6 * self.hold_seconds:  # rounding gave the tick that is just over
             alarm += self.hold_seconds
         self._next_tick = alarm
-        return [WakeAt(alarm)]
+        return [SetBalancerTimer(alarm)]
 
 
 def _close(endpoints: Sequence[Endpoint]) -> Sequence[Action]:

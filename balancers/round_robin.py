@@ -14,14 +14,14 @@ from .api import (
     Action,
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     Endpoint,
     EndpointsChanged,
+    EndpointStatus,
     Event,
     Failure,
-    Need,
-    Standing,
 )
 
 
@@ -50,7 +50,9 @@ class RoundRobin:
                 pass
         return ()
 
-    def pick(self, need: Need, now: float, tried: Sequence[Endpoint] = ()) -> Endpoint | None:
+    def pick(
+        self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
+    ) -> Endpoint | None:
         if not self._ready:
             return None
         self._next += 1
@@ -61,9 +63,11 @@ class RoundRobin:
     ) -> Sequence[Action]:
         return ()
 
-    def standings(self, now: float) -> Mapping[Endpoint, Standing]:
+    def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
         return {
-            endpoint: Standing(connected=endpoint in self._ready, eligible=endpoint in self._ready)
+            endpoint: EndpointStatus(
+                connected=endpoint in self._ready, eligible=endpoint in self._ready
+            )
             for endpoint in self._endpoints
         }
 

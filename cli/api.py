@@ -83,12 +83,12 @@ class Api:
         self._runtime.begin()
         attempt = StreamAttempt(self._call, KV_RANGE_STREAM)
         attempt.token = self._run(self._call.token_of_stream(KV_RANGE_STREAM))
-        link = self._run(self._call.place(KV_RANGE_STREAM))
+        subchannel = self._run(self._call.place(KV_RANGE_STREAM))
         whole = RangeResponse()
         failed: CallFailed | None = None
         try:
-            attempt.attach(link, attempt.cancel_if_client_closed)
-            attempt.stream = link.connection.stream(
+            attempt.attach(subchannel, attempt.cancel_if_client_closed)
+            attempt.stream = subchannel.connection.stream(
                 KV_RANGE_STREAM, attempt.metadata(), self._timeout_seconds, only=request
             )
             for part in attempt.stream:

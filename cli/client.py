@@ -22,4 +22,4 @@ class EtcdClient(Client):
     def limit_requests(self, most_bytes: int) -> None:
         """Raise Failure in place of sending a larger request; what opens a watch is not checked."""
         check = partial(check_size, most_bytes)
-        self._streams.run = partial(run_checked, self._streams.run, check)
+        self._core.run = partial(run_checked, self._core.run, check)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
 
 import click
 
-from ..client.config import Config, settle
+from ..client.config import Config, resolve_config
 from . import passwords
 from .api import Api
 from .connection import settings_of, with_secure_discovery, with_tls
@@ -53,13 +53,15 @@ class Session:
         """Return the client's settings with another policy, and that policy's options."""
         allow_local_import(balancer)
         arguments = {**self._arguments, "balancer": balancer}
-        options = settle(file=self.flags.get("config"), arguments=arguments).balancer_options
+        options = resolve_config(
+            file=self.flags.get("config"), arguments=arguments
+        ).balancer_options
         return replace(self.config, balancer=balancer, balancer_options=options)
 
     @cached_property
     def config(self) -> Config:
         """The client's settings: the flags, ``ETCDCTL_...``, ``ETCD_PINWHEEL_...``, a file."""
-        config = settle(file=self.flags.get("config"), arguments=self._arguments)
+        config = resolve_config(file=self.flags.get("config"), arguments=self._arguments)
         allow_local_import(config.balancer)
         config = with_tls(config, self.flags)
         if self.flags.get("insecure_discovery") is False:

@@ -23,7 +23,7 @@ T = TypeVar("T")
 
 INT64_MIN: Final = -(2**63)
 INT64_MAX: Final = 2**63 - 1
-TOKEN_NEEDED: Final = "a token is needed, a text without spaces"
+TOKEN_FORMAT: Final = "a token is needed, a text without spaces"
 
 
 def whole_number(field: str, value: Any, least: int, most: int | None = None) -> int:
@@ -73,7 +73,7 @@ def seconds(field: str, value: Any, *, or_zero: bool = False) -> float | None:
     return float(value) if value <= sys.float_info.max else math.inf
 
 
-def needed_seconds(field: str, value: Any, *, or_zero: bool = False) -> float:
+def required_seconds(field: str, value: Any, *, or_zero: bool = False) -> float:
     """Check for a positive number, as :func:`seconds` does, which must be given."""
     checked = seconds(field, value, or_zero=or_zero)
     if checked is None:

@@ -20,7 +20,15 @@ from ..balancers.round_robin import RoundRobin
 from ..lazy_dataclasses import dataclass
 from .error_handler.backoff import Backoff, NoBackoff, QuorumBackoff
 from .error_handler.classification import Cause
-from .error_handler.decision import ROUND_ROBIN_TABLE, ErrorTable, Kind, Row, Verdict
+from .error_handler.decision import (
+    ROUND_ROBIN_TABLE,
+    ErrorTable,
+    Idempotency,
+    Kind,
+    RetryDecision,
+    Row,
+    Verdict,
+)
 from .error_handler.health_aware import FIRST_ATTEMPT_SHARE, HEALTH_AWARE_TABLE, FailoverPace
 from .error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
 from .errors import ConfigError
@@ -37,9 +45,11 @@ __all__ = [
     "ErrorTable",
     "FailoverPace",
     "Generation",
+    "Idempotency",
     "Kind",
     "NoBackoff",
     "QuorumBackoff",
+    "RetryDecision",
     "RetryRule",
     "Row",
     "Verdict",

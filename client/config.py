@@ -9,7 +9,7 @@ from numbers import Number
 from typing import TYPE_CHECKING, Any, Final, Literal, SupportsInt, TypeAlias, TypedDict, get_args
 
 from ..lazy_dataclasses import dataclass
-from .arguments import TOKEN_NEEDED, is_text, is_token
+from .arguments import TOKEN_FORMAT, is_text, is_token
 from .config_sources.precedence import collect, merge
 from .config_sources.proxy import parse_proxy
 from .config_sources.schema import (
@@ -161,7 +161,7 @@ class Config:
 
         The settings are at the top level, or in ``[etcd_pinwheel]`` or ``[tool.etcd_pinwheel]``.
         """
-        return settle(file=path, arguments=arguments)
+        return resolve_config(file=path, arguments=arguments)
 
     @classmethod
     def from_url(cls, url: str, **arguments: Any) -> Config:
@@ -169,12 +169,12 @@ class Config:
 
         ``arguments`` override the URL's parameters, which override environment variables.
         """
-        return settle(arguments={**arguments, "endpoints": url})
+        return resolve_config(arguments={**arguments, "endpoints": url})
 
     @classmethod
     def from_environment(cls, environ: Mapping[str, str] | None = None) -> Config:
         """Read ``ETCD_PINWHEEL_*`` variables, and the file that ``ETCD_PINWHEEL_CONFIG`` names."""
-        return settle(environ=environ)
+        return resolve_config(environ=environ)
 
     @property
     def has_tls(self) -> bool:
@@ -228,7 +228,7 @@ _SWITCHES: Final = {"metrics": "register", "tracing": "get_tracer"}
 """Settings that are on or off, or an object with this method."""
 
 
-def settle(
+def resolve_config(
     config: Config | Mapping[str, Any] | PathLike | None = None,
     *,
     arguments: Mapping[str, Any] | None = None,
@@ -274,7 +274,7 @@ def _check_credentials(username: Any, password: Any, token: Any) -> None:
             there = "password" if username is None else "username"
             raise ConfigError("token", f"cannot be combined with a {there}")
         if not callable(token) and not is_token(token):
-            raise ConfigError("token", f"{TOKEN_NEEDED}, or a function that returns one")
+            raise ConfigError("token", f"{TOKEN_FORMAT}, or a function that returns one")
     if (username is None) != (password is None):
         missing, there = ("password", "username") if password is None else ("username", "password")
         raise ConfigError(missing, f"is required when {there} is set")

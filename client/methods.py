@@ -51,8 +51,8 @@ def blocking(
     """Make a method that runs the operation and blocks until it is done."""
 
     def method(self: BlockingOwner, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        if reentrancy.is_out_of_turn(get_ident(), _getframe().f_back):
-            return reentrancy.call_beside(
+        if reentrancy.is_reentrant(get_ident(), _getframe().f_back):
+            return reentrancy.call_reentrantly(
                 lambda depth: method(self._beside(depth), *args, **kwargs)
             )
         try:
@@ -121,7 +121,7 @@ def streaming(
     """Make a method that returns what ``make`` makes of the operation, not yet opened."""
 
     def method(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> M:
-        streams = self._streams
+        streams = self._core
         return make(streams, operation(streams.call, *args, **kwargs))
 
     made = make.func if isinstance(make, partial) else make

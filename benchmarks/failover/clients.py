@@ -8,7 +8,7 @@ from random import Random
 from typing import Any, Final
 
 from ...client.balancing import policy_of
-from ...client.config import Config, settle
+from ...client.config import Config, resolve_config
 from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
 
@@ -123,4 +123,4 @@ def selected_policy(path: PathLike) -> str:
 def _read(path: PathLike, **overrides: str) -> Config:
     # The credentials are not used, so a password that only production provides may be missing.
     no_login = dict.fromkeys(("username", "password", "token", "cert", "key"))
-    return settle(file=path, arguments={**no_login, **overrides})
+    return resolve_config(file=path, arguments={**no_login, **overrides})

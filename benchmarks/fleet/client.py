@@ -17,6 +17,7 @@ from etcd_pinwheel.balancers.api import (
     Balancer,
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     EndpointsChanged,
@@ -24,18 +25,17 @@ from etcd_pinwheel.balancers.api import (
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    WakeAt,
-    Woken,
+    SetBalancerTimer,
+    TimerFired,
 )
 from etcd_pinwheel.client.balancing import BalancingPolicy, RetryRule
-from etcd_pinwheel.client.channel.reconnect_backoff import Attempts
+from etcd_pinwheel.client.channel.reconnect_backoff import ReconnectBackoff
 from etcd_pinwheel.client.config import Config
-from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptLimits
+from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts
 from etcd_pinwheel.client.error_handler.classification import Cause
-from etcd_pinwheel.client.error_handler.decision import Kind, Verdict
+from etcd_pinwheel.client.error_handler.decision import Idempotency, RetryDecision
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 from etcd_pinwheel.protos.rpcs import KV_RANGE
 
@@ -49,8 +49,8 @@ READ = RangeRequest(key=b"k")
 """The request of an idempotent call."""
 FAILURES = {
     Cause.BROKEN: Failure.BROKEN,
-    Cause.NO_ANSWER: Failure.TIMED_OUT,
-    Cause.CUT_SHORT: Failure.TIMED_OUT,
+    Cause.DEADLINE_EXCEEDED: Failure.TIMED_OUT,
+    Cause.SERVER_CANCELLED: Failure.TIMED_OUT,
     Cause.NO_LEADER: Failure.UNAVAILABLE,
 }
 
@@ -71,7 +71,7 @@ class Line:
     """A client's connection to one member."""
 
     member: Member
-    attempts: Attempts
+    attempts: ReconnectBackoff
     wanted: bool = False
     up: bool = False
     dial: int = 0
@@ -83,7 +83,7 @@ class Line:
 class Call:
     """A request in flight."""
 
-    kind: Kind
+    kind: Idempotency
     started: float
     sent: float = 0.0
     attempts: int = 0
@@ -110,12 +110,13 @@ class SimulatedClient:
         self._random = random
         self._balancer: Balancer = policy.balancer(random, {})
         self._table = policy.table
-        self._limits = AttemptLimits(policy.first_attempt_share)
+        self._limits = AttemptTimeouts(policy.first_attempt_share)
         self._retry_rule = retry_rule
         self._tally = tally
         self._rate = calls_per_second
         self._lines = {
-            member.name: Line(member, Attempts(MAX_RECONNECT_SECONDS, random)) for member in members
+            member.name: Line(member, ReconnectBackoff(MAX_RECONNECT_SECONDS, random))
+            for member in members
         }
         self._waiting: list[Call] = []
         self._alarm = 0
@@ -150,14 +151,14 @@ class SimulatedClient:
                     self._report(Disconnected(endpoint, "closed on request"))
                 case Probe():
                     self._probe(action)
-                case WakeAt(time):
+                case SetBalancerTimer(time):
                     self._alarm += 1
                     late = max(time, self._clock.now) + TIMER_SECONDS
                     self._clock.at(late, self._wake, self._alarm)
 
     def _wake(self, alarm: int) -> None:
         if alarm == self._alarm:
-            self._report(Woken())
+            self._report(TimerFired())
 
     def _probe(self, probe: Probe) -> None:
         now = self._clock.now
@@ -245,7 +246,7 @@ class SimulatedClient:
     def _call(self) -> None:
         self._clock.at(self._next_call(), self._call)
         self._tally.calls += 1
-        kind = Kind.REPEATABLE if self._random.random() < 0.5 else Kind.NON_REPEATABLE
+        kind = Idempotency.IDEMPOTENT if self._random.random() < 0.5 else Idempotency.NON_IDEMPOTENT
         self._attempt(Call(kind, self._clock.now))
 
     def _attempt(self, call: Call) -> None:
@@ -254,7 +255,7 @@ class SimulatedClient:
         if left <= 0:
             self._tally.failed += 1
             return
-        name = self._balancer.pick(Need.QUORUM, now, call.tried)
+        name = self._balancer.pick(Consistency.QUORUM, now, call.tried)
         if name is None:
             call.has_waited = True
             self._waiting.append(call)
@@ -270,7 +271,7 @@ class SimulatedClient:
         line.calls[call] = None
         member.picks[int(now)] += 1
         is_early = call.unanswered or not call.has_waited
-        if is_early and call.kind is Kind.REPEATABLE and len(self._lines) > 1:
+        if is_early and call.kind is Idempotency.IDEMPOTENT and len(self._lines) > 1:
             left = self._limits.seconds(KV_RANGE, READ, left, call.unanswered)
         taken = left
         if member.answers and member.cut_off_at is None:
@@ -293,7 +294,7 @@ class SimulatedClient:
             self._clock.at(until, self._due, call, attempt, until)
         else:
             out_of_time = until >= call.started + DEADLINE_SECONDS
-            self._failed(call, Cause.NO_ANSWER if out_of_time else Cause.CUT_SHORT)
+            self._failed(call, Cause.DEADLINE_EXCEEDED if out_of_time else Cause.SERVER_CANCELLED)
 
     def _failed(self, call: Call, cause: Cause) -> None:
         now, line = self._clock.now, call.line
@@ -308,10 +309,10 @@ class SimulatedClient:
             self._limits.spend()
             call.unanswered += 1
         verdict = self._table.verdict(cause, call.kind)
-        if verdict in (Verdict.FAIL_OVER, Verdict.FAIL_OVER_AND_RETURN):
+        if verdict in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
             self._report(FailedOver(name, FAILURES[cause]))
         pause = self._retry_rule.seconds_before_retry(call.attempts, len(self._lines))
-        ends = verdict in (Verdict.RETURN, Verdict.FAIL_OVER_AND_RETURN)
+        ends = verdict in (RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE)
         if ends or now + pause >= call.started + DEADLINE_SECONDS:
             self._tally.failed += 1
             return

@@ -17,13 +17,13 @@ from typing import Any
 
 from benchmarks import report
 from benchmarks.throughput.worker import KEYS, VALUE
-from etcd_pinwheel.balancers import Need
+from etcd_pinwheel.balancers import Consistency
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.channel import Connections, Link
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
-from etcd_pinwheel.client.channel.runtime import LinkChanged
+from etcd_pinwheel.client.channel.channel import Channel, Subchannel
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.client.channel.runtime import SubchannelChanged
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Endpoint
@@ -85,24 +85,26 @@ class InstantAioConnection(InstantConnection):
 class InstantRuntime(SyncRuntime):
     """The runtime of threads without a network."""
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
-        connect(link, InstantConnection(), changed)
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
+        connect(subchannel, InstantConnection(), changed)
 
-    def close(self, link: Link) -> None:
-        link.channel = None
+    def close(self, subchannel: Subchannel) -> None:
+        subchannel.handle = None
 
 
 class InstantAioRuntime(AsyncRuntime):
     """The runtime of asyncio without a network."""
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
-        connect(link, InstantAioConnection(), changed)
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
+        connect(subchannel, InstantAioConnection(), changed)
 
 
-def connect(link: Link, channel: object, changed: weakref.WeakMethod[LinkChanged]) -> None:
-    link.channel = channel
+def connect(
+    subchannel: Subchannel, channel: object, changed: weakref.WeakMethod[SubchannelChanged]
+) -> None:
+    subchannel.handle = channel
     if report_change := changed():
-        report_change(link, LinkState.READY, "")
+        report_change(subchannel, ConnectivityState.READY, "")
 
 
 class SyncClient:
@@ -201,20 +203,20 @@ def overhead_table(rows: list[tuple[str, float, float]]) -> Table:
 def pick_us(policy: str) -> float:
     """Return the cost of a pick among three members and its bookkeeping, in microseconds."""
     runtime = InstantRuntime(Config())
-    connections = Connections(BUILT_IN[policy].build(Random(1), {}), runtime)
-    runtime.connections = connections
-    connections.set_endpoints([Endpoint(f"10.0.0.{number}:2379") for number in (1, 2, 3)])
+    channel = Channel(BUILT_IN[policy].build(Random(1), {}), runtime)
+    runtime.channel = channel
+    channel.set_endpoints([Endpoint(f"10.0.0.{number}:2379") for number in (1, 2, 3)])
     now = time.monotonic()
 
     def call() -> None:
         nonlocal now
-        link = connections.pick(Need.QUORUM, now)
-        assert link is not None
+        subchannel = channel.pick(Consistency.QUORUM, now)
+        assert subchannel is not None
         now += 0.0002
-        connections.done(link, None, 0.0002, now)
+        channel.done(subchannel, None, 0.0002, now)
 
     cost = cost_us(call) - cost_us(lambda: None)
-    connections.close()
+    channel.close()
     runtime.stop()
     return cost
 

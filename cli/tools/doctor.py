@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import click
 
-from ...client.config import Config, settle
+from ...client.config import Config, resolve_config
 from ...client.config_sources.precedence import CONFIG_VARIABLE
 from ...client.doctor import client_settings, examine
 from ...client.doctor.findings import Finding, Severity, by_severity, needs_action, problem
@@ -82,13 +82,13 @@ def _contradictions(flags: Mapping[str, Any]) -> Iterator[Finding]:
     named = variables.pop(CONFIG_VARIABLE, None)
     file = flags.get("config") or named
     sources: dict[str, Callable[[], Config]] = {
-        Text("the flags or ETCDCTL_ variables"): lambda: settle(
+        Text("the flags or ETCDCTL_ variables"): lambda: resolve_config(
             arguments=settings_of(flags), environ={}
         ),
-        Text("the ETCD_PINWHEEL_ variables"): lambda: settle(environ=variables),
+        Text("the ETCD_PINWHEEL_ variables"): lambda: resolve_config(environ=variables),
     }
     if file:
-        sources[Text("the file {file}", file=file)] = lambda: settle(file=file, environ={})
+        sources[Text("the file {file}", file=file)] = lambda: resolve_config(file=file, environ={})
     given = []
     for name, read in sources.items():
         with suppress(ConfigError):  # it may be complete only together with the others

@@ -28,7 +28,7 @@ from types import TracebackType
 from typing import Final, Self
 
 from ..arguments import seconds
-from ..error_handler.backoff import Pauses
+from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import (
     ClaimLost,
@@ -49,13 +49,13 @@ from ..streams.keep_alive import LossReason
 from ..streams.lease import open_until_known
 from ..streams.watch import WatchFilter, watch_after
 from .claim_key import ClaimKey
-from .drivers.streams import AsyncStreams
+from .drivers.streams import AsyncCore
 from .key_deletion import KeyDeletion
 from .lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .loss import AsyncLossSignal
 from .watch import AsyncWatch
 
-FIRST_PAUSE_SECONDS: Final = 0.05
+FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_SHOWN_BYTES: Final = 100
 """How much of the holder's value an error's text has."""
 
@@ -71,7 +71,7 @@ class AsyncClaim:
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         queue: LockQueue,
         value: KeyLike,
         ttl: int | None,
@@ -79,15 +79,15 @@ class AsyncClaim:
         timeout: float | None,
     ) -> None:
         check_lease(ttl, lease)
-        self._streams = streams
+        self._core = core
         self._queue = queue
         self._value = to_bytes(value, "value")
         allowed_seconds = seconds("timeout", timeout, or_zero=True)
         self._wait_seconds = math.inf if allowed_seconds is None else allowed_seconds
         self._has_own_lease = lease is None
         """Whether the lease is granted for this claim, and revoked with it."""
-        self._lease = lease or AsyncLease(streams, open_until_known(streams.call, ttl or 0))
-        self._key = ClaimKey(streams, queue, self._lease)
+        self._lease = lease or AsyncLease(core, open_until_known(core.call, ttl or 0))
+        self._key = ClaimKey(core, queue, self._lease)
         self._holds = False
         """Whether its turn has come; it may be lost or released since."""
         self._lost: AsyncClaimLoss | None = None
@@ -126,7 +126,7 @@ class AsyncClaim:
             await self._leave(raises=False)
             raise
         self._holds = True
-        self.lost.add_callback(self._streams.call.observer.lock_lost)
+        self.lost.add_callback(self._core.call.observer.lock_lost)
         return self
 
     async def _join(self) -> None:
@@ -134,7 +134,7 @@ class AsyncClaim:
         self._lost = AsyncClaimLoss(self._key.name, self._lease.lost, self._on_loss)
         self._raise_if_lost()
         joined = await self._key.create(self._value)
-        self._deletion = KeyDeletion(self._streams, joined.own, self._on_deleted)
+        self._deletion = KeyDeletion(self._core, joined.own, self._on_deleted)
         self._deletion.start(joined.revision)
         if not joined.holds:
             self._deadline, self._holder = monotonic() + self._seconds_to_wait(), joined.holder
@@ -146,10 +146,10 @@ class AsyncClaim:
 
     async def _wait_for_turn(self, own: KeyValue) -> None:
         """Wait for those just ahead to go, and look again: they may have been waiting, too."""
-        call, pauses = self._streams.call, Pauses(Random(), FIRST_PAUSE_SECONDS)
+        call, pauses = self._core.call, BackoffSequence(Random(), FIRST_BACKOFF_SECONDS)
         while True:
             try:
-                answer = await self._streams.run(commit(call, self._queue.look(own)))
+                answer = await self._core.run(commit(call, self._queue.look(own)))
                 position = Position.of(answer, own)
                 self._holder = position.holder
                 if position.own is None:
@@ -177,8 +177,8 @@ class AsyncClaim:
         queue, ahead = self._queue, {kv.key for kv in position.ahead}
         keys = queue.rivals if len(ahead) > 1 else tuple(ahead)
         deletions = [WatchFilter.NOPUT]
-        options = watch_after(self._streams.call, position.revision, *keys, filters=deletions)
-        watch = AsyncWatch(self._streams, options)
+        options = watch_after(self._core.call, position.revision, *keys, filters=deletions)
+        watch = AsyncWatch(self._core, options)
         try:
             await watch.open()
             self._watch = watch  # from here on a loss ends the wait
@@ -275,7 +275,7 @@ class AsyncClaim:
         Then the key stays until the background has deleted it, or its lease ends.
         """
         try:
-            await self._release(None if raises else self._streams.backlog.patience_seconds)
+            await self._release(None if raises else self._core.backlog.patience_seconds)
         except EtcdError:
             if raises:
                 raise
@@ -307,7 +307,7 @@ class AsyncClaim:
 
     def _stop(self) -> None:
         """Stop watching the key, and report the claim as lost."""
-        if self._streams.is_forked:
+        if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
         if self._deletion is not None:
             self._deletion.stop()

@@ -12,8 +12,8 @@ from weakref import WeakSet
 
 from ..arguments import flag, revision, seconds, whole_number
 from ..channel.endpoint_view import EndpointView
-from ..config import Config, Settings, settle
-from ..core.service_base import Part
+from ..config import Config, Settings, resolve_config
+from ..core.service_base import ServiceBase
 from ..endpoints import Endpoint, EndpointLike, PathLike
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike, to_bytes
@@ -26,14 +26,14 @@ from ..runtime.async_waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import recipes, snapshot
 from .drivers.runtime import AsyncRuntime
-from .drivers.streams import AsyncStreams
+from .drivers.streams import AsyncCore
 from .kv import AsyncClientTxn as AsyncClientTxn
 from .lease import AsyncLeases
 from .namespace import AsyncNamespace
 from .release import ReleaseAll
 
 
-class AsyncMembers(Part[AsyncStreams]):
+class AsyncMembers(ServiceBase[AsyncCore]):
     """The members of the cluster: ``client.members``."""
 
     list = awaiting(members.list_)
@@ -44,7 +44,7 @@ class AsyncMembers(Part[AsyncStreams]):
     update = awaiting(members.update)
 
 
-class AsyncAuth(Part[AsyncStreams]):
+class AsyncAuth(ServiceBase[AsyncCore]):
     """Users, roles and permissions: ``client.auth``."""
 
     status = awaiting(auth.status)
@@ -65,7 +65,7 @@ class AsyncAuth(Part[AsyncStreams]):
     revoke_permission = awaiting(auth.revoke_permission)
 
 
-class AsyncMaintenance(Part[AsyncStreams]):
+class AsyncMaintenance(ServiceBase[AsyncCore]):
     """Status, hashes, alarms, snapshots and downgrades: ``client.maintenance``."""
 
     status = awaiting(maintenance.status)
@@ -102,7 +102,7 @@ class AsyncMaintenance(Part[AsyncStreams]):
         Raises FileExistsError while another snapshot is being written to the same path.
         """
         return await snapshot.save(
-            self._streams, path, endpoint=endpoint, progress=progress, timeout=timeout
+            self._core, path, endpoint=endpoint, progress=progress, timeout=timeout
         )
 
     def snapshot_chunks(
@@ -112,7 +112,7 @@ class AsyncMaintenance(Part[AsyncStreams]):
 
         SnapshotCorrupt may be raised only after the last chunk.
         """
-        return snapshot.verified_chunks(self._streams, endpoint, timeout)
+        return snapshot.verified_chunks(self._core, endpoint, timeout)
 
 
 class AsyncClient(AsyncNamespace):
@@ -138,30 +138,30 @@ class AsyncClient(AsyncNamespace):
         arguments: dict[str, Any] = dict(settings)
         if endpoints is not None:
             arguments["endpoints"] = endpoints
-        self.config = settle(config, arguments=arguments)
-        super().__init__(AsyncStreams.of(self.config))
-        self.members = AsyncMembers(self._streams)
-        self.auth = AsyncAuth(self._streams)
-        self.maintenance = AsyncMaintenance(self._streams)
-        self.leases = AsyncLeases(self._streams)
+        self.config = resolve_config(config, arguments=arguments)
+        super().__init__(AsyncCore.of(self.config))
+        self.members = AsyncMembers(self._core)
+        self.auth = AsyncAuth(self._core)
+        self.maintenance = AsyncMaintenance(self._core)
+        self.leases = AsyncLeases(self._core)
         _clients.add(self)
 
-    def _begin_anew(self) -> None:
+    def _reset_after_fork(self) -> None:
         """Work in a forked child, with connections of its own.
 
         What was open stays the parent's: watches, leases, locks and so on raise ClientForked here.
         """
-        streams, runtime = self._streams, self._runtime
-        if not streams.is_forked or runtime.transport_name != "http2":
+        core, runtime = self._core, self._runtime
+        if not core.is_forked or runtime.transport_name != "http2":
             return
         runtime.discard_connections()
-        fresh = streams.anew(runtime.endpoint_set.present_config())
-        for part in list(streams.parts):
+        fresh = core.anew(runtime.endpoint_set.current_config())
+        for part in list(core.parts):
             part.move(fresh)
 
     @property
     def _runtime(self) -> AsyncRuntime:
-        return self._streams.runtime
+        return self._core.runtime
 
     @classmethod
     def from_toml(cls, path: PathLike, **settings: Unpack[Settings]) -> Self:
@@ -174,7 +174,7 @@ class AsyncClient(AsyncNamespace):
     @shielded
     def endpoints(self) -> Mapping[str, EndpointView]:
         """The state of each endpoint, by its URL; empty before the client is first used."""
-        return self._call.connections.view()
+        return self._call.channel.view()
 
     def set_endpoints(self, endpoints: EndpointLike | Iterable[EndpointLike]) -> None:
         """Replace the endpoints, given as to the constructor.
@@ -245,7 +245,7 @@ class AsyncClient(AsyncNamespace):
             )
         route = Route(start, there)
         return recipes.AsyncMirrorMaker(
-            self._streams,
+            self._core,
             destination,
             route,
             overwrite=flag("overwrite", overwrite),
@@ -280,13 +280,13 @@ class AsyncClient(AsyncNamespace):
         """
         allowed_seconds, now = closing_seconds(timeout), self._call.now
         deadline = now() + allowed_seconds
-        await self._streams.stop_background(allowed_seconds / 2)  # and leave time for the locks
-        held = self._streams.close(ClientClosed("the client is closed"))
+        await self._core.stop_background(allowed_seconds / 2)  # and leave time for the locks
+        held = self._core.close(ClientClosed("the client is closed"))
         try:
-            if held and not self._call.connections.closed:
+            if held and not self._call.channel.closed:
                 left = max(deadline - now(), 0.0)
                 releasing = ReleaseAll(held, left, now)
-                await self._streams.share(releasing.work, releasing.workers, releasing.seconds_left)
+                await self._core.share(releasing.work, releasing.workers, releasing.seconds_left)
         finally:
             await self._end()
 
@@ -299,20 +299,20 @@ class AsyncClient(AsyncNamespace):
         drain_seconds = seconds("drain", drain, or_zero=True) or 0.0
 
         async def close() -> None:
-            if await self._streams.stop_background(RELEASE_SECONDS):
+            if await self._core.stop_background(RELEASE_SECONDS):
                 await sleep(drain_seconds)
             await self.close()
 
         close_on_signal(close, number)
 
     async def _end(self) -> None:
-        links = self._call.connections.close()
+        subchannels = self._call.channel.close()
         try:
             self._runtime.stop()  # only now: until then the balancer may set a timer
-            await self._streams.stop_background(RELEASE_SECONDS)  # what is left fails by now
-            await self._streams.join()
+            await self._core.stop_background(RELEASE_SECONDS)  # what is left fails by now
+            await self._core.join()
         finally:
-            await self._runtime.close_all(links)
+            await self._runtime.close_all(subchannels)
 
     async def __aenter__(self) -> Self:
         self._runtime.begin()
@@ -327,8 +327,8 @@ class AsyncClient(AsyncNamespace):
         await self.close()
 
     def __del__(self) -> None:
-        streams = getattr(self, "_given", None)  # unset when __init__ raised
-        if streams is not None and streams.call.connections.in_use and not sys.is_finalizing():
+        core = getattr(self, "_bound_core", None)  # unset when __init__ raised
+        if core is not None and core.call.channel.in_use and not sys.is_finalizing():
             warnings.warn(f"unclosed {self!r}", ResourceWarning, source=self, stacklevel=2)
             self._runtime.abandon()
 
@@ -347,4 +347,4 @@ _clients: WeakSet[AsyncClient] = WeakSet()
 @forks.in_child
 def _in_forked_child() -> None:
     for client in list(_clients):
-        client._begin_anew()
+        client._reset_after_fork()

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
 from ..arguments import patience
-from ..error_handler.backoff import Pauses
+from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import ClaimLost, Compacted, EtcdError, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
@@ -20,22 +20,22 @@ from ..results import KeyValue
 from ..runtime.async_waiting import run_until, sleep, undone_by
 from ..runtime.clock import monotonic
 from ..streams.watch import watch_after
-from .drivers.streams import AsyncStreams
+from .drivers.streams import AsyncCore
 from .lease import AsyncLease
 from .lock import AsyncLeadership, read_holder
 from .watch import AsyncWatch
 
 T = TypeVar("T")
 
-FIRST_PAUSE_SECONDS: Final = 0.1
-LAST_PAUSE_SECONDS: Final = 5.0
+FIRST_BACKOFF_SECONDS: Final = 0.1
+MAX_BACKOFF_SECONDS: Final = 5.0
 
 
 class AsyncElection:
     """An election, by its name: who leads, and how to become leader."""
 
-    def __init__(self, streams: AsyncStreams, name: KeyLike) -> None:
-        self._streams = streams
+    def __init__(self, core: AsyncCore, name: KeyLike) -> None:
+        self._core = core
         self._prefix = prefix_of(name)
         self.name = to_bytes(name)
 
@@ -54,7 +54,7 @@ class AsyncElection:
         leadership, 0: only if there is no leader; None: no limit. Other calls have the client's
         timeout.
         """
-        return AsyncLeadership(self._streams, LockQueue.of(self.name), value, ttl, lease, timeout)
+        return AsyncLeadership(self._core, LockQueue.of(self.name), value, ttl, lease, timeout)
 
     async def lead(
         self,
@@ -84,7 +84,7 @@ class AsyncElection:
 
     async def _stand(self, value: KeyLike, ttl: int) -> AsyncLeadership:
         """Wait until this client leads, for as long as an outage takes."""
-        pauses = Pauses(Random(), FIRST_PAUSE_SECONDS, LAST_PAUSE_SECONDS)
+        pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         while True:
             leadership = self.campaign(value, ttl=ttl)
             try:
@@ -96,11 +96,11 @@ class AsyncElection:
 
     async def leader(self, *, timeout: float | None = None) -> KeyValue | None:
         """Read the present leader's key, value, lease and revisions; None: there is none."""
-        return await read_holder(self._streams, self._prefix, timeout)
+        return await read_holder(self._core, self._prefix, timeout)
 
     def observe(self) -> AsyncLeaderWatch:
         """Follow who leads; see :class:`AsyncLeaderWatch`."""
-        return AsyncLeaderWatch(self._streams, self._prefix)
+        return AsyncLeaderWatch(self._core, self._prefix)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name.decode(errors='replace')}>"
@@ -115,10 +115,10 @@ class AsyncLeaderWatch:
     it needs was compacted away does it go on with the leader of that moment.
     """
 
-    def __init__(self, streams: AsyncStreams, prefix: bytes) -> None:
-        self._streams = streams
+    def __init__(self, core: AsyncCore, prefix: bytes) -> None:
+        self._core = core
         self._prefix = prefix
-        self._pauses = Pauses(Random())
+        self._pauses = BackoffSequence(Random())
         self._state = ElectionState()
         self._watch: AsyncWatch | None = None
         """Keeps the state current; None: it has to be read (again) first."""
@@ -242,10 +242,10 @@ class AsyncLeaderWatch:
 
     async def _start(self) -> None:
         """Read all candidates, and watch from that revision on."""
-        call = self._streams.call
-        found = await self._streams.run(range_(call, self._prefix, prefix=True))
+        call = self._core.call
+        found = await self._core.run(range_(call, self._prefix, prefix=True))
         options = watch_after(call, found.revision, self._prefix, prefix=True)
-        watch = AsyncWatch(self._streams, options)
+        watch = AsyncWatch(self._core, options)
         await watch.open()
         earlier, self._watch = self._watch, watch
         self._has_news = self._state.replace(found, found.revision)

@@ -12,7 +12,7 @@ from ..operations.kv import range_
 from ..results import KeyValue
 from ..runtime.async_waiting import sleep
 from ..streams.watch import WatchFilter, watch_after
-from .drivers.streams import AsyncStreams
+from .drivers.streams import AsyncCore
 from .release import retry_while
 
 PAUSE_SECONDS: Final = 1.0
@@ -26,12 +26,12 @@ class KeyDeletion:
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         own: KeyValue,
         on_deleted: Callable[[BaseException | None], None],
     ) -> None:
         """``on_deleted`` gets the error if the key cannot be watched any more, else None."""
-        self._streams = streams
+        self._core = core
         self._own = own
         self._on_deleted = on_deleted
         self._watch: KeyWatch | None = None
@@ -39,10 +39,10 @@ class KeyDeletion:
 
     def start(self, after_revision: int) -> None:
         """Watch from this revision on, at which the key existed."""
-        call, filters = self._streams.call, [WatchFilter.NOPUT]
+        call, filters = self._core.call, [WatchFilter.NOPUT]
         options = watch_after(call, after_revision, self._own.key, filters=filters)
         deleted = partial(self._on_deleted, None)
-        self._watch = KeyWatch(self._streams, options, deleted, self._restart)
+        self._watch = KeyWatch(self._core, options, deleted, self._restart)
 
     def stop(self) -> None:
         """End the watch; nothing is reported any more."""
@@ -55,7 +55,7 @@ class KeyDeletion:
         try:
             if isinstance(error, ClientClosed):
                 raise error
-            self._streams.in_background(partial(self._read_again, error))
+            self._core.in_background(partial(self._read_again, error))
         except ClientClosed as closed:
             self._on_deleted(closed)
 
@@ -68,10 +68,10 @@ class KeyDeletion:
         if revision:
             self.start(revision)
         else:
-            self._on_deleted(self._streams.call.connections.closed or error)
+            self._on_deleted(self._core.call.channel.closed or error)
 
     async def _revision_if_there(self) -> int:
         """Read at which revision the key exists; 0: it does not."""
-        found = await self._streams.run(range_(self._streams.call, self._own.key))
+        found = await self._core.run(range_(self._core.call, self._own.key))
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0

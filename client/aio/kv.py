@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import field
 
 from ...lazy_dataclasses import dataclass
-from ..core.service_base import Part
+from ..core.service_base import ServiceBase
 from ..error_handler.retry_modes import Retry
 from ..methods import async_iterating, awaiting, streaming
 from ..operations import kv, txn
@@ -13,7 +13,7 @@ from ..operations.txn import Txn
 from ..results import TxnResult
 from ..streams import watch
 from ..streams.lease import lease
-from .drivers.streams import AsyncStreams
+from .drivers.streams import AsyncCore
 from .lease import AsyncLease
 from .watch import AsyncWatch
 
@@ -37,7 +37,7 @@ class AsyncClientTxn(Txn):
         return await self._client.commit(self, retry=retry, timeout=timeout)
 
 
-class AsyncKV(Part[AsyncStreams]):
+class AsyncKV(ServiceBase[AsyncCore]):
     """What a client does with keys. Everything else that works on keys is made of this."""
 
     get = awaiting(kv.get)

@@ -18,7 +18,7 @@ from ..runtime.async_waiting import Condition, postponable, running, shielded, u
 from ..runtime.clock import monotonic
 from ..streams.keep_alive import LossReason
 from .claim import AsyncClaim, AsyncClaimLoss, not_held
-from .drivers.streams import AsyncStreams
+from .drivers.streams import AsyncCore
 from .lease import AsyncLease
 
 
@@ -53,7 +53,7 @@ class AsyncLockClaim(AsyncClaim):
 
     @postponable
     def _wake_others(self) -> None:
-        if self._others is not None and not self._streams.is_forked:
+        if self._others is not None and not self._core.is_forked:
             with self._others:
                 self._others.notify_all()
 
@@ -76,16 +76,16 @@ class AsyncLock:
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         queue: LockQueue,
         value: KeyLike,
         ttl: int | None,
         lease: AsyncLease | None,
         timeout: float | None,
     ) -> None:
-        self._streams = streams
+        self._core = core
         self._queue = queue
-        self._make_claim = partial(AsyncLockClaim, streams, queue, value, ttl, lease, timeout)
+        self._make_claim = partial(AsyncLockClaim, core, queue, value, ttl, lease, timeout)
         self._claim = self._make_claim()
         """The latest one."""
         self._wait_seconds = self._claim._wait_seconds
@@ -142,7 +142,7 @@ class AsyncLock:
 
     @undone_by(lambda lock, _: lock.__aexit__(None, None, None))
     async def _take(self, user: object, wait_seconds: float, *, in_block: bool = False) -> Self:
-        self._streams.begin()  # before taking a lock, whose holder does not exist in a forked child
+        self._core.begin()  # before taking a lock, whose holder does not exist in a forked child
         began = monotonic()
         claim = await self._become_user(user, wait_seconds)
         try:
@@ -195,7 +195,7 @@ class AsyncLock:
 
     async def holder(self, *, timeout: float | None = None) -> KeyValue | None:
         """Read who has it now: the key with its value and lease; None: it is free."""
-        return await read_holder(self._streams, self._queue.prefix, timeout)
+        return await read_holder(self._core, self._queue.prefix, timeout)
 
     async def locked(self, *, timeout: float | None = None) -> bool:
         """Read whether any client has it now."""
@@ -233,7 +233,7 @@ class AsyncLock:
     @postponable
     def _free(self, claim: AsyncClaim) -> None:
         """Let other threads and tasks have this object, when the latest claim is over."""
-        if self._streams.is_forked:
+        if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
         with self._freed:
             if claim is self._claim and not self._is_in_block:
@@ -281,12 +281,10 @@ class AsyncLeadership(AsyncClaim):
         await self._release(timeout)
 
 
-async def read_holder(
-    streams: AsyncStreams, prefix: bytes, timeout: float | None
-) -> KeyValue | None:
+async def read_holder(core: AsyncCore, prefix: bytes, timeout: float | None) -> KeyValue | None:
     """Read the claim that holds a lock, or leads an election; None: there is none."""
     oldest = range_(
-        streams.call,
+        core.call,
         prefix,
         prefix=True,
         sort_by="create_revision",
@@ -294,5 +292,5 @@ async def read_holder(
         limit=1,
         timeout=timeout,
     )
-    found = await streams.run(oldest)
+    found = await core.run(oldest)
     return found.kvs[0] if found.kvs else None

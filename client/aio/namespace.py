@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from datetime import datetime
 from typing import Any, TypeVar, Unpack, overload
 
-from ..arguments import flag, needed_seconds, whole_number
+from ..arguments import flag, required_seconds, whole_number
 from ..endpoints import PathLike
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
@@ -40,7 +40,7 @@ class AsyncNamespace(AsyncKV):
         """
         if not (start := to_bytes(prefix, "prefix")):
             raise InvalidArgument("prefix: at least one character is needed")
-        return AsyncNamespace(self._streams.within(start))
+        return AsyncNamespace(self._core.within(start))
 
     async def transact(
         self,
@@ -81,7 +81,7 @@ class AsyncNamespace(AsyncKV):
 
     def counter(self, name: KeyLike) -> recipes.AsyncSharedCounter:
         """Return a number that many clients change: ``.add(1)``, ``.value()``."""
-        return recipes.AsyncSharedCounter(AsyncKV(self._streams), name)
+        return recipes.AsyncSharedCounter(AsyncKV(self._core), name)
 
     @overload
     def mirror(self, prefix: KeyLike) -> recipes.AsyncMirror[bytes]: ...
@@ -97,7 +97,7 @@ class AsyncNamespace(AsyncKV):
         from ..recipes.mirroring.decoding import decoder
 
         return recipes.AsyncMirror(
-            self._streams, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values))
+            self._core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values))
         )
 
     def register(
@@ -140,11 +140,11 @@ class AsyncNamespace(AsyncKV):
             to_ttl(ttl),
             flag("ready", ready),
             check,
-            needed_seconds("check_interval", check_interval),
-            needed_seconds("drain", drain, or_zero=True),
+            required_seconds("check_interval", check_interval),
+            required_seconds("drain", drain, or_zero=True),
             layout or OwnLayout(),
         )
-        return recipes.AsyncRegistration(self._streams, options)
+        return recipes.AsyncRegistration(self._core, options)
 
     def services(
         self,
@@ -165,18 +165,18 @@ class AsyncNamespace(AsyncKV):
         opens with those, marked as stale, until it does. If the file is missing or cannot be used,
         opening needs etcd, and its error has a note that says why.
         """
-        from ..recipes.discovery.cache_file import InstancesCopy
+        from ..recipes.discovery.cache_file import InstanceCacheFile
         from ..recipes.discovery.instance import check_service, check_share
         from ..recipes.discovery.layouts import OwnLayout
         from ..recipes.discovery.live_instances import LiveInstances
 
         name, how = check_service(service), layout or OwnLayout()
-        share, allowed_seconds = check_share(protected_share), needed_seconds("grace", grace)
+        share, allowed_seconds = check_share(protected_share), required_seconds("grace", grace)
         contents = LiveInstances(name, how, share, allowed_seconds)
         prefix = to_bytes(how.prefix(name))
-        owner = self._call.whole_key(prefix).decode(errors="backslashreplace")
-        file = None if copy is None else InstancesCopy(copy, owner)
-        return recipes.AsyncServices(self._streams, prefix, contents, file)
+        owner = self._call.full_key(prefix).decode(errors="backslashreplace")
+        file = None if copy is None else InstanceCacheFile(copy, owner)
+        return recipes.AsyncServices(self._core, prefix, contents, file)
 
     @overload
     def settings(
@@ -214,25 +214,25 @@ class AsyncNamespace(AsyncKV):
         seconds, give or take half, after which the releases are read without a sign of a change.
         ``report``: let others see which release runs here.
         """
-        from ..recipes.configuration.cache_file import LocalCopy
+        from ..recipes.configuration.cache_file import ReleaseCacheFile
         from ..recipes.configuration.files import read_defaults
         from ..recipes.configuration.model import checker
         from ..recipes.configuration.release import layers
         from .recipes.settings import SettingsOptions
 
-        start = self._call.whole_key(b"").decode(errors="backslashreplace")
+        start = self._call.full_key(b"").decode(errors="backslashreplace")
         options = SettingsOptions(
             layers(app, env, inherits),
             checker(model),
             read_defaults(defaults),
-            None if copy is None else LocalCopy(copy, start),
+            None if copy is None else ReleaseCacheFile(copy, start),
             socket.gethostname() if instance is None else instance,
             dict(labels or {}),
             resolve,
-            needed_seconds("check_interval", check_interval),
+            required_seconds("check_interval", check_interval),
             flag("report", report),
         )
-        return recipes.AsyncLiveSettings(self._streams, options)
+        return recipes.AsyncLiveSettings(self._core, options)
 
     def releases(
         self,
@@ -253,14 +253,14 @@ class AsyncNamespace(AsyncKV):
         from ..recipes.configuration.model import StoredModel
 
         shipped = read_defaults(defaults)
-        return recipes.AsyncReleases(self._streams, app, env, inherits, shipped, StoredModel(model))
+        return recipes.AsyncReleases(self._core, app, env, inherits, shipped, StoredModel(model))
 
     def election(self, name: KeyLike) -> recipes.AsyncElection:
         """Return an election: ``.campaign(value, ttl=10)``, ``.leader()``, ``.observe()``.
 
         Its candidates are keys under ``<name>/``, as for clientv3 and etcdctl.
         """
-        return recipes.AsyncElection(self._streams, name)
+        return recipes.AsyncElection(self._core, name)
 
     async def once(
         self,
@@ -289,7 +289,7 @@ class AsyncNamespace(AsyncKV):
         from .recipes.once import once
 
         task = task_for(name, every, period, datetime.now().astimezone())
-        return await once(self._streams, task, work, _who(None), to_ttl(ttl))
+        return await once(self._core, task, work, _who(None), to_ttl(ttl))
 
     def lock(
         self,
@@ -311,7 +311,7 @@ class AsyncNamespace(AsyncKV):
         queue is made of keys under ``<name>/``, as for clientv3 and etcdctl.
         """
         queue = LockQueue.of(name, shared=shared)
-        return recipes.AsyncLock(self._streams, queue, _who(value), ttl, lease, timeout)
+        return recipes.AsyncLock(self._core, queue, _who(value), ttl, lease, timeout)
 
     def semaphore(
         self,
@@ -328,11 +328,11 @@ class AsyncNamespace(AsyncKV):
         All of them have to give the same limit. The rest is as for ``lock``.
         """
         queue = LockQueue.of(name, limit=limit)
-        return recipes.AsyncLock(self._streams, queue, _who(value), ttl, lease, timeout)
+        return recipes.AsyncLock(self._core, queue, _who(value), ttl, lease, timeout)
 
     def barrier(self, name: KeyLike) -> recipes.AsyncBarrier:
         """Return a barrier: ``.hold()`` closes it, ``.release()`` opens it, ``.wait()`` waits."""
-        return recipes.AsyncBarrier(self._streams, name)
+        return recipes.AsyncBarrier(self._core, name)
 
     def double_barrier(
         self, name: KeyLike, count: int, *, ttl: int = 10, timeout: float | None = None
@@ -343,7 +343,7 @@ class AsyncNamespace(AsyncKV):
         seconds to wait for the others, each time; None: no limit.
         """
         number, prefix = whole_number("count", count, 1), prefix_of(name, ".barrier")
-        return recipes.AsyncDoubleBarrier(self._streams, prefix, number, to_ttl(ttl), timeout)
+        return recipes.AsyncDoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
 
     def queue(
         self,
@@ -359,7 +359,7 @@ class AsyncNamespace(AsyncKV):
         makes them of the number of its attempts so far. Neither is stored: give all workers the
         same. Raises InvalidArgument.
         """
-        return recipes.AsyncJobQueue(self._streams, name, max_attempts, retry_delay)
+        return recipes.AsyncJobQueue(self._core, name, max_attempts, retry_delay)
 
     def party(
         self, name: KeyLike, value: str | None = None, *, ttl: int = 10
@@ -370,7 +370,7 @@ class AsyncNamespace(AsyncKV):
         seconds after which a member that has crashed is gone.
         """
         shown = _who(value).decode()
-        return recipes.AsyncParty(self._streams, prefix_of(name, ".party"), shown, to_ttl(ttl))
+        return recipes.AsyncParty(self._core, prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
 def _who(value: KeyLike | None) -> bytes:

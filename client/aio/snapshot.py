@@ -11,14 +11,14 @@ from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
 from ..runtime.async_waiting import run_blocking
 from .drivers.snapshot_stream import chunks
-from .drivers.streams import AsyncStreams
+from .drivers.streams import AsyncCore
 
 WRITE_BYTES: Final = 1 << 20
 """How much is written to the file at once."""
 
 
 async def save(
-    streams: AsyncStreams,
+    core: AsyncCore,
     path: str | os.PathLike[str],
     *,
     endpoint: str | None = None,
@@ -29,7 +29,7 @@ async def save(
     receiver = SnapshotReceiver()
     block = bytearray()
     with PartialFile(path) as file:
-        async with aclosing(chunks(streams, receiver, endpoint, timeout)) as blobs:
+        async with aclosing(chunks(core, receiver, endpoint, timeout)) as blobs:
             async for blob in blobs:
                 block += blob
                 if len(block) >= WRITE_BYTES:
@@ -44,11 +44,11 @@ async def save(
 
 
 async def verified_chunks(
-    streams: AsyncStreams, endpoint: str | None, timeout: float | None
+    core: AsyncCore, endpoint: str | None, timeout: float | None
 ) -> AsyncGenerator[bytes, None]:
     """Yield a snapshot's bytes; raise at the end if their digest is wrong."""
     receiver = SnapshotReceiver()
-    async with aclosing(chunks(streams, receiver, endpoint, timeout)) as blobs:
+    async with aclosing(chunks(core, receiver, endpoint, timeout)) as blobs:
         async for blob in blobs:
             yield blob
     receiver.finish()

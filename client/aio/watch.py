@@ -18,7 +18,7 @@ from ..runtime.async_waiting import undone_by
 from ..runtime.clock import monotonic
 from ..streams.watch import Reading, WatchBatch, WatchEvent, WatchOptions, wait_error
 from ..streams.watcher import RawBatch, WatcherState
-from .drivers.streams import AsyncStreams
+from .drivers.streams import AsyncCore
 
 
 class AsyncWatch:
@@ -33,12 +33,12 @@ class AsyncWatch:
     Any task may use or close it. It may be made, used and closed while iterating over another.
     """
 
-    def __init__(self, streams: AsyncStreams, options: WatchOptions) -> None:
-        self._streams = streams
+    def __init__(self, core: AsyncCore, options: WatchOptions) -> None:
+        self._core = core
         self._options = options
         self._watcher = options.watcher()
         self._reading = Reading(options.key_prefix)
-        self._machine, self._pump = streams.for_watches(
+        self._machine, self._pump = core.for_watches(
             require_leader=options.require_leader, stream=options.stream
         )
         self._news = self._pump.condition()
@@ -51,7 +51,7 @@ class AsyncWatch:
         """
         if self._watcher.state is not WatcherState.NEW:
             raise InvalidArgument("a watch can be opened once; make another one")
-        self._streams.begin()
+        self._core.begin()
         self._pump.subscribe(self._watcher, self._notify)
         self._pump.update(lambda now: self._machine.add(self._watcher, now))
         try:
@@ -74,7 +74,7 @@ class AsyncWatch:
             raise watcher.error
         if watcher.state is WatcherState.ENDED:
             raise WatchInterrupted("closed while it was being created", next_revision=0)
-        raise self._streams.unanswered_error(
+        raise self._core.unanswered_error(
             self._machine, WATCH_WATCH, self._options.timeout_seconds, watcher.attempts
         )
 
@@ -99,7 +99,7 @@ class AsyncWatch:
 
     def _end(self) -> None:
         """Do what ``close`` does, also from a callback."""
-        if self._streams.is_forked:
+        if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
         self._pump.update(lambda now: self._machine.remove(self._watcher, now))
         self._pump.unsubscribe(self._watcher)
@@ -175,7 +175,7 @@ class AsyncWatch:
     # Waiting
 
     def _check_usable(self) -> None:
-        self._streams.check_process()  # before taking a lock: its holder may not exist here
+        self._core.check_process()  # before taking a lock: its holder may not exist here
         if self._watcher.state is WatcherState.NEW:
             raise InvalidArgument("open the watch first: with client.watch(...) as watch")
 

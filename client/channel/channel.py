@@ -1,11 +1,11 @@
 """The driver of the balancer: it keeps the connections that the balancer asks for.
 
-A :class:`.Link` is one connection to one endpoint. What takes time or runs in the background
+A :class:`.Subchannel` is one connection to one endpoint. What takes time or runs in the background
 (connecting, closing, timers) is done by the :class:`.Runtime`. This file keeps the driver's side of
 the contract in balancers/api.py:
 
 - the balancer is called under one lock, which is never held across a wait;
-- every pick is reported back once, with :meth:`Connections.done`;
+- every pick is reported back once, with :meth:`Channel.done`;
 - actions are executed in order, one at a time (actions.py). One that raises (Ctrl-C, no thread
   available) is executed again by the next caller, so doing that twice must do no harm.
 
@@ -28,6 +28,7 @@ from ...balancers.api import (
     Balancer,
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     Drain,
@@ -36,11 +37,10 @@ from ...balancers.api import (
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    WakeAt,
-    Woken,
+    SetBalancerTimer,
+    TimerFired,
 )
 from ..endpoints import Endpoint, find_url
 from ..errors import ClientClosed, ClientForked
@@ -49,27 +49,27 @@ from ..runtime.clock import monotonic
 from ..runtime.flow import AwaitChange, Flow, T
 from .actions import ActionQueue, NoTimer, Pending
 from .credentials import Tokens
+from .endpoint_view import ConnectivityState as ConnectivityState
 from .endpoint_view import EndpointView as EndpointView
-from .endpoint_view import LinkState as LinkState
 from .failure_reason import cause
 from .probe import examine
-from .reconnect_backoff import Attempts
+from .reconnect_backoff import ReconnectBackoff
 from .runtime import Runtime
-from .scheduler import Reconnect, SetAlarm, Task, Timetable, waking
+from .scheduler import Reconnect, Scheduler, ScheduleTimer, Task, waking
 from .state_changes import StateChanges, cause_of, is_news, said
 from .subchannel import CONNECTION_LOST as CONNECTION_LOST
 from .subchannel import QUIET_SECONDS
-from .subchannel import Link as Link
 from .subchannel import StreamRegistration as StreamRegistration
+from .subchannel import Subchannel as Subchannel
 
-LEAST_PAUSE_SECONDS: Final = 0.01
+MIN_POLL_SECONDS: Final = 0.01
 """How soon a call checks again whether a due attempt has begun."""
 
 LOOK_SECONDS: Final = 1.0
 """How soon a waiting call looks again when no timer could be set."""
 
 
-class Connections:
+class Channel:
     """The links to all endpoints; the balancer decides which exist, and which serves a call."""
 
     def __init__(
@@ -78,13 +78,13 @@ class Connections:
         runtime: Runtime,
         clock: Callable[[], float] = monotonic,
         *,
-        longest_pause_seconds: float = 2.0,
+        max_backoff_seconds: float = 2.0,
         patience_seconds: float = math.inf,
         quiet_clock: Callable[[], float] | None = None,
         transport: str = "",
         changes: StateChanges | None = None,
     ) -> None:
-        """``longest_pause_seconds``: between attempts to connect to an endpoint that is down.
+        """``max_backoff_seconds``: between attempts to connect to an endpoint that is down.
 
         ``patience_seconds``: how long the runtime may take to report the result of an attempt.
         ``quiet_clock``: measures how long connections are idle, if ``clock`` stops while the
@@ -95,17 +95,19 @@ class Connections:
         self._clock = clock
         self._quiet_clock = quiet_clock or clock
         self._transport = transport
-        self._attempts = partial(Attempts, longest_pause_seconds, patience_seconds=patience_seconds)
+        self._attempts = partial(
+            ReconnectBackoff, max_backoff_seconds, patience_seconds=patience_seconds
+        )
         self._lock = threading.Lock()
-        self._links: dict[str, Link] = {}
-        self._retired: set[Link] = set()
+        self._subchannels: dict[str, Subchannel] = {}
+        self._retired: set[Subchannel] = set()
         """Links that close after their last call or stream. Invariant: all are retired."""
         self._pending = ActionQueue()
-        self._timetable = Timetable()
+        self._scheduler = Scheduler()
         self._waiting: list[Callable[[], None]] = []
         self._changes = changes or StateChanges(clock)
         self._closed: ClientClosed | None = None
-        self._left: list[Link] = []
+        self._left: list[Subchannel] = []
         """What an interrupted close has not returned yet."""
         self.credentials: Tokens | None = None
         """The user of probes; None: they carry no token."""
@@ -126,50 +128,50 @@ class Connections:
         wanted = {endpoint.url: endpoint for endpoint in endpoints}
         with self._lock:
             self.check_open()
-            known = self._links
-            self._links = {
-                url: link
-                if (link := known.get(url)) and link.endpoint == each
-                else Link(each, self._attempts())
+            known = self._subchannels
+            self._subchannels = {
+                url: subchannel
+                if (subchannel := known.get(url)) and subchannel.endpoint == each
+                else Subchannel(each, self._attempts())
                 for url, each in wanted.items()
             }
             self.size = len(wanted)
-            kept = set(self._links.values())
-            gone = [link for link in known.values() if link not in kept]
+            kept = set(self._subchannels.values())
+            gone = [subchannel for subchannel in known.values() if subchannel not in kept]
             self._update(EndpointsChanged(tuple(wanted)))
-            for link in gone:
-                self._retired.add(link)
-                link.retired = True
-                self._replace(link)
-            urls = {link.url for link in gone}
-            leaving = [link for link in self._retired if link.url in urls]
-            for link in leaving:
-                link.gone = True
+            for subchannel in gone:
+                self._retired.add(subchannel)
+                subchannel.retired = True
+                self._replace(subchannel)
+            urls = {subchannel.url for subchannel in gone}
+            leaving = [subchannel for subchannel in self._retired if subchannel.url in urls]
+            for subchannel in leaving:
+                subchannel.gone = True
             registrations = [
-                registration for link in leaving for registration in link.registrations
+                registration for subchannel in leaving for registration in subchannel.registrations
             ]
         self.announce()
         self._execute_pending()
         for registration in registrations:
             registration.on_drain()
-        for link in gone:
-            self._close_if_idle(link)
+        for subchannel in gone:
+            self._close_if_idle(subchannel)
 
-    def _replace(self, link: Link) -> None:
+    def _replace(self, subchannel: Subchannel) -> None:
         """Report a removed connection to the balancer, if the balancer had asked for it.
 
         A connection with new TLS settings is requested first, so that the balancer can undo that.
         """
-        url = link.url
-        if not link.wanted:
+        url = subchannel.url
+        if not subchannel.wanted:
             return
-        if url in self._links:
+        if url in self._subchannels:
             self._pending.append(Connect(url))
         self._update(Disconnected(url, "the endpoints have changed"))
 
     # For calls
 
-    def pick(self, need: Need, now: float, tried: Sequence[str] = ()) -> Link | None:
+    def pick(self, need: Consistency, now: float, tried: Sequence[str] = ()) -> Subchannel | None:
         """Have the balancer pick a link for a call; None: there is none now.
 
         Each pick has to be reported back with :meth:`done`.
@@ -178,24 +180,26 @@ class Connections:
             if self._closed is not None:
                 self.check_open()
             url = self._balancer.pick(need, now, tried)
-            link = None if url is None else self._links[url]
-            if link is not None:
-                is_in_use = link.under_way and link.quiet_since >= 0  # spares a look at the clock
-                if is_in_use or self._quiet_clock() - link.quiet_since < QUIET_SECONDS:
-                    link.under_way += 1
-                    return link
-                link = self._pick_fresh(link, need, now, tried)
-            if link is not None:
-                link.under_way += 1
+            subchannel = None if url is None else self._subchannels[url]
+            if subchannel is not None:
+                is_in_use = (
+                    subchannel.in_flight and subchannel.quiet_since >= 0
+                )  # spares a look at the clock
+                if is_in_use or self._quiet_clock() - subchannel.quiet_since < QUIET_SECONDS:
+                    subchannel.in_flight += 1
+                    return subchannel
+                subchannel = self._pick_fresh(subchannel, need, now, tried)
+            if subchannel is not None:
+                subchannel.in_flight += 1
             else:
-                for each in self._links.values():
+                for each in self._subchannels.values():
                     each.attempts.bring_forward(now)
         self._execute_pending()  # with what an interrupted caller left: there may be no later call
-        return link
+        return subchannel
 
     def _pick_fresh(
-        self, picked: Link, need: Need, now: float, tried: Sequence[str]
-    ) -> Link | None:
+        self, picked: Subchannel, need: Consistency, now: float, tried: Sequence[str]
+    ) -> Subchannel | None:
         """Skip connections that were idle for long, and have them replaced. The lock is held.
 
         The balancer does not learn of it unless connecting fails: to it, the endpoint is connected.
@@ -210,38 +214,40 @@ class Connections:
             url = self._balancer.pick(need, now, (*tried, *passed))
             if url is None:
                 return None
-            picked = self._links[url]
+            picked = self._subchannels[url]
         return picked
 
-    def _renew(self, link: Link, now: float) -> None:
+    def _renew(self, subchannel: Subchannel, now: float) -> None:
         """Have an idle connection replaced, unless that has begun. The lock is held."""
-        if link.quiet_since != -math.inf:
-            link.attempts.renew(now)
+        if subchannel.quiet_since != -math.inf:
+            subchannel.attempts.renew(now)
 
-    def done(self, link: Link, failure: Failure | None, seconds: float, now: float) -> None:
+    def done(
+        self, subchannel: Subchannel, failure: Failure | None, seconds: float, now: float
+    ) -> None:
         """Report how a call ended that :meth:`pick` was made for."""
         with self._lock:
-            link.tally.calls += 1
-            link.under_way -= 1
-            if not link.under_way:
-                link.quiet_since = self._quiet_clock()
-            actions = self._balancer.done(link.url, failure, seconds, now)
-            if failure is None and not actions and not link.retired:
+            subchannel.tally.calls += 1
+            subchannel.in_flight -= 1
+            if not subchannel.in_flight:
+                subchannel.quiet_since = self._quiet_clock()
+            actions = self._balancer.done(subchannel.url, failure, seconds, now)
+            if failure is None and not actions and not subchannel.retired:
                 return  # the usual case
             if failure is not None:
-                link.tally.failures += 1
+                subchannel.tally.failures += 1
             self._pending.extend(actions)
-            self._compare(f"a call on {link.url} ended: {said(failure)}")
+            self._compare(f"a call on {subchannel.url} ended: {said(failure)}")
         self._changes.publish()
         if actions:
             self._execute_pending()
-        if link.retired:
-            self._close_if_idle(link)
+        if subchannel.retired:
+            self._close_if_idle(subchannel)
 
-    def failed_over(self, link: Link, failure: Failure) -> None:
+    def failed_over(self, subchannel: Subchannel, failure: Failure) -> None:
         """Report to the balancer that the error handler wants a failover."""
-        if link.url in self._links:
-            self._handle(FailedOver(link.url, failure))
+        if subchannel.url in self._subchannels:
+            self._handle(FailedOver(subchannel.url, failure))
 
     def when_changed(self, seen_version: int, wake: Callable[[], None]) -> None:
         """Call ``wake`` once: at the next change, or now if there was one since that version."""
@@ -264,25 +270,27 @@ class Connections:
 
     # For streams
 
-    def register_stream(self, link: Link, on_drain: Callable[[], None]) -> StreamRegistration:
+    def register_stream(
+        self, subchannel: Subchannel, on_drain: Callable[[], None]
+    ) -> StreamRegistration:
         """Register a stream on a link. ``on_drain`` is called when it has to move to another."""
-        registration = StreamRegistration(link, on_drain, self._unregister_stream)
+        registration = StreamRegistration(subchannel, on_drain, self._unregister_stream)
         with self._lock:
             self.check_open()
-            link.registrations.add(registration)
-            too_late = link.gone
+            subchannel.registrations.add(registration)
+            too_late = subchannel.gone
         if too_late:
             on_drain()
         return registration
 
     def _unregister_stream(self, registration: StreamRegistration) -> None:
         with self._lock:
-            registration.link.registrations.discard(registration)
-            registration.link.quiet_since = self._quiet_clock()
-        if registration.link.retired:
-            self._close_if_idle(registration.link)
+            registration.subchannel.registrations.discard(registration)
+            registration.subchannel.quiet_since = self._quiet_clock()
+        if registration.subchannel.retired:
+            self._close_if_idle(registration.subchannel)
 
-    def reach(self, endpoint: str) -> Link:
+    def reach(self, endpoint: str) -> Subchannel:
         """Find an endpoint's link, as a caller names it; KeyError when it is not among them.
 
         Where the balancer keeps no connection, one is opened, which closes with the last stream on
@@ -291,39 +299,39 @@ class Connections:
         now = self._clock()
         with self._lock:
             self.check_open()
-            link = self._links[find_url(endpoint, self._links)]
-            is_unconnected = not link.wanted
-            if not link.is_fresh(self._quiet_clock()):
-                self._renew(link, now)
-            link.attempts.bring_forward(now)
-            is_due = link.attempts.due is not None
+            subchannel = self._subchannels[find_url(endpoint, self._subchannels)]
+            is_unconnected = not subchannel.wanted
+            if not subchannel.is_fresh(self._quiet_clock()):
+                self._renew(subchannel, now)
+            subchannel.attempts.bring_forward(now)
+            is_due = subchannel.attempts.due is not None
         if is_unconnected:
-            return self._open_extra(link.endpoint)
+            return self._open_extra(subchannel.endpoint)
         if is_due:
             self._execute_pending()
-        return self.link(link.url)
+        return self.subchannel(subchannel.url)
 
-    def reached(self, endpoint: str, deadline: float) -> Flow[Link]:
+    def reached(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
         """Return the link as :meth:`reach` does, but after a failed attempt wait for the next one.
 
         So a call never fails because of an attempt that ended before the call began.
         """
         while True:
             seen = self.version
-            link = self.reach(endpoint)
-            due, now = link.attempts.due, self._clock()
-            if (due is None and link.has_begun) or now >= deadline:
-                return link
-            pause = LEAST_PAUSE_SECONDS if due is None else max(LEAST_PAUSE_SECONDS, due - now)
+            subchannel = self.reach(endpoint)
+            due, now = subchannel.attempts.due, self._clock()
+            if (due is None and subchannel.has_begun) or now >= deadline:
+                return subchannel
+            pause = MIN_POLL_SECONDS if due is None else max(MIN_POLL_SECONDS, due - now)
             yield AwaitChange(seen, min(pause, deadline - now))
 
     def visit(self, endpoint: Endpoint) -> StreamRegistration:
         """Connect to an endpoint that serves no calls yet, until the registration ends."""
         return self.register_stream(self._open_extra(endpoint), lambda: None)
 
-    def _open_extra(self, endpoint: Endpoint) -> Link:
+    def _open_extra(self, endpoint: Endpoint) -> Subchannel:
         """Open one more connection, which the balancer does not know."""
-        extra = Link(endpoint)
+        extra = Subchannel(endpoint)
         extra.retired = True
         with self._lock:
             self.check_open()
@@ -335,41 +343,48 @@ class Connections:
             raise
         return extra
 
-    def _close_if_idle(self, link: Link) -> None:
+    def _close_if_idle(self, subchannel: Subchannel) -> None:
         with self._lock:
-            if link.busy or link not in self._retired:
+            if subchannel.busy or subchannel not in self._retired:
                 return
-            self._retired.discard(link)
-        if link.channel is not None:
-            self._runtime.close(link)
+            self._retired.discard(subchannel)
+        if subchannel.handle is not None:
+            self._runtime.close(subchannel)
 
     # For runtimes
 
-    def link_changed(
-        self, link: Link, state: LinkState, reason: str, *, serves_on: bool = False
+    def subchannel_changed(
+        self,
+        subchannel: Subchannel,
+        state: ConnectivityState,
+        reason: str,
+        *,
+        serves_on: bool = False,
     ) -> None:
         """Handle a connection's new state; see :meth:`.Runtime.open`."""
         now = self._clock()
         if serves_on:
             with self._lock:
-                if self._links.get(link.url) is link:  # it may have been replaced already
-                    self._renew(link, now)
+                if (
+                    self._subchannels.get(subchannel.url) is subchannel
+                ):  # it may have been replaced already
+                    self._renew(subchannel, now)
             self._execute_pending()
             return
         with self._lock:
-            if self._links.get(link.url) is not link or not link.has_begun:
+            if self._subchannels.get(subchannel.url) is not subchannel or not subchannel.has_begun:
                 return
-            before = link.state
-            is_news = link.enter(state, reason, now, self._quiet_clock())
-            state, reason = link.state, link.reason
+            before = subchannel.state
+            is_news = subchannel.enter(state, reason, now, self._quiet_clock())
+            state, reason = subchannel.state, subchannel.reason
         if is_news:
-            self._changes.changes.link(link.url, before.value, state.value, reason)
-        if state is LinkState.READY and before is not LinkState.READY:
-            self._handle(Connected(link.url))
-        elif is_news and (before is LinkState.READY or state is LinkState.FAILING):
-            self._handle(Disconnected(link.url, reason))
+            self._changes.changes.link(subchannel.url, before.value, state.value, reason)
+        if state is ConnectivityState.READY and before is not ConnectivityState.READY:
+            self._handle(Connected(subchannel.url))
+        elif is_news and (before is ConnectivityState.READY or state is ConnectivityState.FAILING):
+            self._handle(Disconnected(subchannel.url, reason))
         else:
-            if state is LinkState.READY:  # replaces one that was idle for long
+            if state is ConnectivityState.READY:  # replaces one that was idle for long
                 self.announce()
             self._execute_pending()
 
@@ -381,54 +396,60 @@ class Connections:
             standings = self._balancer.standings(self._clock())
             leaving = [
                 registration.endpoint
-                for link in self._retired
-                for registration in link.registrations
+                for subchannel in self._retired
+                for registration in subchannel.registrations
             ]
             return {
-                url: link.view(standings[url], leaving.count(url), self._transport)
-                for url, link in self._links.items()
+                url: subchannel.view(standings[url], leaving.count(url), self._transport)
+                for url, subchannel in self._subchannels.items()
                 if url in standings
             }
 
     def reasons(self) -> dict[str, str]:
         """Return why each endpoint that serves no calls does not."""
-        if not self._links and self.missing:
+        if not self._subchannels and self.missing:
             return {"discovery_srv": self.missing}
         return {url: view.trouble for url, view in self.view().items() if view.trouble}
 
-    def link(self, url: str) -> Link:
+    def subchannel(self, url: str) -> Subchannel:
         """Return one endpoint's link. Raises KeyError for an unknown one."""
         with self._lock:
             self.check_open()
-            return self._links[url]
+            return self._subchannels[url]
 
-    def close(self, reason: ClientClosed | None = None) -> list[Link]:
+    def close(self, reason: ClientClosed | None = None) -> list[Subchannel]:
         """End the streams, refuse new calls, and return the links to close, each once."""
         with self._lock:
             if self._closed is None:
                 self._closed = reason or ClientClosed("the client is closed")
-                self._left = [*self._links.values(), *self._retired]
-                self._links, self.size = {}, 0
+                self._left = [*self._subchannels.values(), *self._retired]
+                self._subchannels, self.size = {}, 0
                 self._retired.clear()
                 self._pending.clear()
-            links = self._left
-            registrations = [registration for link in links for registration in link.registrations]
+            subchannels = self._left
+            registrations = [
+                registration
+                for subchannel in subchannels
+                for registration in subchannel.registrations
+            ]
         for registration in registrations:
             registration.on_drain()
         self.announce()
         self._left = []
-        return links
+        return subchannels
 
     @property
     def is_idle(self) -> bool:
         """Whether there are no calls and no streams."""
         with self._lock:
-            return not any(link.busy for link in (*self._links.values(), *self._retired))
+            return not any(
+                subchannel.busy for subchannel in (*self._subchannels.values(), *self._retired)
+            )
 
     @property
     def in_use(self) -> bool:
         """Whether there are connections that have to be closed."""
-        return bool(self._links or self.missing) and self._closed is None
+        return bool(self._subchannels or self.missing) and self._closed is None
 
     @property
     def closed(self) -> ClientClosed | None:
@@ -487,7 +508,7 @@ class Connections:
             self._pending.execute_all(self._lock, self._execute, self._due)
 
     def _due(self) -> Iterable[Task]:
-        return self._timetable.tasks(self._links.values(), self._clock())
+        return self._scheduler.tasks(self._subchannels.values(), self._clock())
 
     def _execute(self, action: Pending) -> None:
         match action:
@@ -499,11 +520,11 @@ class Connections:
                 self._drain(url)
             case Probe():
                 self._probe(action)
-            case WakeAt(moment):
-                self._timetable.balancer_wakes_at = moment
+            case SetBalancerTimer(moment):
+                self._scheduler.balancer_wakes_at = moment
             case Reconnect(url):
                 self._reconnect(url)
-            case SetAlarm(moment):
+            case ScheduleTimer(moment):
                 try:
                     self._runtime.wake_at(moment, waking(weakref.WeakMethod(self._woken), moment))
                 except Exception as error:
@@ -512,67 +533,71 @@ class Connections:
     def _woken(self, moment: float) -> None:
         """Handle the timer that was set to that moment."""
         with self._lock:
-            is_for_balancer = self._timetable.wake(moment)
+            is_for_balancer = self._scheduler.wake(moment)
         if is_for_balancer:
-            self._handle(Woken())
+            self._handle(TimerFired())
         else:
             self._execute_pending()
 
     def _connect(self, url: str) -> None:
-        if (link := self._links.get(url)) is None:
+        if (subchannel := self._subchannels.get(url)) is None:
             return
-        link.wanted = True
-        if link.channel is None:
-            if link.state is LinkState.CLOSED:
-                link.state = LinkState.CONNECTING
-            link.attempts.begin(self._clock())
-            self._open(link)
+        subchannel.wanted = True
+        if subchannel.handle is None:
+            if subchannel.state is ConnectivityState.CLOSED:
+                subchannel.state = ConnectivityState.CONNECTING
+            subchannel.attempts.begin(self._clock())
+            self._open(subchannel)
 
     def _reconnect(self, url: str) -> None:
         """Begin the next attempt to connect to an endpoint, if it is still wanted."""
         with self._lock:
-            link = self._links.get(url)
-            if link is None or not link.wanted:
+            subchannel = self._subchannels.get(url)
+            if subchannel is None or not subchannel.wanted:
                 return
-            if left := link.attempts.due is not None:
-                link.attempts.begin(self._clock())
-                self._links[url] = fresh = link.successor()
-                fresh.state, fresh.reason, fresh.wanted = link.state, link.reason, True
-                if link.state is LinkState.READY:
+            if left := subchannel.attempts.due is not None:
+                subchannel.attempts.begin(self._clock())
+                self._subchannels[url] = fresh = subchannel.successor()
+                fresh.state, fresh.reason, fresh.wanted = subchannel.state, subchannel.reason, True
+                if subchannel.state is ConnectivityState.READY:
                     fresh.quiet_since = -math.inf
-                link.retired = True
-                self._retired.add(link)
+                subchannel.retired = True
+                self._retired.add(subchannel)
         if left:
-            self._close_if_idle(link)
+            self._close_if_idle(subchannel)
         self._connect(url)
 
-    def _open(self, link: Link) -> None:
+    def _open(self, subchannel: Subchannel) -> None:
         """Have a link connected. If that cannot even begin, it is a failed attempt."""
-        link.unopened = ""
+        subchannel.unopened = ""
         try:
-            self._runtime.open(link, weakref.WeakMethod(self.link_changed))
+            self._runtime.open(subchannel, weakref.WeakMethod(self.subchannel_changed))
         except Exception as error:  # no thread, no memory: there may be again
-            link.unopened = cause(error)
-            self.link_changed(link, LinkState.FAILING, link.unopened)
+            subchannel.unopened = cause(error)
+            self.subchannel_changed(subchannel, ConnectivityState.FAILING, subchannel.unopened)
         with self._lock:  # removed meanwhile, when there was no channel to close yet
-            too_late = link.gone and link not in self._retired
+            too_late = subchannel.gone and subchannel not in self._retired
         if too_late or self._closed is not None:
-            self._runtime.close(link)
+            self._runtime.close(subchannel)
 
     def _drain(self, url: str) -> None:
         with self._lock:
-            links = [link for link in self._retired if link.url == url]
-            links += [self._links[url]] if url in self._links else []
-            registrations = [registration for link in links for registration in link.registrations]
+            subchannels = [subchannel for subchannel in self._retired if subchannel.url == url]
+            subchannels += [self._subchannels[url]] if url in self._subchannels else []
+            registrations = [
+                registration
+                for subchannel in subchannels
+                for registration in subchannel.registrations
+            ]
         for registration in registrations:
             registration.on_drain()
 
     def _probe(self, action: Probe) -> None:
         try:
-            link = self.link(action.endpoint)
+            subchannel = self.subchannel(action.endpoint)
             if action.fresh_connection:
-                link = self._open_extra(link.endpoint)
-            registration = self.register_stream(link, lambda: None)
+                subchannel = self._open_extra(subchannel.endpoint)
+            registration = self.register_stream(subchannel, lambda: None)
         except (ClientClosed, KeyError):  # meanwhile
             return
 
@@ -582,7 +607,7 @@ class Connections:
             self._handle(Probed(action.endpoint, health))
 
         questions = examine(
-            link,
+            subchannel,
             action.timeout_seconds,
             linearizable=action.linearizable,
             brief=action.brief,
@@ -599,31 +624,31 @@ class Connections:
     def _note(self, url: str, health: Health) -> None:
         """Keep a probe's answer, and report a change of health."""
         with self._lock:
-            if (link := self._links.get(url)) is None:
+            if (subchannel := self._subchannels.get(url)) is None:
                 return
-            before, link.tally.health = link.tally.health, health
+            before, subchannel.tally.health = subchannel.tally.health, health
         if is_news(before, health):
             self._changes.changes.health(url, health)
 
     def _disconnect(self, url: str, *, graceful: bool) -> None:
         """Close a link; a new one takes its place, in case the balancer connects it again."""
         with self._lock:
-            if (link := self._links.get(url)) is None or not link.wanted:
+            if (subchannel := self._subchannels.get(url)) is None or not subchannel.wanted:
                 return
-            self._links[url] = link.successor()
-            link.attempts.end()
-            lives_on = graceful and link.busy
+            self._subchannels[url] = subchannel.successor()
+            subchannel.attempts.end()
+            lives_on = graceful and subchannel.busy
             if lives_on:
-                link.retired = True
-                self._retired.add(link)
-            registrations = () if lives_on else tuple(link.registrations)
+                subchannel.retired = True
+                self._retired.add(subchannel)
+            registrations = () if lives_on else tuple(subchannel.registrations)
         try:
             for registration in registrations:
                 registration.on_drain()
         finally:  # after that the action cannot be executed again
             self._handle(Disconnected(url, "closed by the balancer"))
-            if not lives_on and link.channel is not None:
-                self._runtime.close(link)
+            if not lives_on and subchannel.handle is not None:
+                self._runtime.close(subchannel)
 
     def forked(self) -> None:
         """Refuse all calls, if it was in use: in a forked child no connection works.
@@ -637,10 +662,10 @@ class Connections:
             self._closed = ClientForked(text)
 
 
-_born: weakref.WeakSet[Connections] = weakref.WeakSet()
+_born: weakref.WeakSet[Channel] = weakref.WeakSet()
 
 
 @forks.in_child
 def _in_forked_child() -> None:
-    for connections in list(_born):
-        connections.forked()
+    for channel in list(_born):
+        channel.forked()

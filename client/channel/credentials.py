@@ -26,7 +26,7 @@ from ..runtime.flow import Metadata
 NEW_SECONDS: Final = 2.0
 """How long a token is new. Idle members of etcd 3.6 and 3.7 know it after up to 50 ms, busy ones
 later; each login would add to their load."""
-FIRST_PAUSE_SECONDS: Final = 0.01
+FIRST_BACKOFF_SECONDS: Final = 0.01
 LONGEST_PAUSE_SECONDS: Final = 0.5
 """The first and the longest pause after a token's second refusal."""
 PATIENCE_SECONDS: Final = 10.0
@@ -70,7 +70,7 @@ Answer: TypeAlias = Token | Fetch | Await | CallError
 class Tokens:
     """The current token of a client, and whose turn it is to get the next. Thread-safe."""
 
-    come_from_elsewhere = False
+    is_external = False
     """Whether something else renews them, so that after a refusal a valid one may come later."""
 
     def __init__(self) -> None:
@@ -147,7 +147,7 @@ class Credentials(Tokens):
 
 
 @dataclass(slots=True)
-class Refusals:
+class TokenRejections:
     """How often a call or stream was refused for its token, in a row."""
 
     count: int = 0
@@ -166,7 +166,7 @@ class Refusals:
         """How long to wait before trying again: at first not at all."""
         if self.count < 2:
             return 0.0
-        return min(FIRST_PAUSE_SECONDS * 2.0 ** min(self.count - 2, 30), LONGEST_PAUSE_SECONDS)
+        return min(FIRST_BACKOFF_SECONDS * 2.0 ** min(self.count - 2, 30), LONGEST_PAUSE_SECONDS)
 
     def clear(self) -> None:
         """Forget them: the last attempt got past authentication."""

@@ -11,7 +11,7 @@ from ..config import Config
 from ..endpoints import Endpoint, EndpointLike, parse_endpoints
 from ..errors import ConfigError
 from ..runtime import events
-from .channel import Connections
+from .channel import Channel
 from .plain_password import warn_of_password
 
 Setup = TypeVar("Setup")
@@ -29,23 +29,23 @@ class EndpointSet(Generic[Setup]):
         self._prepare = prepare
         self._lock = threading.Lock()
         """Held while endpoints change, so that changes happen one after the other."""
-        self._connections: Connections | None = None
+        self._channel: Channel | None = None
         """None before the client is first used."""
         self.endpoints = config.endpoints
         self._setups = {each: prepare(config, each) for each in config.endpoints}
         self._warned = False
         self._check_password(self.endpoints)
 
-    def begin(self, connections: Connections) -> bool:
+    def begin(self, channel: Channel) -> bool:
         """Start connecting; return False if that was done before. Raises ClientClosed."""
         with self._lock:
-            if self._connections is not None:
+            if self._channel is not None:
                 return False
             if self.endpoints:
-                connections.set_endpoints(self.endpoints)
+                channel.set_endpoints(self.endpoints)
             else:
-                connections.missing = "no endpoints were found yet"
-            self._connections = connections
+                channel.missing = "no endpoints were found yet"
+            self._channel = channel
             return True
 
     def read(self, given: EndpointLike | Iterable[EndpointLike]) -> tuple[Endpoint, ...]:
@@ -62,8 +62,8 @@ class EndpointSet(Generic[Setup]):
                 return
             setups = {each: self._prepare(self._config, each) for each in endpoints}
             self._setups = {**self._setups, **setups}
-            if self._connections is not None:
-                self._connections.set_endpoints(endpoints)
+            if self._channel is not None:
+                self._channel.set_endpoints(endpoints)
             before, self.endpoints = self.endpoints, endpoints
             self._setups = setups
         events.endpoints_changed(_urls(before), _urls(endpoints), why)
@@ -97,7 +97,7 @@ class EndpointSet(Generic[Setup]):
             warn_of_password(exposed, secret)
             self._warned = True
 
-    def present_config(self) -> Config:
+    def current_config(self) -> Config:
         """Return the client's settings with the endpoints that it has now."""
         if self._config.discovery_srv is not None:
             return self._config

@@ -6,7 +6,7 @@ import warnings
 from collections.abc import Sequence
 
 from ..runtime import events
-from ..runtime.stacklevel import level_of_caller
+from ..runtime.stacklevel import caller_stacklevel
 
 
 class InsecurePasswordWarning(UserWarning):
@@ -21,4 +21,4 @@ def warn_of_password(urls: Sequence[str], secret: str = "password") -> None:
     """Warn about these endpoints; the warning shows the line that called the client."""
     text = f"the {secret} travels unencrypted to {', '.join(urls)}: use https:// or etcds://"
     events.password_in_the_open(urls)
-    warnings.warn(text, InsecurePasswordWarning, stacklevel=level_of_caller())
+    warnings.warn(text, InsecurePasswordWarning, stacklevel=caller_stacklevel())

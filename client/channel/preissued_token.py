@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from ...protos import errors as table
 from ...protos.errors import Code
-from ..arguments import TOKEN_NEEDED, is_token
+from ..arguments import TOKEN_FORMAT, is_token
 from ..errors import NotSent, Unauthenticated
 from .credentials import NEW_SECONDS, PATIENCE_SECONDS, Token, Tokens
 
@@ -20,7 +20,7 @@ TOLD_SECONDS: Final = 0.5
 that; then a refusal should not take long."""
 
 
-class ReadyToken(Tokens):
+class PreissuedToken(Tokens):
     """A token that the client was given, or a function that returns the present one.
 
     The function is asked again when a server refuses what it returned. The same token is tried
@@ -29,7 +29,7 @@ class ReadyToken(Tokens):
 
     def __init__(self, given: str | Callable[[], str]) -> None:
         super().__init__()
-        self.come_from_elsewhere = callable(given)
+        self.is_external = callable(given)
         self.source: Callable[[], str] = given if callable(given) else lambda: given
         self._last: Token | None = None
         self._repeated_at = -math.inf
@@ -43,7 +43,7 @@ class ReadyToken(Tokens):
         Only one call at a time gets here, the one that logs in.
         """
         if not is_token(text):
-            problem = f"the function 'token' returned {_kind(text)}; {TOKEN_NEEDED}"
+            problem = f"the function 'token' returned {_kind(text)}; {TOKEN_FORMAT}"
             raise NotSent(problem, code=Code.UNAUTHENTICATED)
         metadata, last = (("token", text.strip()),), self._last
         if last is None or last.metadata != metadata:

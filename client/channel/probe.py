@@ -14,9 +14,9 @@ from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, StatusRequest, StatusResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
-from ..error_handler.classification import GOS_DEADLINE
+from ..error_handler.classification import GO_DEADLINE_TEXT
 from ..runtime.flow import REQUIRE_LEADER, CallFailed, Flow, Metadata, Send
-from .subchannel import Link
+from .subchannel import Subchannel
 
 HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(
     "/grpc.health.v1.Health/Check", HealthCheckRequest, HealthCheckResponse
@@ -30,7 +30,7 @@ _NOTHING_MUCH: Final = RangeRequest(key=b"\0", count_only=True)
 
 
 def examine(
-    link: Link,
+    subchannel: Subchannel,
     timeout_seconds: float,
     *,
     linearizable: bool = False,
@@ -46,22 +46,22 @@ def examine(
     metadata of Status and the read; a refusal of the token, or of the user, is an answer, too.
     """
     if brief:
-        return (yield from _by_a_read(link, timeout_seconds, token))
+        return (yield from _by_a_read(subchannel, timeout_seconds, token))
     try:
-        serving = yield from _is_serving(link, timeout_seconds)
-        status = yield from _status(link, timeout_seconds, token)
+        serving = yield from _is_serving(subchannel, timeout_seconds)
+        status = yield from _status(subchannel, timeout_seconds, token)
     except CallFailed as failed:
         return Health(serving=False, reason=failed.text, answered=False)
     not_serving = "" if serving else "says that it is not serving"
     if status is None:
         if not_serving:
             return Health(serving=False, reason=not_serving)
-        found = yield from _by_a_read(link, timeout_seconds, token)
+        found = yield from _by_a_read(subchannel, timeout_seconds, token)
         return replace(found, serving=True, answered=True)
     has_leader = status.leader != 0
     reason = not_serving or "; ".join(status.errors)
     if linearizable and serving and has_leader and not status.isLearner:
-        trouble = yield from _reading_linearizably(link, timeout_seconds, token)
+        trouble = yield from _reading_linearizably(subchannel, timeout_seconds, token)
         if trouble:
             has_leader, reason = False, f"no linearizable read: {trouble}"
     return Health(
@@ -76,7 +76,9 @@ def examine(
     )
 
 
-def _status(link: Link, timeout_seconds: float, token: Metadata) -> Flow[StatusResponse | None]:
+def _status(
+    subchannel: Subchannel, timeout_seconds: float, token: Metadata
+) -> Flow[StatusResponse | None]:
     """Ask for the member's status; None: it refuses. Raises CallFailed without an answer.
 
     With authentication on, etcd answers only known users (3.4.43, 3.5.29, 3.6.10 and
@@ -84,7 +86,7 @@ def _status(link: Link, timeout_seconds: float, token: Metadata) -> Flow[StatusR
     """
     try:
         reply: StatusResponse = yield Send(
-            link, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds, token or None
+            subchannel, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds, token or None
         )
     except CallFailed as failed:
         if code_meant(failed) in _UNREACHED:
@@ -102,10 +104,12 @@ def _says_that_it_is_corrupt(status: StatusResponse) -> bool:
     return any(own in _CORRUPT_MEMBER.findall(error) for error in status.errors)
 
 
-def _is_serving(link: Link, timeout_seconds: float) -> Flow[bool]:
+def _is_serving(subchannel: Subchannel, timeout_seconds: float) -> Flow[bool]:
     """Ask grpc.health.v1. Raises CallFailed without an answer."""
     try:
-        reply: Any = yield Send(link, HEALTH_CHECK, HealthCheckRequest(), timeout_seconds, None)
+        reply: Any = yield Send(
+            subchannel, HEALTH_CHECK, HealthCheckRequest(), timeout_seconds, None
+        )
     except CallFailed as failed:
         if failed.code in _UNREACHED and failed.text != table.NOT_SUPPORTED_FOR_LEARNER.text:
             raise
@@ -113,22 +117,24 @@ def _is_serving(link: Link, timeout_seconds: float) -> Flow[bool]:
     return bool(reply.status != HealthCheckResponse.NOT_SERVING)
 
 
-def _reading_linearizably(link: Link, timeout_seconds: float, token: Metadata) -> Flow[str]:
+def _reading_linearizably(
+    subchannel: Subchannel, timeout_seconds: float, token: Metadata
+) -> Flow[str]:
     """Send a linearizable read; return what went wrong, or an empty text.
 
     A refusal is an answer, too: a missing permission is reported after the quorum has answered.
     """
     try:
-        yield Send(link, KV_RANGE, _NOTHING_MUCH, timeout_seconds, token or None)
+        yield Send(subchannel, KV_RANGE, _NOTHING_MUCH, timeout_seconds, token or None)
     except CallFailed as failed:
         return failed.text or failed.code.name if code_meant(failed) in _UNREACHED else ""
     return ""
 
 
-def _by_a_read(link: Link, timeout_seconds: float, token: Metadata) -> Flow[Health]:
+def _by_a_read(subchannel: Subchannel, timeout_seconds: float, token: Metadata) -> Flow[Health]:
     """Judge a member by one linearizable read; without a leader it refuses that at once."""
     try:
-        yield Send(link, KV_RANGE, _NOTHING_MUCH, timeout_seconds, REQUIRE_LEADER + token)
+        yield Send(subchannel, KV_RANGE, _NOTHING_MUCH, timeout_seconds, REQUIRE_LEADER + token)
     except CallFailed as failed:
         if failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text:
             return Health(serving=True, learner=True)
@@ -145,7 +151,7 @@ def _by_a_read(link: Link, timeout_seconds: float, token: Metadata) -> Flow[Heal
 
 def code_meant(failed: CallFailed) -> Code:
     """Return the code that a failure means; etcd sends some errors with another code."""
-    if failed.text == GOS_DEADLINE:
+    if failed.text == GO_DEADLINE_TEXT:
         return Code.DEADLINE_EXCEEDED
     row = table.BY_TEXT.get(failed.text)
     return failed.code if row is None else row.code

@@ -8,7 +8,7 @@ from typing import Final
 
 from ..error_handler.backoff import Backoff
 
-FIRST_PAUSE_SECONDS: Final = 0.1
+FIRST_BACKOFF_SECONDS: Final = 0.1
 """The pause after a first failure; each next one is twice as long."""
 
 EAGER_SECONDS: Final = 0.25
@@ -24,7 +24,7 @@ JITTER: Final = 0.2
 come back to it at the same moment."""
 
 
-class Attempts:
+class ReconnectBackoff:
     """The attempts to connect to one endpoint, and the pauses between them."""
 
     __slots__ = (
@@ -47,7 +47,7 @@ class Attempts:
         """``patience_seconds``: after which an attempt without any result has failed."""
         self._backoff = Backoff(
             random or Random(),
-            first_seconds=FIRST_PAUSE_SECONDS,
+            first_seconds=FIRST_BACKOFF_SECONDS,
             most_seconds=longest_seconds,
             jitter=JITTER,
             only_shorter=True,

@@ -10,17 +10,22 @@ from collections.abc import Callable
 from typing import Protocol, TypeVar
 
 from ..runtime.flow import Flow
-from .endpoint_view import LinkState
-from .subchannel import Link
+from .endpoint_view import ConnectivityState
+from .subchannel import Subchannel
 
 T = TypeVar("T")
 
 
-class LinkChanged(Protocol):
-    """Reports what has happened to a link; see :meth:`.Connections.link_changed`."""
+class SubchannelChanged(Protocol):
+    """Reports what has happened to a link; see :meth:`.Channel.subchannel_changed`."""
 
     def __call__(
-        self, link: Link, state: LinkState, reason: str, *, serves_on: bool = False
+        self,
+        subchannel: Subchannel,
+        state: ConnectivityState,
+        reason: str,
+        *,
+        serves_on: bool = False,
     ) -> None: ...
 
 
@@ -31,7 +36,7 @@ class Runtime(Protocol):
         """Start connecting, unless that was done before. Raises ClientClosed."""
         ...
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Give the link a channel that connects once, and report what happens to it.
 
         ``changed`` is called with READY when the connection is up; with FAILING, and the reason,
@@ -42,7 +47,7 @@ class Runtime(Protocol):
         """
         ...
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close the link's channel, and end what is on it."""
         ...
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TypeAlias
 
 from ...lazy_dataclasses import dataclass
-from .subchannel import Link
+from .subchannel import Subchannel
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,16 +19,16 @@ class Reconnect:
 
 
 @dataclass(frozen=True, slots=True)
-class SetAlarm:
+class ScheduleTimer:
     """Set the timer to this time; it replaces the earlier one."""
 
     time: float
 
 
-Task: TypeAlias = Reconnect | SetAlarm
+Task: TypeAlias = Reconnect | ScheduleTimer
 
 
-class Timetable:
+class Scheduler:
     """When to wake the balancer, and when to connect to which endpoint again."""
 
     def __init__(self) -> None:
@@ -38,24 +38,24 @@ class Timetable:
         self._woken_at = -math.inf
         """The latest time that the timer fired for. It may be slightly ahead of the clock."""
 
-    def tasks(self, links: Iterable[Link], now: float) -> Iterator[Task]:
+    def tasks(self, subchannels: Iterable[Subchannel], now: float) -> Iterator[Task]:
         """Yield what is due, and the timer for the rest, unless it is set already."""
         now = max(now, self._woken_at)
         alarm_at = self.balancer_wakes_at
-        for link in links:
-            if not link.wanted:
+        for subchannel in subchannels:
+            if not subchannel.wanted:
                 continue
-            attempts = link.attempts
+            attempts = subchannel.attempts
             if attempts.late_at <= now:
                 attempts.fail(now)
             if attempts.due is not None and attempts.due <= now:
-                yield Reconnect(link.url)
+                yield Reconnect(subchannel.url)
             else:
                 due = attempts.late_at if attempts.due is None else attempts.due
                 alarm_at = min(alarm_at, due)
         if alarm_at < math.inf and alarm_at != self._alarm_at:
             self._alarm_at = alarm_at
-            yield SetAlarm(alarm_at)
+            yield ScheduleTimer(alarm_at)
 
     def wake(self, moment: float) -> bool:
         """Record that the timer for that time fired; return whether to wake the balancer."""

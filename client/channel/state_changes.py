@@ -10,19 +10,19 @@ from ...balancers.api import (
     Connected,
     Disconnected,
     EndpointsChanged,
+    EndpointStatus,
     Event,
     FailedOver,
     Failure,
     Health,
     Probed,
-    Standing,
 )
 from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.events import Changes
 from ..runtime.log_queue import Report, Reports
 
-_UNKNOWN: Final = Standing(connected=False, eligible=False)
+_UNKNOWN: Final = EndpointStatus(connected=False, eligible=False)
 
 
 class StateChanges:
@@ -36,7 +36,7 @@ class StateChanges:
         """``on_ejection`` is called with each endpoint that is ejected."""
         self.changes = Changes(clock, on_ejection)
         self._always_wanted = on_ejection is not None
-        self._seen: Mapping[str, Standing] = {}
+        self._seen: Mapping[str, EndpointStatus] = {}
         self._reports = Reports()
 
     @property
@@ -44,7 +44,7 @@ class StateChanges:
         """Whether the changes are reported at all."""
         return self._always_wanted or events.wanted()
 
-    def compare(self, standings: Mapping[str, Standing], cause: str) -> None:
+    def compare(self, standings: Mapping[str, EndpointStatus], cause: str) -> None:
         """Collect what differs from the last states; ``cause`` is what made the difference."""
         self._reports.add(differences(self._seen, standings, cause, self.changes))
         self._seen = standings
@@ -55,7 +55,10 @@ class StateChanges:
 
 
 def differences(
-    before: Mapping[str, Standing], after: Mapping[str, Standing], cause: str, changes: Changes
+    before: Mapping[str, EndpointStatus],
+    after: Mapping[str, EndpointStatus],
+    cause: str,
+    changes: Changes,
 ) -> Iterator[Report]:
     """Yield the changes: another pin, endpoints that were ejected or came back."""
     old, new = _pin(before), _pin(after)
@@ -70,11 +73,11 @@ def differences(
             yield partial(changes.came_back, url, cause)
 
 
-def _pin(standings: Mapping[str, Standing]) -> str | None:
+def _pin(standings: Mapping[str, EndpointStatus]) -> str | None:
     return next((url for url, standing in standings.items() if standing.pinned), None)
 
 
-def _is_out(standing: Standing) -> bool:
+def _is_out(standing: EndpointStatus) -> bool:
     """Whether the balancer gives it no calls, for another reason than its connection."""
     return bool(standing.reason) or standing.ejected_until is not None
 

@@ -7,21 +7,21 @@ from random import Random
 from typing import Any, Final, Protocol
 
 from ..balancing import policy_of
-from ..channel.channel import Connections
+from ..channel.channel import Channel
 from ..channel.credentials import Credentials
 from ..channel.endpoint_set import EndpointSet
-from ..channel.preissued_token import ReadyToken
+from ..channel.preissued_token import PreissuedToken
 from ..channel.runtime import Runtime
 from ..channel.state_changes import StateChanges
 from ..config import Config
 from ..error_handler.backoff import Backoff
-from ..error_handler.retry_limiter import RetryTurns
+from ..error_handler.retry_limiter import RetryLimiter
 from ..interceptors.caller import Caller
-from ..interceptors.idempotency_keys import Slots
+from ..interceptors.idempotency_keys import IdempotencyKeys
 from ..interceptors.telemetry import ObservedCall
 from ..operations.endpoint_discovery import Discovery
 from ..runtime.clock import clock_that_counts_sleep
-from ..telemetry.choice import chosen_metrics, chosen_tracing
+from ..telemetry.choice import select_metrics, select_tracing
 from ..transport.version_page import read_version
 
 GRACE_SECONDS: Final = 1.0
@@ -32,7 +32,7 @@ threads, grpc does not report a connection that was lost as soon as it was made.
 class ClientRuntime(Runtime, Protocol):
     """A runtime with the parts that belong to one client."""
 
-    connections: Connections
+    channel: Channel
     endpoint_set: EndpointSet[Any]
     transport_name: str
     discovery: Discovery
@@ -41,38 +41,38 @@ class ClientRuntime(Runtime, Protocol):
 def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     """Build what sends the client's calls; nothing is connected yet."""
     chosen = policy_of(config.balancer)
-    metrics, tracing = chosen_metrics(config), chosen_tracing(config)
-    connections = Connections(
+    metrics, tracing = select_metrics(config), select_tracing(config)
+    channel = Channel(
         chosen.build(Random(), config.balancer_options),
         runtime,
-        longest_pause_seconds=config.reconnect_backoff_max,
+        max_backoff_seconds=config.reconnect_backoff_max,
         patience_seconds=config.connect_timeout + GRACE_SECONDS,
         quiet_clock=clock_that_counts_sleep,
         transport=runtime.transport_name,
         changes=StateChanges(on_ejection=metrics.ejected) if metrics else None,
     )
-    runtime.connections = connections
-    connections.credentials = credentials = _credentials(config)
+    runtime.channel = channel
+    channel.credentials = credentials = _credentials(config)
     backoff = Backoff(
         Random(),
         first_seconds=config.retry_backoff_first,
         most_seconds=config.retry_backoff_max,
     )
     call = (ObservedCall if metrics or tracing else Caller)(
-        connections,
+        channel,
         chosen.table,
         chosen.retry_rule(backoff),
         timeout_seconds=config.timeout,
         retry=config.retry,
-        slots=Slots(config.exactly_once_prefix.encode(), timeout_seconds=config.timeout),
-        retry_turns=RetryTurns(config.max_concurrent_retries, Random()),
+        slots=IdempotencyKeys(config.exactly_once_prefix.encode(), timeout_seconds=config.timeout),
+        retry_limiter=RetryLimiter(config.max_concurrent_retries, Random()),
         first_attempt_share=chosen.first_attempt_share,
         receive_limited=config.max_receive_bytes < Config.max_receive_bytes,
         credentials=credentials,
     )
     call.version_page = partial(read_version, config)
     if metrics is not None:
-        metrics.follow(connections)
+        metrics.follow(channel)
         call.observer = metrics
     if isinstance(call, ObservedCall):
         call.tracing = tracing
@@ -80,9 +80,9 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     return call
 
 
-def _credentials(config: Config) -> Credentials | ReadyToken | None:
+def _credentials(config: Config) -> Credentials | PreissuedToken | None:
     if config.token is not None:
-        return ReadyToken(config.token)
+        return PreissuedToken(config.token)
     if config.username is not None and config.password is not None:
         return Credentials(config.username, config.password)
     return None

@@ -26,7 +26,7 @@ from ..streams.watch_machine import WatchMachine
 AnyPump = TypeVar("AnyPump", bound=Pump[Any, Any])
 
 
-class Streams(Generic[AnyPump]):
+class ClientCore(Generic[AnyPump]):
     """Machines and their pumps, made when they are first needed."""
 
     def __init__(self, runtime: Runtime, call: Caller) -> None:
@@ -65,19 +65,19 @@ class Streams(Generic[AnyPump]):
 
     def begin(self) -> None:
         """Start connecting. Raises ClientClosed."""
-        if closed := self.call.connections.closed:
+        if closed := self.call.channel.closed:
             raise closed
         self._background.begin()
 
     @property
     def is_forked(self) -> bool:
         """Whether this is a forked child, in which nothing goes on in the background."""
-        return self.call.connections.is_forked
+        return self.call.channel.is_forked
 
     def check_process(self) -> None:
         """Raise ClientForked in a forked child."""
-        if self.call.connections.is_forked:
-            self.call.connections.check_open()
+        if self.call.channel.is_forked:
+            self.call.channel.check_open()
 
     def for_watches(
         self, *, require_leader: bool, stream: str = ""
@@ -90,7 +90,7 @@ class Streams(Generic[AnyPump]):
                 machine = WatchMachine(
                     Random(),
                     has_password=tokens is not None,
-                    awaits_tokens=tokens is not None and tokens.come_from_elsewhere,
+                    awaits_tokens=tokens is not None and tokens.is_external,
                 )
                 self._watches[name] = machine, self._pump(WATCH_WATCH, machine, metadata)
             return self._watches[name]
@@ -141,7 +141,7 @@ class Streams(Generic[AnyPump]):
             rpc=rpc.path,
             attempts=attempts,
             elapsed_seconds=waited_seconds,
-            reasons={} if machine.phase is Phase.OPEN else self.call.connections.reasons(),
+            reasons={} if machine.phase is Phase.OPEN else self.call.channel.reasons(),
         )
         error.__cause__ = machine.last_error
         return error

@@ -8,7 +8,7 @@ from typing import Any
 from ..streams.stream import Actions
 from ..streams.watch import WatchOptions
 from ..streams.watcher import RawBatch, WatcherState
-from .core import Streams
+from .core import ClientCore
 
 
 class KeyWatch:
@@ -20,13 +20,13 @@ class KeyWatch:
 
     def __init__(
         self,
-        streams: Streams[Any],
+        core: ClientCore[Any],
         options: WatchOptions,
         on_change: Callable[[], None],
         on_end: Callable[[Exception | None], None],
     ) -> None:
-        self._streams = streams
-        self._machine, self._pump = streams.for_watches(require_leader=options.require_leader)
+        self._core = core
+        self._machine, self._pump = core.for_watches(require_leader=options.require_leader)
         self._watcher = options.watcher()
         self._on_change = on_change
         self._on_end = on_end
@@ -39,7 +39,7 @@ class KeyWatch:
         if self._is_over:
             return
         self._is_over = True
-        if self._streams.is_forked:
+        if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
         self._pump.update(lambda now: self._machine.remove(self._watcher, now))
         self._pump.unsubscribe(self._watcher)

@@ -12,7 +12,7 @@ from .findings import CERTIFICATE_DAYS, Finding, left, note, problem, warning
 from .observations import Observations
 from .text import Text
 
-LEAST_ROUND_TRIPS: Final = 10
+MIN_ROUND_TRIPS: Final = 10
 """How many reads a timeout should leave time for: retries, and a slow moment."""
 _SECRET: Final = frozenset({"password", "token", "key", "proxy"})
 
@@ -79,14 +79,14 @@ def _endpoints(seen: Observations) -> Iterator[Finding]:
 
 
 def _timeouts(config: Config, seen: Observations) -> Iterator[Finding]:
-    if seen.read_seconds is not None and config.timeout < LEAST_ROUND_TRIPS * seen.read_seconds:
+    if seen.read_seconds is not None and config.timeout < MIN_ROUND_TRIPS * seen.read_seconds:
         yield warning(
             "The timeout of {seconds:g} s is short.",
             "A read takes {milliseconds} ms here, which leaves no time to retry.",
             "Allow at least {times} times as long.",
             seconds=config.timeout,
             milliseconds=round(seen.read_seconds * 1000),
-            times=LEAST_ROUND_TRIPS,
+            times=MIN_ROUND_TRIPS,
         )
     connecting = max((each.connect_seconds or 0.0 for each in seen.endpoints), default=0.0)
     if config.connect_timeout < 3 * connecting:

@@ -9,7 +9,7 @@ from typing import Final, LiteralString
 from ...lazy_dataclasses import dataclass
 from .text import Text, Value
 
-Part = LiteralString | Text
+ServiceBase = LiteralString | Text
 """A part of a finding: a template, written where the finding is made, or a finished text."""
 
 CERTIFICATE_DAYS: Final = 21
@@ -39,22 +39,30 @@ class Finding:
     """What to do; may be empty."""
 
 
-def problem(what: Part, why: Part = "", advice: Part = "", **values: Value) -> Finding:
+def problem(
+    what: ServiceBase, why: ServiceBase = "", advice: ServiceBase = "", **values: Value
+) -> Finding:
     """Make a finding from templates, which share their values."""
     return _finding(Severity.PROBLEM, (what, why, advice), values)
 
 
-def warning(what: Part, why: Part = "", advice: Part = "", **values: Value) -> Finding:
+def warning(
+    what: ServiceBase, why: ServiceBase = "", advice: ServiceBase = "", **values: Value
+) -> Finding:
     """Make a finding from templates, which share their values."""
     return _finding(Severity.WARNING, (what, why, advice), values)
 
 
-def note(what: Part, why: Part = "", advice: Part = "", **values: Value) -> Finding:
+def note(
+    what: ServiceBase, why: ServiceBase = "", advice: ServiceBase = "", **values: Value
+) -> Finding:
     """Make a finding from templates, which share their values."""
     return _finding(Severity.NOTE, (what, why, advice), values)
 
 
-def _finding(severity: Severity, parts: Iterable[Part], values: Mapping[str, Value]) -> Finding:
+def _finding(
+    severity: Severity, parts: Iterable[ServiceBase], values: Mapping[str, Value]
+) -> Finding:
     texts = (part if isinstance(part, Text) else Text(part, **values) for part in parts)
     return Finding(severity, *texts)
 

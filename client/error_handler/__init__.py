@@ -1,6 +1,15 @@
 """The error handler: classifies a failed attempt, then decides to retry, fail over or raise."""
 
 from .classification import Cause
-from .decision import ROUND_ROBIN_TABLE, ErrorTable, Kind, Row, Verdict
+from .decision import ROUND_ROBIN_TABLE, ErrorTable, Idempotency, Kind, RetryDecision, Row, Verdict
 
-__all__ = ["ROUND_ROBIN_TABLE", "Cause", "ErrorTable", "Kind", "Row", "Verdict"]
+__all__ = [
+    "ROUND_ROBIN_TABLE",
+    "Cause",
+    "ErrorTable",
+    "Idempotency",
+    "Kind",
+    "RetryDecision",
+    "Row",
+    "Verdict",
+]

@@ -13,7 +13,7 @@ from google.protobuf.message import Message
 from ...balancers.budget import Budget
 from ...protos import rpcs
 from ...protos.rpc import Rpc
-from .decision import REPEATABLE_WRITES
+from .decision import IDEMPOTENT_WRITES
 
 EARLY_SECONDS: Final = 1.0
 """The limit of the first two attempts. A follower forwards writes to its leader; if that has just
@@ -25,7 +25,7 @@ COMMONLY: Final = 4.0
 """No attempt is given up before it has taken this many times as long as the last answer."""
 
 
-class AttemptLimits(Budget):
+class AttemptTimeouts(Budget):
     """The limits of one client.
 
     When members are merely slow, another attempt adds to the load that made them slow. So
@@ -67,7 +67,7 @@ class AttemptLimits(Budget):
         no answer. ``asked``: it may be repeated because its caller said so.
         """
         is_login = rpc is rpcs.AUTH_AUTHENTICATE
-        is_write = asked or rpc in REPEATABLE_WRITES
+        is_write = asked or rpc in IDEMPOTENT_WRITES
         if self._first_share == 1.0 or (self.exhausted and not is_write and not is_login):
             return left
         first = left * self._first_share

@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
-MOST_ROUNDS: Final = 30
+MAX_ROUNDS: Final = 30
 """After so many waits they grow no more: a wait without an upper limit still has to fit a timer."""
 
 
@@ -33,12 +33,12 @@ class Backoff:
 
     def seconds(self, round_: int) -> float:
         """Return the length of wait number ``round_``, counted from 1."""
-        longer = self._first_seconds * 2.0 ** (min(round_, MOST_ROUNDS) - 1)
+        longer = self._first_seconds * 2.0 ** (min(round_, MAX_ROUNDS) - 1)
         jitter = self._random.uniform(-self._jitter, self._most_jitter)
         return min(longer, self._most_seconds) * (1 + jitter)
 
 
-class Pauses:
+class BackoffSequence:
     """The growing pauses between the attempts at one thing."""
 
     def __init__(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum, auto
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from ...balancers.api import Failure
 from ...http2.delivery import Delivery
@@ -18,7 +18,7 @@ from ...protos.errors import Code
 from ...protos.refusal_effects import PERHAPS_CARRIED_OUT_BY
 from ...protos.rpc import Rpc
 from .. import errors
-from ..runtime.flow import DEADLINE_TEXT, LINK_CLOSED, CallFailed
+from ..runtime.flow import CLOSED_BEFORE_SEND, DEADLINE_TEXT, CallFailed
 
 
 class Cause(Enum):
@@ -28,11 +28,11 @@ class Cause(Enum):
     """Nothing was sent: there was no connection, or the server refused the stream unread."""
     BROKEN = auto()
     """The connection was lost during the call."""
-    NO_ANSWER = auto()
+    DEADLINE_EXCEEDED = auto()
     """The call's own deadline passed."""
-    CUT_SHORT = auto()
+    SERVER_CANCELLED = auto()
     """The server, or a proxy, cancelled it or ran out of time."""
-    GAVE_UP = auto()
+    SERVER_ABORTED = auto()
     """The member accepted it and did not finish: request timed out, leader changed, stopped."""
     NO_LEADER = auto()
     """The member has no leader, or is handing over; refused before it was proposed."""
@@ -42,12 +42,23 @@ class Cause(Enum):
     """Too many requests; refused before it was proposed."""
     REFUSED = auto()
     """A refusal that another attempt would only repeat."""
-    FOREIGN = auto()
+    UNKNOWN_ERROR = auto()
     """Not an error of etcd's; whether it was carried out is unknown."""
+
+    # Former names
+    NO_ANSWER = DEADLINE_EXCEEDED
+    CUT_SHORT = SERVER_CANCELLED
+    GAVE_UP = SERVER_ABORTED
+    FOREIGN = UNKNOWN_ERROR
+
+    @property
+    def label(self) -> str:
+        """The value of the ``cause`` field in log events. It keeps the first released name."""
+        return [name for name, each in Cause.__members__.items() if each is self][-1].lower()
 
 
 @dataclass(frozen=True, slots=True)
-class Trouble:
+class AttemptError:
     """A failed attempt, diagnosed."""
 
     cause: Cause
@@ -67,7 +78,13 @@ class Trouble:
 
 
 _OUTCOME_UNKNOWN: Final = frozenset(
-    {Cause.BROKEN, Cause.NO_ANSWER, Cause.CUT_SHORT, Cause.GAVE_UP, Cause.FOREIGN}
+    {
+        Cause.BROKEN,
+        Cause.DEADLINE_EXCEEDED,
+        Cause.SERVER_CANCELLED,
+        Cause.SERVER_ABORTED,
+        Cause.UNKNOWN_ERROR,
+    }
 )
 """Besides these, one refusal may come after the request was carried out, although a retry would
 only repeat it: that the store is full (protos/refusal_effects.py)."""
@@ -82,7 +99,7 @@ _NEVER_LEFT: Final = (
     "errors resolving ",
     "DNS resolution failed",
     "empty address list",
-    LINK_CLOSED,
+    CLOSED_BEFORE_SEND,
 )
 _GONE_AWAY: Final = "GOAWAY received; "
 """The server says that it had not read the call's stream when it closed the connection. If it had,
@@ -100,35 +117,35 @@ _CAUSE_OF_TEXT: Final[Mapping[str, Cause]] = {
     table.NO_LEADER.text: Cause.NO_LEADER,
     table.NOT_SUPPORTED_FOR_LEARNER.text: Cause.LEARNER,
     table.TOO_MANY_REQUESTS.text: Cause.TOO_BUSY,
-    table.REQUEST_CANCELED.text: Cause.CUT_SHORT,
+    table.REQUEST_CANCELED.text: Cause.SERVER_CANCELLED,
     # Raft's own errors, which etcd returns unmapped
     table.PROPOSAL_DROPPED.text: Cause.NO_LEADER,
-    table.RAFT_STOPPED.text: Cause.GAVE_UP,
-    table.LEADER_TRANSFER_TIMEOUT.text: Cause.GAVE_UP,
+    table.RAFT_STOPPED.text: Cause.SERVER_ABORTED,
+    table.LEADER_TRANSFER_TIMEOUT.text: Cause.SERVER_ABORTED,
     table.UNHEALTHY.text: Cause.REFUSED,
 }
 
 _CAUSE_OF_CODE: Final[Mapping[Code, Cause]] = {
-    Code.DEADLINE_EXCEEDED: Cause.CUT_SHORT,
-    Code.CANCELLED: Cause.CUT_SHORT,
-    Code.UNKNOWN: Cause.FOREIGN,
-    Code.INTERNAL: Cause.FOREIGN,
-    Code.ABORTED: Cause.FOREIGN,
-    Code.DATA_LOSS: Cause.FOREIGN,
+    Code.DEADLINE_EXCEEDED: Cause.SERVER_CANCELLED,
+    Code.CANCELLED: Cause.SERVER_CANCELLED,
+    Code.UNKNOWN: Cause.UNKNOWN_ERROR,
+    Code.INTERNAL: Cause.UNKNOWN_ERROR,
+    Code.ABORTED: Cause.UNKNOWN_ERROR,
+    Code.DATA_LOSS: Cause.UNKNOWN_ERROR,
 }
 """For texts that are not etcd's; any other code counts as a refusal."""
 
 _FAILURE_OF_CAUSE: Final[Mapping[Cause, Failure]] = {
     Cause.NOT_SENT: Failure.NOT_SENT,
     Cause.BROKEN: Failure.BROKEN,
-    Cause.NO_ANSWER: Failure.TIMED_OUT,
-    Cause.CUT_SHORT: Failure.TIMED_OUT,
-    Cause.GAVE_UP: Failure.UNAVAILABLE,
+    Cause.DEADLINE_EXCEEDED: Failure.TIMED_OUT,
+    Cause.SERVER_CANCELLED: Failure.TIMED_OUT,
+    Cause.SERVER_ABORTED: Failure.UNAVAILABLE,
     Cause.NO_LEADER: Failure.UNAVAILABLE,
     Cause.LEARNER: Failure.UNAVAILABLE,
     Cause.TOO_BUSY: Failure.REFUSED,
     Cause.REFUSED: Failure.REFUSED,
-    Cause.FOREIGN: Failure.REFUSED,
+    Cause.UNKNOWN_ERROR: Failure.REFUSED,
 }
 
 _TIMEOUT_TEXTS: Final = frozenset(
@@ -141,11 +158,11 @@ _TIMEOUT_TEXTS: Final = frozenset(
 )
 
 
-GOS_DEADLINE: Final = "context deadline exceeded"
+GO_DEADLINE_TEXT: Final = "context deadline exceeded"
 """What etcd may answer, with code Unknown, when the caller's own deadline is just passing."""
 
 
-TOKEN_REFUSALS: Final = frozenset(
+TOKEN_REJECTIONS: Final = frozenset(
     {
         table.INVALID_AUTH_TOKEN.text,
         table.AUTH_OLD_REVISION.text,
@@ -168,13 +185,17 @@ OUTDATED: Final = frozenset({table.AUTH_OLD_REVISION.text, table.STORE_AUTH_OLD_
 call waits in the server. etcd looks up the user for each call, so the next attempt succeeds."""
 
 
-def diagnose(failed: CallFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None = None) -> Trouble:
+def classify(
+    failed: CallFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None = None
+) -> AttemptError:
     """Find out what happened. ``time_left``: whether the call's own deadline is still ahead.
 
     ``rpc``: what was called; None if no refusal has a special meaning for it.
     """
     if not time_left and _reports_deadline(failed):
-        return Trouble(Cause.NO_ANSWER, Failure.TIMED_OUT, Code.DEADLINE_EXCEEDED, DEADLINE_TEXT)
+        return AttemptError(
+            Cause.DEADLINE_EXCEEDED, Failure.TIMED_OUT, Code.DEADLINE_EXCEEDED, DEADLINE_TEXT
+        )
     if failed.delivery is not None and failed.delivery is not Delivery.ANSWERED:
         return _unanswered(failed.code, failed.text, failed.delivery)
     row = table.BY_TEXT.get(failed.text)
@@ -187,11 +208,11 @@ def diagnose(failed: CallFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None =
     elif failed.text.lower().startswith(_NO_SUCH_PAGE):
         cause = Cause.REFUSED
     elif _unwrapped(failed.text).startswith(_RESET):  # grpc derives the code from a reset stream
-        cause = _CAUSE_OF_CODE.get(code, Cause.FOREIGN)
+        cause = _CAUSE_OF_CODE.get(code, Cause.UNKNOWN_ERROR)
     else:
         cause = _CAUSE_OF_CODE.get(code, Cause.REFUSED)
     failure = Failure.TIMED_OUT if failed.text in _TIMEOUT_TEXTS else _FAILURE_OF_CAUSE[cause]
-    return Trouble(cause, failure, code, failed.text)
+    return AttemptError(cause, failure, code, failed.text)
 
 
 def _reports_deadline(failed: CallFailed) -> bool:
@@ -204,19 +225,19 @@ def _reports_deadline(failed: CallFailed) -> bool:
         return False
     if failed.code is Code.CANCELLED:
         return failed.delivery is Delivery.UNKNOWN or _unwrapped(failed.text).startswith(_RESET)
-    etcds_errors = (GOS_DEADLINE, table.TIMEOUT.text)
+    etcds_errors = (GO_DEADLINE_TEXT, table.TIMEOUT.text)
     return failed.code is Code.DEADLINE_EXCEEDED or failed.text in etcds_errors
 
 
-def _unanswered(code: Code, text: str, delivery: Delivery) -> Trouble:
+def _unanswered(code: Code, text: str, delivery: Delivery) -> AttemptError:
     """Return what happened to a call whose transport knows how far it got."""
     if delivery is not Delivery.UNKNOWN:
         cause = Cause.NOT_SENT
     elif code is Code.UNAVAILABLE:
         cause = Cause.BROKEN
     else:
-        cause = _CAUSE_OF_CODE.get(code, Cause.FOREIGN)
-    return Trouble(cause, _FAILURE_OF_CAUSE[cause], code, text)
+        cause = _CAUSE_OF_CODE.get(code, Cause.UNKNOWN_ERROR)
+    return AttemptError(cause, _FAILURE_OF_CAUSE[cause], code, text)
 
 
 def _was_not_read(text: str) -> bool:
@@ -239,16 +260,16 @@ def _is_reply_too_large(text: str) -> bool:
 
 def _cause_of_refusal(row: table.Refusal, rpc: Rpc[Any, Any] | None) -> Cause:
     if rpc is not None and (rpc, row) in PERHAPS_CARRIED_OUT_BY:
-        return Cause.GAVE_UP
+        return Cause.SERVER_ABORTED
     cause = _CAUSE_OF_TEXT.get(row.text)
     if cause is None:
-        cause = Cause.GAVE_UP if row.code is Code.UNAVAILABLE else Cause.REFUSED
+        cause = Cause.SERVER_ABORTED if row.code is Code.UNAVAILABLE else Cause.REFUSED
     return cause
 
 
 def is_about_token(error: object) -> bool:
     """Whether an error asks for another token, not for another password."""
-    return isinstance(error, errors.CallError) and error.text in TOKEN_REFUSALS
+    return isinstance(error, errors.CallError) and error.text in TOKEN_REJECTIONS
 
 
 _NOT_WRITTEN: Final = "Internal error from Core"
@@ -285,7 +306,7 @@ _ERROR_OF_TEXT: Final[Mapping[str, type[errors.CallError]]] = {
     table.MEMBER_NOT_FOUND.text: errors.MemberNotFound,
     table.AUTH_FAILED.text: errors.Unauthenticated,
     table.NO_PASSWORD_USER.text: errors.Unauthenticated,
-    **dict.fromkeys(TOKEN_REFUSALS, errors.Unauthenticated),
+    **dict.fromkeys(TOKEN_REJECTIONS, errors.Unauthenticated),
     table.CORRUPT.text: errors.Corrupt,
 }
 
@@ -298,17 +319,17 @@ _ERROR_OF_CODE: Final[Mapping[Code, type[errors.CallError]]] = {
 _ERROR_OF_CAUSE: Final[Mapping[Cause, type[errors.CallError]]] = {
     Cause.NOT_SENT: errors.NotSent,
     Cause.BROKEN: errors.ConnectionLost,
-    Cause.NO_ANSWER: errors.TimedOut,
-    Cause.CUT_SHORT: errors.OutcomeUnknown,
-    Cause.GAVE_UP: errors.Unavailable,
-    Cause.FOREIGN: errors.OutcomeUnknown,
+    Cause.DEADLINE_EXCEEDED: errors.TimedOut,
+    Cause.SERVER_CANCELLED: errors.OutcomeUnknown,
+    Cause.SERVER_ABORTED: errors.Unavailable,
+    Cause.UNKNOWN_ERROR: errors.OutcomeUnknown,
 }
 
 
-def error_class(trouble: Trouble) -> type[errors.CallError]:
+def error_class(trouble: AttemptError) -> type[errors.CallError]:
     """Return the error class that says what the caller may assume."""
     by_text = _ERROR_OF_TEXT.get(trouble.text)
-    is_refusal = trouble.cause is not Cause.GAVE_UP  # then it may have been carried out
+    is_refusal = trouble.cause is not Cause.SERVER_ABORTED  # then it may have been carried out
     if by_text and is_refusal:
         return by_text
     if trouble.code is Code.DEADLINE_EXCEEDED:
@@ -330,10 +351,14 @@ MAY_HAVE_HAPPENED: Final = "the write may have been carried out, or may still be
 ASK_DOCTOR: Final = "'pinwheel doctor' shows whether the cluster has a quorum"
 
 
-def advice(trouble: Trouble, *, is_write: bool) -> str:
+def advice(trouble: AttemptError, *, is_write: bool) -> str:
     """Return what the caller of a failed call has to know besides the text; empty: nothing."""
     in_doubt = trouble.may_have_been_applied and trouble.text != table.NO_SPACE.text
     said = [MAY_HAVE_HAPPENED] if is_write and in_doubt else []
     if trouble.failure is Failure.TIMED_OUT or trouble.cause is Cause.NO_LEADER:
         said.append(ASK_DOCTOR)
     return "; ".join(said)
+
+
+# Former names, which applications and pickles still use
+Trouble: TypeAlias = AttemptError

@@ -16,13 +16,13 @@ from ...protos import rpcs
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from .classification import Cause
-from .decision import ErrorTable, Row, Verdict
+from .decision import ErrorTable, RetryDecision, Row
 
-_RETURN: Final = Verdict.RETURN
-_RETRY: Final = Verdict.RETRY
-_SWITCH_RETRY: Final = Verdict.FAIL_OVER
-_SWITCH_RETURN: Final = Verdict.FAIL_OVER_AND_RETURN
-_REFRESH: Final = Verdict.REFRESH_TOKEN
+_RAISE: Final = RetryDecision.RAISE
+_RETRY: Final = RetryDecision.RETRY
+_SWITCH_RETRY: Final = RetryDecision.FAIL_OVER
+_SWITCH_RAISE: Final = RetryDecision.FAIL_OVER_AND_RAISE
+_REFRESH: Final = RetryDecision.REFRESH_TOKEN
 
 _KV_AND_LEASE: Final[frozenset[Rpc[Any, Any]]] = frozenset(
     {
@@ -40,7 +40,7 @@ _KV_AND_LEASE: Final[frozenset[Rpc[Any, Any]]] = frozenset(
 )
 
 _SENT_AS_UNKNOWN: Final[Mapping[str | Code, Row]] = {
-    refusal.text: (_RETURN, _RETURN)
+    refusal.text: (_RAISE, _RAISE)
     for refusal in (table.PROPOSAL_DROPPED, table.RAFT_STOPPED, table.LEADER_TRANSFER_TIMEOUT)
 }
 """Raft's own errors, sent with code Unknown, which clientv3 does not retry."""
@@ -49,20 +49,20 @@ PINNED_MULTI_TABLE: Final = ErrorTable(
     {
         #                (repeatable, the others)
         Cause.NOT_SENT: (_RETRY, _RETRY),
-        Cause.BROKEN: (_RETRY, _RETURN),  # Internal in grpc-go 1.0, where Unavailable is unsent
-        Cause.NO_ANSWER: (_RETURN, _RETURN),
-        Cause.CUT_SHORT: (_RETURN, _RETURN),
-        Cause.GAVE_UP: (_RETRY, _RETURN),
-        Cause.NO_LEADER: (_RETRY, _RETURN),
-        Cause.LEARNER: (_RETRY, _RETURN),
-        Cause.TOO_BUSY: (_RETURN, _RETURN),
-        Cause.REFUSED: (_RETURN, _RETURN),
-        Cause.FOREIGN: (_RETURN, _RETURN),
+        Cause.BROKEN: (_RETRY, _RAISE),  # Internal in grpc-go 1.0, where Unavailable is unsent
+        Cause.DEADLINE_EXCEEDED: (_RAISE, _RAISE),
+        Cause.SERVER_CANCELLED: (_RAISE, _RAISE),
+        Cause.SERVER_ABORTED: (_RETRY, _RAISE),
+        Cause.NO_LEADER: (_RETRY, _RAISE),
+        Cause.LEARNER: (_RETRY, _RAISE),
+        Cause.TOO_BUSY: (_RAISE, _RAISE),
+        Cause.REFUSED: (_RAISE, _RAISE),
+        Cause.UNKNOWN_ERROR: (_RAISE, _RAISE),
     },
     exceptions={
         **_SENT_AS_UNKNOWN,
-        Code.INTERNAL: (_RETRY, _RETURN),
-        table.UNHEALTHY.text: (_RETRY, _RETURN),
+        Code.INTERNAL: (_RETRY, _RAISE),
+        table.UNHEALTHY.text: (_RETRY, _RAISE),
         table.INVALID_AUTH_TOKEN.text: (_REFRESH, _REFRESH),
     },
     repeatable=frozenset({rpcs.KV_RANGE, rpcs.AUTH_AUTHENTICATE}),
@@ -76,21 +76,21 @@ PINNED_SINGLE_TABLE: Final = ErrorTable(
     {
         #                (repeatable, the others)
         Cause.NOT_SENT: (_SWITCH_RETRY, _RETRY),
-        Cause.BROKEN: (_SWITCH_RETRY, _SWITCH_RETURN),
-        Cause.NO_ANSWER: (_SWITCH_RETURN, _SWITCH_RETURN),  # wrong for a short deadline
-        Cause.CUT_SHORT: (_SWITCH_RETURN, _SWITCH_RETURN),
-        Cause.GAVE_UP: (_SWITCH_RETRY, _SWITCH_RETURN),
-        Cause.NO_LEADER: (_SWITCH_RETRY, _SWITCH_RETURN),
-        Cause.LEARNER: (_SWITCH_RETRY, _SWITCH_RETURN),
-        Cause.TOO_BUSY: (_RETURN, _RETURN),
-        Cause.REFUSED: (_RETURN, _RETURN),
-        Cause.FOREIGN: (_RETURN, _RETURN),
+        Cause.BROKEN: (_SWITCH_RETRY, _SWITCH_RAISE),
+        Cause.DEADLINE_EXCEEDED: (_SWITCH_RAISE, _SWITCH_RAISE),  # wrong for a short deadline
+        Cause.SERVER_CANCELLED: (_SWITCH_RAISE, _SWITCH_RAISE),
+        Cause.SERVER_ABORTED: (_SWITCH_RETRY, _SWITCH_RAISE),
+        Cause.NO_LEADER: (_SWITCH_RETRY, _SWITCH_RAISE),
+        Cause.LEARNER: (_SWITCH_RETRY, _SWITCH_RAISE),
+        Cause.TOO_BUSY: (_RAISE, _RAISE),
+        Cause.REFUSED: (_RAISE, _RAISE),
+        Cause.UNKNOWN_ERROR: (_RAISE, _RAISE),
     },
     exceptions={
         **_SENT_AS_UNKNOWN,
-        Code.CANCELLED: (_RETURN, _RETURN),
-        Code.INTERNAL: (_SWITCH_RETURN, _SWITCH_RETURN),
-        table.UNHEALTHY.text: (_SWITCH_RETRY, _SWITCH_RETURN),
+        Code.CANCELLED: (_RAISE, _RAISE),
+        Code.INTERNAL: (_SWITCH_RAISE, _SWITCH_RAISE),
+        table.UNHEALTHY.text: (_SWITCH_RETRY, _SWITCH_RAISE),
         table.INVALID_AUTH_TOKEN.text: (_REFRESH, _REFRESH),
     },
     repeats_reading_txns=False,

@@ -12,7 +12,7 @@ FIRST_LOOK_SECONDS: Final = 0.005
 LAST_LOOK_SECONDS: Final = 0.1
 
 
-class RetryTurns:
+class RetryLimiter:
     """Limits how many calls of a client make a retry at the same time.
 
     When a member dies under many calls, all of them want to be retried at once, on the others.

@@ -9,10 +9,10 @@ from ...lazy_dataclasses import dataclass
 from ...protos.errors import LEASE_NOT_FOUND, Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_REVOKE
-from ..channel.credentials import Refusals
-from ..channel.subchannel import Link
-from ..error_handler.classification import Cause, Trouble, advice, error_class
-from ..error_handler.decision import HARMLESS, Kind
+from ..channel.credentials import TokenRejections
+from ..channel.subchannel import Subchannel
+from ..error_handler.classification import AttemptError, Cause, advice, error_class
+from ..error_handler.decision import READ_ONLY, Idempotency
 from ..errors import CallError, NotSent
 from ..runtime import events
 
@@ -22,7 +22,7 @@ class CallState:
     """The attempts of one call so far."""
 
     rpc: Rpc[Any, Any]
-    kind: Kind
+    kind: Idempotency
     started: float
     deadline: float
     attempts: int = 0
@@ -31,30 +31,30 @@ class CallState:
     has_waited: bool = False
     """Whether no endpoint was available at first."""
     tried: list[str] = field(default_factory=list)
-    last: Trouble | None = None
+    last: AttemptError | None = None
     last_endpoint: str | None = None
-    doubts: list[Trouble] = field(default_factory=list)
+    ambiguous_failures: list[AttemptError] = field(default_factory=list)
     """The failures after which the call may have been carried out."""
     is_repeated_write: bool = False
     """Whether it changes something, and is retried even if it may have been carried out."""
     only_reads: bool = False
     """Whether its request says so, where the RPC does not."""
-    refusals: Refusals = field(default_factory=Refusals)
+    refusals: TokenRejections = field(default_factory=TokenRejections)
     """Of its tokens."""
 
-    def add(self, link: Link, trouble: Trouble) -> None:
+    def add(self, subchannel: Subchannel, trouble: AttemptError) -> None:
         """Record a failed attempt."""
         self.attempts += 1
-        self.tried.append(link.url)
-        self.last, self.last_endpoint = trouble, link.url
+        self.tried.append(subchannel.url)
+        self.last, self.last_endpoint = trouble, subchannel.url
         if trouble.may_have_been_applied:
-            self.doubts.append(trouble)
+            self.ambiguous_failures.append(trouble)
 
-    def goes_to(self, link: Link) -> None:
+    def goes_to(self, subchannel: Subchannel) -> None:
         """Report an event if the next attempt uses another endpoint than the last one."""
-        left, to = self.last_endpoint, link.url
+        left, to = self.last_endpoint, subchannel.url
         if left is not None and left != to and self.last is not None:
-            events.call_moved(self.rpc.path, left, to, self.last.cause.name.lower())
+            events.call_moved(self.rpc.path, left, to, self.last.cause.label)
 
     def error(self, now: float, reasons: dict[str, str]) -> CallError:
         """Make the error to raise.
@@ -65,7 +65,7 @@ class CallState:
         """
         trouble = self.last
         if trouble is None or trouble.cause is Cause.NOT_SENT or self._hides(trouble):
-            trouble = self.doubts[-1] if self.doubts else trouble
+            trouble = self.ambiguous_failures[-1] if self.ambiguous_failures else trouble
         if trouble is None or trouble.cause is Cause.NOT_SENT:
             made: type[CallError] = NotSent
             text, code = "nothing was sent: no endpoint could be reached", Code.UNAVAILABLE
@@ -73,7 +73,7 @@ class CallState:
         else:
             made, text, code = error_class(trouble), trouble.text, trouble.code
             reasons = {}
-            is_write = self.rpc not in HARMLESS and not self.only_reads
+            is_write = self.rpc not in READ_ONLY and not self.only_reads
             hint = advice(trouble, is_write=is_write)
             if self._may_change and self.last is not None and trouble is not self.last:
                 text = f"{text}; later: {self.last.text}"
@@ -88,7 +88,7 @@ class CallState:
             advice=hint,
         )
 
-    def _hides(self, last: Trouble) -> bool:
+    def _hides(self, last: AttemptError) -> bool:
         """Whether the last failure alone would wrongly mean that nothing has changed."""
         is_gone = self.rpc is LEASE_LEASE_REVOKE and last.text == LEASE_NOT_FOUND.text
         return self._may_change and not is_gone
@@ -99,4 +99,4 @@ class CallState:
 
         A user's own policy may retry a call that is not repeatable; it counts, too.
         """
-        return self.is_repeated_write or self.kind is Kind.NON_REPEATABLE
+        return self.is_repeated_write or self.kind is Idempotency.NON_IDEMPOTENT

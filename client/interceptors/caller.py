@@ -15,23 +15,23 @@ from typing import Any, Final, TypeVar, overload
 
 from google.protobuf.message import Message
 
-from ...balancers.api import Failure, Need
+from ...balancers.api import Consistency, Failure
 from ...http2.delivery import Delivery
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from .. import arguments
 from ..balancing import RetryRule
-from ..channel.channel import LEAST_PAUSE_SECONDS, Connections
+from ..channel.channel import MIN_POLL_SECONDS, Channel
 from ..channel.credentials import Credentials, Token
-from ..channel.preissued_token import ReadyToken
-from ..channel.subchannel import Link
+from ..channel.preissued_token import PreissuedToken
+from ..channel.subchannel import Subchannel
 from ..endpoints import Endpoint, find_url
 from ..error_handler.advice import advice_on
-from ..error_handler.attempt_timeouts import AttemptLimits
-from ..error_handler.classification import TOKEN_REFUSALS, UNKNOWN_TOKEN, Trouble, diagnose
-from ..error_handler.decision import REPEATABLE_WRITES, ErrorTable, Kind, Verdict
-from ..error_handler.retry_limiter import RetryTurns
+from ..error_handler.attempt_timeouts import AttemptTimeouts
+from ..error_handler.classification import TOKEN_REJECTIONS, UNKNOWN_TOKEN, AttemptError, classify
+from ..error_handler.decision import IDEMPOTENT_WRITES, ErrorTable, Idempotency, RetryDecision
+from ..error_handler.retry_limiter import RetryLimiter
 from ..error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry
 from ..errors import CallError, ConfigError, EtcdError, InvalidArgument, Refused, Unauthenticated
 from ..runtime import events
@@ -39,7 +39,7 @@ from ..runtime.clock import monotonic
 from ..runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep
 from ..telemetry.observer import Observer
 from .attempts import CallState
-from .idempotency_keys import Slots
+from .idempotency_keys import IdempotencyKeys
 from .login import NEED_NO_TOKEN, Login, NoToken
 from .namespace import KeyPrefix
 
@@ -50,10 +50,12 @@ Result = TypeVar("Result")
 _step = tuple.__new__
 """A named tuple's own constructor takes twice as long, and every call makes one."""
 
-_ENDS: Final = frozenset({Verdict.RETURN, Verdict.FAIL_OVER_AND_RETURN, Verdict.REFRESH_TOKEN})
+_ENDS: Final = frozenset(
+    {RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE, RetryDecision.REFRESH_TOKEN}
+)
 """Verdicts that end the call; the last one when there is no password to get another token with."""
 
-LEAST_ATTEMPT_SECONDS: Final = 0.001
+MIN_ATTEMPT_SECONDS: Final = 0.001
 """With less time left than this, an attempt is not worth sending."""
 ENDLESS_SECONDS: Final = 1e9
 """This much counts as no timeout: grpc's clock ends in 2262, and later deadlines end at once."""
@@ -73,36 +75,36 @@ class Caller:
 
     def __init__(
         self,
-        connections: Connections,
+        channel: Channel,
         table: ErrorTable,
         retry_rule: RetryRule,
         *,
         timeout_seconds: float,
         retry: Retry = "safe",
-        retry_turns: RetryTurns | None = None,
-        slots: Slots | None = None,
+        retry_limiter: RetryLimiter | None = None,
+        slots: IdempotencyKeys | None = None,
         first_attempt_share: float = 1.0,
         receive_limited: bool = False,
-        credentials: Credentials | ReadyToken | None = None,
+        credentials: Credentials | PreissuedToken | None = None,
         clock: Callable[[], float] = monotonic,
     ) -> None:
-        self.connections = connections
+        self.channel = channel
         self._table = table
         self._retry_rule = retry_rule
         self.timeout_seconds = _limited(timeout_seconds)
         self.retry: Retry = retry
         """What to do about a write whose outcome is unknown, unless its operation says so."""
-        self._turns = retry_turns or RetryTurns(MAX_CONCURRENT_RETRIES, Random(0))
-        self.slots = slots or Slots(timeout_seconds=timeout_seconds)
+        self._turns = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
+        self.slots = slots or IdempotencyKeys(timeout_seconds=timeout_seconds)
         """The marker keys of writes that are carried out exactly once."""
-        self._limits = AttemptLimits(first_attempt_share)
+        self._limits = AttemptTimeouts(first_attempt_share)
         self.receive_limited = receive_limited
         """Whether the size of received messages was limited."""
         self.credentials = credentials
         """The client's user; None: calls carry no token."""
         self._login: Login | None = None
         if credentials is not None:
-            self._login = Login(credentials, connections, self._authenticate, clock)
+            self._login = Login(credentials, channel, self._authenticate, clock)
         self._clock = clock
         self.key_prefix: KeyPrefix | None = None
         """What all keys begin with on the server, and not in requests; None: nothing."""
@@ -110,11 +112,11 @@ class Caller:
     def within(self, prefix: bytes) -> Caller:
         """Return the same, for requests and replies whose keys lack a prefix."""
         inner = copy(self)
-        inner.key_prefix = KeyPrefix(self.whole_key(prefix))
-        inner.slots = Slots(self.slots.prefix, timeout_seconds=self.timeout_seconds)
+        inner.key_prefix = KeyPrefix(self.full_key(prefix))
+        inner.slots = IdempotencyKeys(self.slots.prefix, timeout_seconds=self.timeout_seconds)
         return inner
 
-    def whole_key(self, key: bytes) -> bytes:
+    def full_key(self, key: bytes) -> bytes:
         """Return a key as the server knows it."""
         return self.key_prefix.prefix + key if self.key_prefix else key
 
@@ -126,10 +128,10 @@ class Caller:
         timeout: float | None = None,
         then: None = None,
         *,
-        need: Need = Need.QUORUM,
-        kind: Kind | None = None,
+        need: Consistency = Consistency.QUORUM,
+        kind: Idempotency | None = None,
         repeat: bool = False,
-        doubts: list[Trouble] | None = None,
+        ambiguous_failures: list[AttemptError] | None = None,
         reach_seconds: float = math.inf,
     ) -> Flow[Reply]: ...
     @overload
@@ -140,10 +142,10 @@ class Caller:
         timeout: float | None,
         then: Callable[[Reply], Result],
         *,
-        need: Need = Need.QUORUM,
-        kind: Kind | None = None,
+        need: Consistency = Consistency.QUORUM,
+        kind: Idempotency | None = None,
         repeat: bool = False,
-        doubts: list[Trouble] | None = None,
+        ambiguous_failures: list[AttemptError] | None = None,
         reach_seconds: float = math.inf,
     ) -> Flow[Result]: ...
     def __call__(
@@ -153,10 +155,10 @@ class Caller:
         timeout: float | None = None,
         then: Callable[[Reply], Any] | None = None,
         *,
-        need: Need = Need.QUORUM,
-        kind: Kind | None = None,
+        need: Consistency = Consistency.QUORUM,
+        kind: Idempotency | None = None,
         repeat: bool = False,
-        doubts: list[Trouble] | None = None,
+        ambiguous_failures: list[AttemptError] | None = None,
         reach_seconds: float = math.inf,
     ) -> Flow[Any]:
         """Send a request until it is answered, refused, or out of time.
@@ -164,14 +166,14 @@ class Caller:
         ``timeout``: seconds for everything, waits included; None: the client's own, ``math.inf``:
         none. ``then`` makes the result of the reply. ``kind``: where this request differs from what
         its RPC usually is. ``repeat``: retry it like an idempotent call, whatever the error table
-        says, because the caller can tell what a second attempt did; ``doubts`` then collects the
+        says, because the caller can tell what a second attempt did; ``ambiguous_failures`` gets the
         failures after which it may have been carried out. ``reach_seconds``: how long to wait for
         an endpoint, if that is less than the timeout.
         """
         if self.key_prefix is not None:
             request = self.key_prefix.add_to(request)
         started = self._clock()
-        allowed_seconds = self.timeout_seconds if timeout is None else self.allowance(timeout)
+        allowed_seconds = self.timeout_seconds if timeout is None else self.resolve_timeout(timeout)
         deadline = started + allowed_seconds
         state: CallState | None = None
         is_retry = False
@@ -185,39 +187,41 @@ class Caller:
                 yield from self._await_turn(state)
             try:
                 now = self._clock()
-                link = self.connections.pick(need, now, state.tried if state else ())
-                if link is None:
-                    state = state or self._begin(rpc, kind, started, deadline, repeat, doubts)
-                    link = yield from self._await_link(state, need, now + reach_seconds)
+                subchannel = self.channel.pick(need, now, state.tried if state else ())
+                if subchannel is None:
+                    state = state or self._begin(
+                        rpc, kind, started, deadline, repeat, ambiguous_failures
+                    )
+                    subchannel = yield from self._await_subchannel(state, need, now + reach_seconds)
                     now = self._clock()
                 if state is not None:
-                    state.goes_to(link)
+                    state.goes_to(subchannel)
                 left = deadline - now
                 seconds = self._attempt_seconds(rpc, request, kind, left, state, repeat)
                 metadata = None if token is None else token.metadata
                 try:
-                    reply: Reply = yield _step(Send, (link, rpc, request, seconds, metadata))
+                    reply: Reply = yield _step(Send, (subchannel, rpc, request, seconds, metadata))
                 except CallFailed as error:
                     failed = error
                 except BaseException:
                     ended = self._clock()
-                    self.connections.done(link, Failure.CANCELLED, ended - now, ended)
+                    self.channel.done(subchannel, Failure.CANCELLED, ended - now, ended)
                     raise
                 else:
                     ended = self._clock()
                     self._limits.answered(rpc, request, ended - now)
                     if token is not None:
-                        token.known_to.add(link.url)
-                    self.connections.done(link, None, ended - now, ended)
+                        token.known_to.add(subchannel.url)
+                    self.channel.done(subchannel, None, ended - now, ended)
                     if self.key_prefix is not None:
                         reply = self.key_prefix.remove_from(reply)
                     return reply if then is None else then(reply)
             finally:
                 if is_retry:
                     self._turns.give_back()
-            state = state or self._begin(rpc, kind, started, deadline, repeat, doubts)
+            state = state or self._begin(rpc, kind, started, deadline, repeat, ambiguous_failures)
             try:
-                yield from self._handle_failure(state, link, failed, now, token)
+                yield from self._handle_failure(state, subchannel, failed, now, token)
             except Refused as error:
                 error.advice = error.advice or advice_on(request, error)
                 raise
@@ -236,29 +240,29 @@ class Caller:
         has not processed it.
         """
         started = self._clock()
-        deadline = started + self.allowance(timeout)
-        link = yield from self._reach(endpoint, deadline)
-        registration = self.connections.register_stream(link, lambda: None)
-        state = CallState(rpc, Kind.NON_REPEATABLE, started, deadline)
+        deadline = started + self.resolve_timeout(timeout)
+        subchannel = yield from self._reach(endpoint, deadline)
+        registration = self.channel.register_stream(subchannel, lambda: None)
+        state = CallState(rpc, Idempotency.NON_IDEMPOTENT, started, deadline)
         try:
             while True:
                 token = yield from self._token_for(rpc, state, started, deadline)
                 left = None if deadline == math.inf else deadline - self._clock()
                 metadata = None if token is None else token.metadata
                 try:
-                    reply: Reply = yield Send(link, rpc, request, left, metadata)
+                    reply: Reply = yield Send(subchannel, rpc, request, left, metadata)
                     if token is not None:
-                        token.known_to.add(link.url)
+                        token.known_to.add(subchannel.url)
                     return reply
                 except CallFailed as failed:
                     now = self._clock()
-                    trouble = diagnose(failed, time_left=_is_worth_it(deadline - now), rpc=rpc)
-                    state.add(link, trouble)
+                    trouble = classify(failed, time_left=_is_worth_it(deadline - now), rpc=rpc)
+                    state.add(subchannel, trouble)
                     if failed.delivery is Delivery.NOT_PROCESSED and state.attempts == 1:
                         registration.leave()  # the server closes the connection: there is another
-                        yield Sleep(LEAST_PAUSE_SECONDS)  # once that was reported
-                        link = yield from self._reach(endpoint, deadline)
-                        registration = self.connections.register_stream(link, lambda: None)
+                        yield Sleep(MIN_POLL_SECONDS)  # once that was reported
+                        subchannel = yield from self._reach(endpoint, deadline)
+                        registration = self.channel.register_stream(subchannel, lambda: None)
                         continue
                     verdict = self._table.judge(trouble, rpc, state.kind)
                     if not (yield from self._may_log_in(state, verdict, token, now)):
@@ -272,7 +276,7 @@ class Caller:
         """Read the clock that deadlines are measured by."""
         return self._clock()
 
-    def allowance(self, timeout: float | None) -> float:
+    def resolve_timeout(self, timeout: float | None) -> float:
         """Return the seconds that a timeout stands for, ``math.inf`` for no limit.
 
         None is the client's own timeout. Raises InvalidArgument.
@@ -282,11 +286,11 @@ class Caller:
 
     def deadline(self, timeout: float | None) -> float:
         """Return when an operation of several calls has to end."""
-        return self._clock() + self.allowance(timeout)
+        return self._clock() + self.resolve_timeout(timeout)
 
     def left(self, deadline: float) -> float:
         """Return how many seconds the next call of an operation has; enough to fail properly."""
-        return max(deadline - self._clock(), LEAST_ATTEMPT_SECONDS)
+        return max(deadline - self._clock(), MIN_ATTEMPT_SECONDS)
 
     def retry_of(self, retry: Retry | None) -> Retry:
         """Return how a write is retried; None: as the client's setting says."""
@@ -302,22 +306,22 @@ class Caller:
         rpc: Rpc[Any, Any],
         timeout: float | None = None,
         *,
-        need: Need = Need.QUORUM,
+        need: Consistency = Consistency.QUORUM,
         tried: Sequence[str] = (),
-    ) -> Flow[Link]:
+    ) -> Flow[Subchannel]:
         """Pick the endpoint of a stream, waiting until one can serve it.
 
         The caller reports when the stream is open, or has failed to open:
-        ``connections.done(link, failure, seconds, now)``.
+        ``channel.done(subchannel, failure, seconds, now)``.
         """
         started = self._clock()
-        link = self.connections.pick(need, started, tried)
-        if link is None:
-            deadline = started + self.allowance(timeout)
+        subchannel = self.channel.pick(need, started, tried)
+        if subchannel is None:
+            deadline = started + self.resolve_timeout(timeout)
             state = self._begin(rpc, None, started, deadline)
             state.tried.extend(tried)
-            link = yield from self._await_link(state, need)
-        return link
+            subchannel = yield from self._await_subchannel(state, need)
+        return subchannel
 
     def token_of_stream(
         self, rpc: Rpc[Any, Any], timeout: float | None = None
@@ -326,32 +330,32 @@ class Caller:
         if self._login is None:
             return None
         started = self._clock()
-        deadline = started + self.allowance(timeout)
+        deadline = started + self.resolve_timeout(timeout)
         return (yield from self._fetch_token(self._login, rpc, None, started, deadline))
 
     def judge_stream(
         self,
         rpc: Rpc[Any, Any],
-        link: Link,
+        subchannel: Subchannel,
         failed: CallFailed,
         started: float,
         token: Token | None = None,
     ) -> tuple[Failure, EtcdError]:
         """Classify how a stream ended, and report it to the balancer if it says to fail over.
 
-        Returns what to report to ``connections.done``, and the error for the stream's users. The
+        Returns what to report to ``channel.done``, and the error for the stream's users. The
         ``token`` that it was opened with is not used again, if that was the reason.
         """
         now = self._clock()
-        state = CallState(rpc, Kind.REPEATABLE, started, math.inf)
-        trouble = diagnose(failed, time_left=False)
-        state.add(link, trouble)
-        if token is not None and trouble.text in TOKEN_REFUSALS:
-            self.reject(token, link.url, trouble.text)
+        state = CallState(rpc, Idempotency.IDEMPOTENT, started, math.inf)
+        trouble = classify(failed, time_left=False)
+        state.add(subchannel, trouble)
+        if token is not None and trouble.text in TOKEN_REJECTIONS:
+            self.reject(token, subchannel.url, trouble.text)
         if self._table.streams_fail_over:
             verdict = self._table.judge(trouble, rpc, state.kind)
-            if verdict in (Verdict.FAIL_OVER, Verdict.FAIL_OVER_AND_RETURN):
-                self.connections.failed_over(link, trouble.failure)
+            if verdict in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
+                self.channel.failed_over(subchannel, trouble.failure)
         return trouble.failure, self._error(state, now)
 
     # Tokens
@@ -396,7 +400,7 @@ class Caller:
             return (yield from login.token(deadline))
         except (CallError, NoToken) as without:
             now = self._clock()
-            if state is not None and state.doubts:
+            if state is not None and state.ambiguous_failures:
                 raise self._error(state, now) from without
             if isinstance(without, CallError):
                 without.rpc = without.rpc or rpc.path  # a ready token was refused by no login
@@ -406,7 +410,7 @@ class Caller:
             )
 
     def _may_log_in(
-        self, state: CallState, verdict: Verdict, token: Token | None, now: float
+        self, state: CallState, verdict: RetryDecision, token: Token | None, now: float
     ) -> Flow[bool]:
         """Return whether to send a call again that was refused for its token, once there is one.
 
@@ -415,13 +419,13 @@ class Caller:
         """
         text, endpoint = (state.last.text, state.tried[-1]) if state.last else ("", "")
         if token is None:
-            is_refusal = text in TOKEN_REFUSALS
+            is_refusal = text in TOKEN_REJECTIONS
         else:
             is_refusal = text in UNKNOWN_TOKEN and token.may_be_news_to(endpoint, now)
         if (
             self._login is None
             or state.rpc is AUTH_AUTHENTICATE
-            or not (is_refusal or verdict is Verdict.REFRESH_TOKEN)
+            or not (is_refusal or verdict is RetryDecision.REFRESH_TOKEN)
         ):
             state.refusals.clear()
             return False
@@ -429,7 +433,7 @@ class Caller:
             self.reject(token, endpoint, text)
         is_worth_it = state.refusals.add(now)
         pause = state.refusals.pause_seconds
-        if not is_worth_it or now + pause > state.deadline - LEAST_ATTEMPT_SECONDS:
+        if not is_worth_it or now + pause > state.deadline - MIN_ATTEMPT_SECONDS:
             return False
         events.call_retried(state.rpc.path, endpoint, "token", text, state.attempts)
         if pause:
@@ -439,7 +443,9 @@ class Caller:
                 self._login, state.rpc, state, state.started, state.deadline
             )
         except Unauthenticated:
-            if isinstance(self.credentials, ReadyToken):  # there is no other: this refusal stands
+            if isinstance(
+                self.credentials, PreissuedToken
+            ):  # there is no other: this refusal stands
                 return False
             raise
         if isinstance(self.credentials, Credentials) and present is not token:
@@ -452,20 +458,20 @@ class Caller:
     def _begin(
         self,
         rpc: Rpc[Any, Any],
-        kind: Kind | None,
+        kind: Idempotency | None,
         started: float,
         deadline: float,
         repeat: bool = False,
-        doubts: list[Trouble] | None = None,
+        ambiguous_failures: list[AttemptError] | None = None,
     ) -> CallState:
-        is_write = (repeat and kind is not Kind.REPEATABLE) or rpc in REPEATABLE_WRITES
-        only_reads = kind is Kind.REPEATABLE
-        kind = Kind.REPEATABLE if repeat else self._table.kind_of(rpc, kind)
+        is_write = (repeat and kind is not Idempotency.IDEMPOTENT) or rpc in IDEMPOTENT_WRITES
+        only_reads = kind is Idempotency.IDEMPOTENT
+        kind = Idempotency.IDEMPOTENT if repeat else self._table.kind_of(rpc, kind)
         state = CallState(
             rpc, kind, started, deadline, is_repeated_write=is_write, only_reads=only_reads
         )
-        if doubts is not None:
-            state.doubts = doubts
+        if ambiguous_failures is not None:
+            state.ambiguous_failures = ambiguous_failures
         return state
 
     def _await_turn(self, state: CallState) -> Flow[None]:
@@ -474,30 +480,32 @@ class Caller:
         while not self._turns.take():
             looks += 1
             now = self._clock()
-            left = state.deadline - now - LEAST_ATTEMPT_SECONDS
+            left = state.deadline - now - MIN_ATTEMPT_SECONDS
             if left <= 0:
                 raise self._error(state, now)
             yield Sleep(min(self._turns.seconds_before_look(looks), left))
 
-    def _await_link(self, state: CallState, need: Need, latest: float = math.inf) -> Flow[Link]:
+    def _await_subchannel(
+        self, state: CallState, need: Consistency, latest: float = math.inf
+    ) -> Flow[Subchannel]:
         """Wait until the balancer picks an endpoint; raise when time is up, or at ``latest``."""
         while True:
-            seen = self.connections.version
+            seen = self.channel.version
             now = self._clock()
-            link = self.connections.pick(need, now, state.tried)
-            if link is not None:
-                return link
+            subchannel = self.channel.pick(need, now, state.tried)
+            if subchannel is not None:
+                return subchannel
             left = min(state.deadline, latest) - now
-            if left < LEAST_ATTEMPT_SECONDS:
+            if left < MIN_ATTEMPT_SECONDS:
                 raise self._error(state, now)
             state.has_waited = True
-            yield AwaitChange(seen, self.connections.seconds_to_wait(left))
+            yield AwaitChange(seen, self.channel.seconds_to_wait(left))
 
     def _attempt_seconds(
         self,
         rpc: Rpc[Any, Any],
         request: Message,
-        kind: Kind | None,
+        kind: Idempotency | None,
         left: float,
         state: CallState | None,
         repeat: bool,
@@ -509,16 +517,16 @@ class Caller:
         """
         unanswered = state.unanswered if state else 0
         is_early = unanswered or not (state and state.has_waited)
-        if self.connections.size > 1 and (
-            repeat or (is_early and self._table.kind_of(rpc, kind) is Kind.REPEATABLE)
+        if self.channel.size > 1 and (
+            repeat or (is_early and self._table.kind_of(rpc, kind) is Idempotency.IDEMPOTENT)
         ):
             left = self._limits.seconds(rpc, request, left, unanswered, asked=repeat)
         return None if left == math.inf else left
 
-    def _reach(self, endpoint: str, deadline: float) -> Flow[Link]:
+    def _reach(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
         try:
-            url = find_url(endpoint, self.connections.view())
-            return (yield from self.connections.reached(url, deadline))
+            url = find_url(endpoint, self.channel.view())
+            return (yield from self.channel.reached(url, deadline))
         except ConfigError as error:
             raise InvalidArgument(f"endpoint: {error.problem}") from error
         except KeyError:
@@ -526,41 +534,46 @@ class Caller:
             raise InvalidArgument(problem) from None
 
     def _handle_failure(
-        self, state: CallState, link: Link, failed: CallFailed, sent: float, token: Token | None
+        self,
+        state: CallState,
+        subchannel: Subchannel,
+        failed: CallFailed,
+        sent: float,
+        token: Token | None,
     ) -> Flow[None]:
         """Raise, or return when it is time for the next attempt."""
         now = self._clock()
-        trouble = diagnose(failed, time_left=_is_worth_it(state.deadline - now), rpc=state.rpc)
-        self.connections.done(link, trouble.failure, now - sent, now)
+        trouble = classify(failed, time_left=_is_worth_it(state.deadline - now), rpc=state.rpc)
+        self.channel.done(subchannel, trouble.failure, now - sent, now)
         if trouble.failure is Failure.TIMED_OUT:
             self._limits.spend()
             state.unanswered += 1
-        state.add(link, trouble)
+        state.add(subchannel, trouble)
         has_password = self.credentials is not None
         verdict = self._table.judge(trouble, state.rpc, state.kind, has_password=has_password)
         if (yield from self._may_log_in(state, verdict, token, now)):
             return
-        if verdict in (Verdict.FAIL_OVER, Verdict.FAIL_OVER_AND_RETURN):
-            self.connections.failed_over(link, trouble.failure)
-        endpoints = self.connections.size
+        if verdict in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
+            self.channel.failed_over(subchannel, trouble.failure)
+        endpoints = self.channel.size
         pause = self._retry_rule.seconds_before_retry(state.attempts, endpoints)
         if (
             verdict in _ENDS
-            or (verdict is Verdict.RETRY_ELSEWHERE and endpoints < 2)
-            or now + pause > state.deadline - LEAST_ATTEMPT_SECONDS
+            or (verdict is RetryDecision.RETRY_ELSEWHERE and endpoints < 2)
+            or now + pause > state.deadline - MIN_ATTEMPT_SECONDS
         ):
             raise self._error(state, now) from (failed.__cause__ or failed)
-        url, cause = link.url, trouble.cause.name.lower()
+        url, cause = subchannel.url, trouble.cause.label
         events.call_retried(state.rpc.path, url, cause, trouble.text, state.attempts)
         if pause:
             yield Sleep(pause)
 
     def _error(self, state: CallState, now: float) -> EtcdError:
         """Make the error to raise: ClientClosed if the client was closed under the call."""
-        closed = self.connections.closed
-        return closed or state.error(now, self.connections.reasons())
+        closed = self.channel.closed
+        return closed or state.error(now, self.channel.reasons())
 
 
 def _is_worth_it(seconds_left: float) -> bool:
     """Whether there is time for another attempt."""
-    return seconds_left > LEAST_ATTEMPT_SECONDS
+    return seconds_left > MIN_ATTEMPT_SECONDS

@@ -39,8 +39,8 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.mvccpb import KeyValue
 from ...protos.rpcs import KV_DELETE_RANGE, KV_TXN, LEASE_LEASE_GRANT
-from ..error_handler.classification import Trouble
-from ..error_handler.decision import Kind
+from ..error_handler.classification import AttemptError
+from ..error_handler.decision import Idempotency
 from ..errors import (
     CallError,
     InvalidArgument,
@@ -55,8 +55,8 @@ from ..errors import (
 from ..keys import FROM_KEY, prefix_end
 from ..results import DeleteResult, PutResult, TxnResult
 from ..runtime.flow import Flow
-from .caller import LEAST_ATTEMPT_SECONDS, Caller
-from .idempotency_keys import Session, Slot
+from .caller import MIN_ATTEMPT_SECONDS, Caller
+from .idempotency_keys import KeyLease, Slot
 from .lost_response import first_outcome, overlaps, written_by
 
 _THEN: Final = b"1"
@@ -141,11 +141,13 @@ def _carry_out_marked(call: Caller, write: TxnRequest, deadline: float) -> Flow[
     was_kept_out = False
     while True:
         slot = yield from _slot(call, deadline)
-        doubts: list[Trouble] = []
+        ambiguous_failures: list[AttemptError] = []
         guarded = _guarded(slot, _marked(slot, operation, write))
         left = call.left(deadline)
         try:
-            reply: TxnResponse = yield from call(KV_TXN, guarded, left, repeat=True, doubts=doubts)
+            reply: TxnResponse = yield from call(
+                KV_TXN, guarded, left, repeat=True, ambiguous_failures=ambiguous_failures
+            )
         except (Refused, NotSent):
             call.slots.give_back(slot)
             raise
@@ -160,8 +162,8 @@ def _carry_out_marked(call: Caller, write: TxnRequest, deadline: float) -> Flow[
                 _move(call, slot, reply.header.revision)
                 return _answer(reply, write)
             found = _find(reply, operation)
-            if found is None and doubts:
-                raise _lost(doubts[-1], len(doubts))
+            if found is None and ambiguous_failures:
+                raise _lost(ambiguous_failures[-1], len(ambiguous_failures))
             if found is None:  # another client deleted the slot before anything was carried out
                 continue
             mark = found
@@ -179,7 +181,7 @@ def _keep_out(
     call: Caller, slot: Slot, operation: bytes, deadline: float, error: OutcomeUnknown
 ) -> Flow[_Mark]:
     """Find out whether an operation was carried out; if not, prevent it for good."""
-    if call.left(deadline) <= LEAST_ATTEMPT_SECONDS:
+    if call.left(deadline) <= MIN_ATTEMPT_SECONDS:
         raise error
     request = _guarded(slot, [_put(slot, operation + _KEPT_OUT)])
     try:
@@ -203,7 +205,7 @@ def _take_out(
 
     Raises NoSpaceRefused if it was not, and never will be.
     """
-    if call.left(deadline) <= LEAST_ATTEMPT_SECONDS:
+    if call.left(deadline) <= MIN_ATTEMPT_SECONDS:
         raise full
     request = DeleteRangeRequest(key=slot.key, prev_kv=True)
     try:
@@ -239,15 +241,15 @@ def _slot(call: Caller, deadline: float) -> Flow[Slot]:
             return slot
 
 
-def _grant(call: Caller, session: Session, deadline: float) -> Flow[None]:
+def _grant(call: Caller, session: KeyLease, deadline: float) -> Flow[None]:
     request = LeaseGrantRequest(TTL=session.ttl_seconds, ID=session.lease_id)
-    kind = Kind.REPEATABLE
+    kind = Idempotency.IDEMPOTENT
     try:
         yield from call(LEASE_LEASE_GRANT, request, call.left(deadline), kind=kind, repeat=True)
     except LeaseExists:  # an earlier attempt or another call of this client made it
         pass
     except OutcomeUnknown:  # the same, if there is time left: the next step will tell
-        if call.left(deadline) <= LEAST_ATTEMPT_SECONDS:
+        if call.left(deadline) <= MIN_ATTEMPT_SECONDS:
             raise
     session.is_granted = True
 
@@ -258,7 +260,7 @@ def _make(call: Caller, slot: Slot, deadline: float) -> Flow[None]:
         success=[RequestOp(request_put=PutRequest(key=slot.key, lease=slot.session.lease_id))],
         failure=[_get(slot)],
     )
-    kind = Kind.REPEATABLE
+    kind = Idempotency.IDEMPOTENT
     reply: TxnResponse = yield from call(
         KV_TXN, request, call.left(deadline), kind=kind, repeat=True
     )
@@ -333,7 +335,7 @@ def _retold(error: CallError, made: type[CallError], text: str) -> CallError:
     )
 
 
-def _lost(trouble: Trouble, attempts: int) -> OutcomeUnknown:
+def _lost(trouble: AttemptError, attempts: int) -> OutcomeUnknown:
     text = f"the marker of this write is gone, and with it whether it happened; {trouble.text}"
     return OutcomeUnknown(text, code=trouble.code, rpc=KV_TXN.path, attempts=attempts)
 

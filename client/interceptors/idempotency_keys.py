@@ -18,15 +18,15 @@ from ...lazy_dataclasses import dataclass
 from ..config import EXACTLY_ONCE_PREFIX
 from ..runtime.clock import clock_that_counts_sleep
 
-LEAST_TTL_SECONDS: Final = 60
-MOST_TTL_SECONDS: Final = 3600
+MIN_TTL_SECONDS: Final = 60
+MAX_TTL_SECONDS: Final = 3600
 """For calls without a deadline; a longer lease would keep the slots of dead clients longer."""
 CALLS_IN_A_TTL: Final = 4
 """How many calls of the longest kind fit into a lease's time."""
 
 
 @dataclass(slots=True, eq=False)
-class Session:
+class KeyLease:
     """A lease for slots. It is never renewed: a new one follows it."""
 
     lease_id: int
@@ -42,12 +42,12 @@ class Slot:
     """A marker key that one call at a time may use."""
 
     key: bytes
-    session: Session
+    session: KeyLease
     mod_revision: int = 0
     """Its last change, by all calls so far; 0: it has not been created."""
 
 
-class Slots:
+class IdempotencyKeys:
     """The slots of one client. ``random`` must differ in a forked child."""
 
     def __init__(
@@ -62,11 +62,11 @@ class Slots:
         self.clock = clock
         """The clock that leases are measured by."""
         self._random = random or SystemRandom()
-        self._ttl_seconds = max(LEAST_TTL_SECONDS, _whole(CALLS_IN_A_TTL * timeout_seconds))
+        self._ttl_seconds = max(MIN_TTL_SECONDS, _whole(CALLS_IN_A_TTL * timeout_seconds))
         self._lock = threading.Lock()
         self._owner = b""
         self._made = 0
-        self._session: Session | None = None
+        self._session: KeyLease | None = None
         self._free: list[Slot] = []
         """Invariant: all belong to the present session."""
 
@@ -95,23 +95,23 @@ class Slots:
             if slot.session is self._session and slot.mod_revision:
                 self._free.append(slot)
 
-    def end(self, session: Session) -> None:
+    def end(self, session: KeyLease) -> None:
         """Stop using a session whose lease is gone."""
         with self._lock:
             if session is self._session:
                 self._session = None
                 self._free.clear()
 
-    def _begin(self, now: float, seconds: float) -> Session:
+    def _begin(self, now: float, seconds: float) -> KeyLease:
         ttl = self._ttl_seconds
         if not _lasts_long(seconds):
             ttl = max(ttl, _whole(2 * seconds))
         self._free.clear()
-        self._session = Session(self._random.getrandbits(62) + 1, ttl, now)
+        self._session = KeyLease(self._random.getrandbits(62) + 1, ttl, now)
         return self._session
 
 
-def _lasts(session: Session, now: float, seconds: float) -> bool:
+def _lasts(session: KeyLease, now: float, seconds: float) -> bool:
     """Whether half of a session's time is left, and enough for a call of so many seconds."""
     left = session.begun + session.ttl_seconds - now
     return left >= session.ttl_seconds / 2 and (_lasts_long(seconds) or left >= seconds)
@@ -119,8 +119,8 @@ def _lasts(session: Session, now: float, seconds: float) -> bool:
 
 def _lasts_long(seconds: float) -> bool:
     """Whether a call may take so long that no lease certainly outlives it."""
-    return seconds > MOST_TTL_SECONDS / 2
+    return seconds > MAX_TTL_SECONDS / 2
 
 
 def _whole(seconds: float) -> int:
-    return math.ceil(min(seconds, MOST_TTL_SECONDS))
+    return math.ceil(min(seconds, MAX_TTL_SECONDS))

@@ -11,11 +11,11 @@ from ...protos.errors import Code
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
-from ..channel.channel import Connections
+from ..channel.channel import Channel
 from ..channel.credentials import Credentials, Fetch, Token
-from ..channel.preissued_token import ReadyToken
+from ..channel.preissued_token import PreissuedToken
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
-from ..runtime.flow import Ask, AwaitChange, Flow
+from ..runtime.flow import AwaitChange, CallBlocking, Flow
 
 Authenticate: TypeAlias = Callable[[AuthenticateRequest, float], Flow[AuthenticateResponse]]
 """Sends an Authenticate that may take so many seconds."""
@@ -60,13 +60,13 @@ class Login:
 
     def __init__(
         self,
-        credentials: Credentials | ReadyToken,
-        connections: Connections,
+        credentials: Credentials | PreissuedToken,
+        channel: Channel,
         authenticate: Authenticate,
         clock: Callable[[], float],
     ) -> None:
         self._credentials = credentials
-        self._connections = connections
+        self._channel = channel
         self._authenticate = authenticate
         self._clock = clock
 
@@ -75,11 +75,11 @@ class Login:
 
         Raises Unauthenticated when name or password are wrong, Refused, and NoToken.
         """
-        credentials, connections = self._credentials, self._connections
+        credentials, channel = self._credentials, self._channel
         joined = 0
         while True:
-            connections.check_open()  # before any lock: its holder may not exist in a forked child
-            seen = connections.version
+            channel.check_open()  # before any lock: its holder may not exist in a forked child
+            seen = channel.version
             left = deadline - self._clock()
             if left <= 0 and credentials.token is None:
                 raise self._too_late()
@@ -89,7 +89,7 @@ class Login:
             if isinstance(answer, CallError):
                 raise _copy(answer)
             if isinstance(answer, Fetch):
-                if credentials.come_from_elsewhere:
+                if credentials.is_external:
                     return (yield from self._fetch_aside(deadline))
                 return (yield from self._fetch(left))
             joined = joined or answer.login
@@ -100,22 +100,22 @@ class Login:
 
         Then this call ends in time, and what the function returns later is for the next ones.
         """
-        connections = self._connections
+        channel = self._channel
         outcomes: list[Token | BaseException] = []
 
         def end(outcome: Token | BaseException) -> None:
             outcomes.append(outcome)
-            connections.announce()
+            channel.announce()
 
         try:
-            connections.spawn(_outcome(self._fetch(math.inf)), end)
+            channel.spawn(_outcome(self._fetch(math.inf)), end)
         except BaseException:  # no thread could be started
             self._credentials.failed()
-            connections.announce()
+            channel.announce()
             raise
         while True:
-            connections.check_open()  # closing may have cancelled it, which is no outcome
-            seen = connections.version
+            channel.check_open()  # closing may have cancelled it, which is no outcome
+            seen = channel.version
             if outcomes:
                 break
             left = deadline - self._clock()
@@ -128,7 +128,7 @@ class Login:
         return outcome
 
     def _too_late(self) -> NoToken:
-        if not self._credentials.come_from_elsewhere:
+        if not self._credentials.is_external:
             return NoToken(None)
         problem = "the function 'token' has not returned yet"
         return NoToken(NotSent(problem, code=Code.DEADLINE_EXCEEDED))
@@ -137,7 +137,7 @@ class Login:
         """Authenticate for all calls that wait, and let them know the result."""
         credentials = self._credentials
         try:
-            if isinstance(credentials, ReadyToken):
+            if isinstance(credentials, PreissuedToken):
                 text = yield from _ask(credentials.source)
                 return credentials.received(text, self._clock())
             reply = yield from self._authenticate(credentials.request, left_seconds)
@@ -156,7 +156,7 @@ class Login:
             credentials.failed()
             raise
         finally:
-            self._connections.announce()
+            self._channel.announce()
 
 
 def _outcome(flow: Flow[Token]) -> Flow[Token | BaseException]:
@@ -170,7 +170,7 @@ def _outcome(flow: Flow[Token]) -> Flow[Token | BaseException]:
 def _ask(source: Callable[[], str]) -> Flow[Any]:
     """Return what the user's function does. Raises NotSent if it fails: it may do better later."""
     try:
-        return (yield Ask(source))
+        return (yield CallBlocking(source))
     except Exception as error:
         problem = f"the function 'token' failed: {type(error).__name__}: {error}"
         raise NotSent(problem, code=Code.UNAUTHENTICATED) from error

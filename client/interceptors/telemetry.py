@@ -42,7 +42,7 @@ class ObservedCall(Caller):
             while True:
                 url = reason = ""
                 if type(step) is Send and step.rpc is rpc:
-                    url = step.link.url
+                    url = step.subchannel.url
                     if span is not None:
                         step = _with_context(step, span)
                 else:
@@ -93,7 +93,7 @@ class ObservedCall(Caller):
 
 def _with_context(step: Send, span: CallSpan) -> Send:
     """Add the span's context to the metadata of a request."""
-    link, rpc, request, seconds, metadata = step
+    subchannel, rpc, request, seconds, metadata = step
     return Send(
-        link, rpc, request, seconds, span.metadata + metadata if metadata else span.metadata
+        subchannel, rpc, request, seconds, span.metadata + metadata if metadata else span.metadata
     )

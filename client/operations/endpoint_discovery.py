@@ -19,7 +19,7 @@ from ...protos.errors import Code
 from ...protos.etcdserverpb import StatusRequest, StatusResponse
 from ...protos.rpcs import MAINTENANCE_STATUS
 from ..channel.endpoint_set import EndpointSet
-from ..channel.endpoint_view import LinkState
+from ..channel.endpoint_view import ConnectivityState
 from ..channel.probe import code_meant
 from ..config import Config
 from ..config_sources.srv import (
@@ -40,7 +40,7 @@ from ..runtime.flow import AwaitChange, CallFailed, Flow, LookUp, Send
 from . import members
 from .members import Member
 
-FIRST_PAUSE_SECONDS: Final = 0.25
+FIRST_BACKOFF_SECONDS: Final = 0.25
 """The pause before DNS is asked again while no endpoint is known; it doubles each time."""
 
 _NEEDS_TOKEN: Final = frozenset(
@@ -98,7 +98,7 @@ class Discovery:
         self._call = call
         self._random = random
         self._backoff = Backoff(
-            random, first_seconds=FIRST_PAUSE_SECONDS, most_seconds=config.reconnect_backoff_max
+            random, first_seconds=FIRST_BACKOFF_SECONDS, most_seconds=config.reconnect_backoff_max
         )
         self._clock = clock
         self._resolver: SrvResolver | None = None
@@ -134,8 +134,8 @@ class Discovery:
 
     def _connected(self) -> set[str]:
         """Return the URLs of the connected endpoints."""
-        views = self._call.connections.view().values()
-        return {view.url for view in views if view.state is LinkState.READY}
+        views = self._call.channel.view().values()
+        return {view.url for view in views if view.state is ConnectivityState.READY}
 
     def _check_reachable(
         self, found: Sequence[Endpoint], ids: Collection[int] | None, deadline: float
@@ -159,19 +159,19 @@ class Discovery:
 
         A refusal for a missing token is an answer too.
         """
-        registration = self._call.connections.visit(endpoint)
+        registration = self._call.channel.visit(endpoint)
         seconds = min(self._config.connect_timeout, self._call.left(deadline))
         credentials = self._call.credentials
         try:
             reply: StatusResponse = yield Send(
-                registration.link,
+                registration.subchannel,
                 MAINTENANCE_STATUS,
                 StatusRequest(),
                 None if seconds == math.inf else seconds,
                 (credentials.metadata or None) if credentials else None,
             )
         except CallFailed as failed:
-            self._call.connections.check_open()
+            self._call.channel.check_open()
             return None if code_meant(failed) in _NEEDS_TOKEN else failed.text or failed.code.name
         finally:
             registration.leave()
@@ -182,7 +182,7 @@ class Discovery:
     def in_background(self) -> Flow[None]:
         """Find the endpoints, periodically if so configured, until the client is closed."""
         failures = 0
-        while self._call.connections.closed is None:
+        while self._call.channel.closed is None:
             try:
                 yield from self.once()
                 failures = 0
@@ -191,7 +191,7 @@ class Discovery:
             except Exception as error:  # the next attempt may succeed, whatever it was
                 failures += 1
                 reason = str(error) if isinstance(error, EtcdError) else repr(error)
-                self._call.connections.missing = reason
+                self._call.channel.missing = reason
                 events.endpoints_sync_failed(reason, failures)
             pause_seconds = self._pause_seconds(failures)
             if pause_seconds is None:
@@ -207,10 +207,10 @@ class Discovery:
 
     def _rest(self, seconds: float) -> Flow[None]:
         """Wait for so many seconds, or until the client is closed."""
-        connections = self._call.connections
+        channel = self._call.channel
         until = self._clock() + seconds
-        while connections.closed is None and (left := until - self._clock()) > 0:
-            yield AwaitChange(connections.version, left)
+        while channel.closed is None and (left := until - self._clock()) > 0:
+            yield AwaitChange(channel.version, left)
 
     def _ask_dns(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
         """Look up both lists of endpoints; if either fails, all fails: it may be the right one.
@@ -222,7 +222,7 @@ class Discovery:
         lists: list[list[SrvRecord]] = [[], []]
         for at, name in enumerate(names[:1] if self._config.has_tls else names):
             lists[at] = yield from self._look_up(name)
-            self._call.connections.check_open()  # a resolver may take long
+            self._call.channel.check_open()  # a resolver may take long
         found = endpoints_of(*lists)
         if not found:
             raise DiscoveryFailed(f"DNS knows no members of {domain}: {', '.join(names)}")

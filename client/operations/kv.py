@@ -7,7 +7,7 @@ from contextlib import suppress
 from operator import attrgetter
 from typing import Final, Literal, TypeAlias, TypeVar
 
-from ...balancers.api import Need
+from ...balancers.api import Consistency
 from ...protos.etcdserverpb import (
     CompactionRequest,
     DeleteRangeRequest,
@@ -63,7 +63,7 @@ def get(
         set_numbers(request, revision=revision)
     if serializable:
         request.serializable = True
-        return call(KV_RANGE, request, timeout, _first, need=Need.ANY_MEMBER)
+        return call(KV_RANGE, request, timeout, _first, need=Consistency.ANY_MEMBER)
     return call(KV_RANGE, request, timeout, _first)
 
 
@@ -392,5 +392,5 @@ def _choose(name: str, value: str, choices: Mapping[str, Choice]) -> Choice:
     return choices[value]
 
 
-def _need(serializable: bool) -> Need:
-    return Need.ANY_MEMBER if serializable else Need.QUORUM
+def _need(serializable: bool) -> Consistency:
+    return Consistency.ANY_MEMBER if serializable else Consistency.QUORUM

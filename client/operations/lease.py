@@ -19,8 +19,8 @@ from ...protos.rpcs import (
     LEASE_LEASE_TIME_TO_LIVE,
 )
 from ..arguments import INT64_MAX, INT64_MIN, flag, whole_number
-from ..error_handler.classification import Trouble
-from ..error_handler.decision import Kind
+from ..error_handler.classification import AttemptError
+from ..error_handler.decision import Idempotency
 from ..errors import (
     InvalidArgument,
     LeaseNotFound,
@@ -94,11 +94,16 @@ def revoke(
 
 
 def revoke_lease(
-    call: Caller, lease: LeaseLike, timeout: float | None, doubts: list[Trouble] | None = None
+    call: Caller,
+    lease: LeaseLike,
+    timeout: float | None,
+    ambiguous_failures: list[AttemptError] | None = None,
 ) -> Flow[LeaseRevocation]:
-    """Revoke a lease; ``doubts`` collects the failures after which it may have been revoked."""
+    """Revoke a lease; ``ambiguous_failures`` collects attempts that may have been applied."""
     request = LeaseRevokeRequest(ID=to_id(lease))
-    reply = yield from call(LEASE_LEASE_REVOKE, request, timeout, doubts=doubts)
+    reply = yield from call(
+        LEASE_LEASE_REVOKE, request, timeout, ambiguous_failures=ambiguous_failures
+    )
     return LeaseRevocation(reply.header.revision, Header.of(reply.header))
 
 
@@ -152,19 +157,24 @@ def grant_lease(
     ttl: int,
     lease_id: int,
     timeout: float | None,
-    doubts: list[Trouble] | None = None,
+    ambiguous_failures: list[AttemptError] | None = None,
 ) -> Flow[LeaseGrant]:
     # With a chosen id, a repeated grant would fail because its first attempt took the id
-    kind = Kind.NON_REPEATABLE if lease_id else None
+    kind = Idempotency.NON_IDEMPOTENT if lease_id else None
     request = LeaseGrantRequest(TTL=to_ttl(ttl), ID=to_chosen_id(lease_id))
-    reply = yield from call(LEASE_LEASE_GRANT, request, timeout, kind=kind, doubts=doubts)
+    reply = yield from call(
+        LEASE_LEASE_GRANT, request, timeout, kind=kind, ambiguous_failures=ambiguous_failures
+    )
     return LeaseGrant(reply.ID, reply.TTL, Header.of(reply.header))
 
 
 def revoke_until_known(call: Caller, lease_id: int, timeout: float | None) -> Flow[LeaseRevocation]:
     """Revoke a lease; again, until it is known to be gone. Raises LeaseNotFound."""
     seconds = call.timeout_seconds if timeout is None else timeout
-    return until_known(lambda left, doubts: revoke_lease(call, lease_id, left, doubts), seconds)
+    return until_known(
+        lambda left, ambiguous_failures: revoke_lease(call, lease_id, left, ambiguous_failures),
+        seconds,
+    )
 
 
 def lease_not_found(rpc: str) -> LeaseNotFound:

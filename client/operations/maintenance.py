@@ -11,13 +11,13 @@ from typing import Any, TypeVar
 
 from google.protobuf.message import Message
 
-from ...balancers.api import Need
+from ...balancers.api import Consistency
 from ...lazy_dataclasses import dataclass
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ...protos.rpc import Rpc
 from ..arguments import is_text, set_numbers
-from ..error_handler.decision import Kind
+from ..error_handler.decision import Idempotency
 from ..errors import CallError, InvalidArgument
 from ..interceptors.caller import Caller
 from ..results import Header
@@ -256,7 +256,7 @@ def _downgrade(
     timeout: float | None,
 ) -> Flow[str]:
     request = pb.DowngradeRequest(action=action, version=version)
-    kind = Kind.REPEATABLE if action == pb.DowngradeRequest.VALIDATE else None
+    kind = Idempotency.IDEMPOTENT if action == pb.DowngradeRequest.VALIDATE else None
     reply = yield from call(rpcs.MAINTENANCE_DOWNGRADE, request, timeout, kind=kind)
     return reply.version
 
@@ -273,7 +273,7 @@ def _leader_endpoint(call: Caller, deadline: float) -> Flow[str]:
     Each endpoint gets an equal share of the remaining time, so that one that hangs leaves enough
     for the next.
     """
-    endpoints = list(call.connections.view())
+    endpoints = list(call.channel.view())
     for asked, endpoint in enumerate(endpoints[:-1]):
         share = call.left(deadline) / (len(endpoints) - asked)
         try:
@@ -297,5 +297,5 @@ def _ask(
     timeout: float | None,
 ) -> Flow[Reply]:
     if endpoint is None:
-        return call(rpc, request, timeout, need=Need.ANY_MEMBER)
+        return call(rpc, request, timeout, need=Consistency.ANY_MEMBER)
     return call.at(endpoint, rpc, request, timeout)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TypeAlias
 
-from ...balancers.api import Need
+from ...balancers.api import Consistency
 from ...lazy_dataclasses import dataclass
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
@@ -54,7 +54,7 @@ def list_(
     ``timeout``.
     """
     request = pb.MemberListRequest(linearizable=not serializable)
-    need = Need.ANY_MEMBER if serializable else Need.QUORUM
+    need = Consistency.ANY_MEMBER if serializable else Consistency.QUORUM
     reply = yield from call(rpcs.CLUSTER_MEMBER_LIST, request, timeout, need=need)
     return _members_of(reply.members)
 

@@ -32,9 +32,9 @@ ISOLATIONS: Final[tuple[str, ...]] = get_args(Isolation)
 
 AT_ONCE: Final = 0.5
 """How many of the runs follow the one before without a pause."""
-MOST_PAUSE_RUNS: Final = 4.0
+MAX_PAUSE_RUNS: Final = 4.0
 """The longest pause, as a multiple of the run before."""
-MOST_PAUSE_SECONDS: Final = 0.5
+MAX_PAUSE_SECONDS: Final = 0.5
 """The run before may have lasted through an outage."""
 
 
@@ -54,10 +54,10 @@ def pause_seconds(random: Random, run_seconds: float) -> float:
     """
     if random.random() < AT_ONCE:
         return 0.0
-    return random.uniform(0.0, min(MOST_PAUSE_RUNS * run_seconds, MOST_PAUSE_SECONDS))
+    return random.uniform(0.0, min(MAX_PAUSE_RUNS * run_seconds, MAX_PAUSE_SECONDS))
 
 
-class Attempt:
+class StmAttempt:
     """The reads and writes of a function that runs once."""
 
     def __init__(self, isolation: Isolation) -> None:
@@ -108,9 +108,9 @@ class Attempt:
         txn = Txn().when(*self._conditions()).then(*(op for _, op in self._writes.values()))
         return txn.otherwise(*map(get, self._reads))
 
-    def again(self, answer: TxnResult) -> Attempt:
+    def again(self, answer: TxnResult) -> StmAttempt:
         """Return the next attempt, which knows already what the failed commit has read."""
-        following = Attempt(self._isolation)
+        following = StmAttempt(self._isolation)
         for key, found in zip(self._reads, answer.responses, strict=True):
             assert isinstance(found, RangeResult)
             following.record(key, found)

@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import NoReturn, Self, TypeAlias
 
-from ...balancers.api import Need
+from ...balancers.api import Consistency
 from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import (
     DeleteRangeRequest,
@@ -24,8 +24,8 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.rpcs import KV_TXN
 from ..arguments import checks_arguments, set_flags
-from ..error_handler.classification import Trouble
-from ..error_handler.decision import Kind
+from ..error_handler.classification import AttemptError
+from ..error_handler.decision import Idempotency
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
 from ..interceptors import exactly_once
@@ -231,8 +231,8 @@ def commit(
         request,
         timeout,
         _of_conditions if conditions_alone else TxnResult.of,
-        need=Need.ANY_MEMBER if serializable else Need.QUORUM,
-        kind=Kind.REPEATABLE if reads else Kind.NON_REPEATABLE,
+        need=Consistency.ANY_MEMBER if serializable else Consistency.QUORUM,
+        kind=Idempotency.IDEMPOTENT if reads else Idempotency.NON_IDEMPOTENT,
         repeat=how != "safe",
     )
 
@@ -241,9 +241,11 @@ def commit_until_known(call: Caller, txn: Txn, timeout: float | None = None) -> 
     """Commit a transaction that may be carried out twice, until its outcome is known."""
     request = txn.to_request()
 
-    def attempt(seconds: float, doubts: list[Trouble]) -> Flow[TxnResult]:
-        kind = Kind.REPEATABLE
-        return call(KV_TXN, request, seconds, TxnResult.of, kind=kind, doubts=doubts)
+    def attempt(seconds: float, ambiguous_failures: list[AttemptError]) -> Flow[TxnResult]:
+        kind = Idempotency.IDEMPOTENT
+        return call(
+            KV_TXN, request, seconds, TxnResult.of, kind=kind, ambiguous_failures=ambiguous_failures
+        )
 
     return until_known(attempt, call.timeout_seconds if timeout is None else timeout)
 

@@ -6,17 +6,17 @@ from collections.abc import Callable
 from random import Random
 from typing import Final, TypeAlias
 
-from ..error_handler.backoff import Pauses
-from ..error_handler.classification import Trouble, advice, error_class
+from ..error_handler.backoff import BackoffSequence
+from ..error_handler.classification import AttemptError, advice, error_class
 from ..error_handler.retry_modes import is_temporary
 from ..errors import CallError, LeaseNotFound, NotSent, Refused
-from ..interceptors.caller import LEAST_ATTEMPT_SECONDS
+from ..interceptors.caller import MIN_ATTEMPT_SECONDS
 from ..runtime.flow import Flow, Sleep, T
 
-FIRST_PAUSE_SECONDS: Final = 0.05
-LAST_PAUSE_SECONDS: Final = 1.0
+FIRST_BACKOFF_SECONDS: Final = 0.05
+MAX_BACKOFF_SECONDS: Final = 1.0
 
-Attempt: TypeAlias = Callable[[float, list[Trouble]], Flow[T]]
+Attempt: TypeAlias = Callable[[float, list[AttemptError]], Flow[T]]
 """Makes a call of so many seconds; the list collects the failures after which it may have been
 carried out."""
 
@@ -28,22 +28,24 @@ def until_known(attempt: Attempt[T], seconds: float) -> Flow[T]:
     that nothing has changed: then OutcomeUnknown is raised. LeaseNotFound is raised as it is,
     because whatever was carried out is gone with the lease.
     """
-    doubts: list[Trouble] = []
+    ambiguous_failures: list[AttemptError] = []
     attempts, elapsed_seconds = 0, 0.0
-    pauses = Pauses(Random(), FIRST_PAUSE_SECONDS, LAST_PAUSE_SECONDS)
+    pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
-        new_doubts: list[Trouble] = []
+        new_failures: list[AttemptError] = []
         try:
-            return (yield from attempt(seconds, new_doubts))
+            return (yield from attempt(seconds, new_failures))
         except CallError as error:
-            doubts += new_doubts
+            ambiguous_failures += new_failures
             attempts += error.attempts
             elapsed_seconds += error.elapsed_seconds
             pause_seconds = pauses.next_seconds()
             seconds -= error.elapsed_seconds + pause_seconds
-            if seconds <= LEAST_ATTEMPT_SECONDS or not is_temporary(error):
-                if doubts and _says_nothing_changed(error):
-                    raise _unknown(doubts[-1], error, attempts, elapsed_seconds) from error
+            if seconds <= MIN_ATTEMPT_SECONDS or not is_temporary(error):
+                if ambiguous_failures and _says_nothing_changed(error):
+                    raise _unknown(
+                        ambiguous_failures[-1], error, attempts, elapsed_seconds
+                    ) from error
                 raise
         yield Sleep(pause_seconds)
         elapsed_seconds += pause_seconds
@@ -53,7 +55,7 @@ def _says_nothing_changed(error: CallError) -> bool:
     return isinstance(error, NotSent | Refused) and not isinstance(error, LeaseNotFound)
 
 
-def _unknown(doubt: Trouble, last: CallError, attempts: int, seconds: float) -> CallError:
+def _unknown(doubt: AttemptError, last: CallError, attempts: int, seconds: float) -> CallError:
     """Return the error of a call that may have been carried out before its last attempt failed."""
     return error_class(doubt)(
         f"{doubt.text}; later: {last.text}",

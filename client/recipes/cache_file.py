@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 
-def read_copy(path: Path) -> dict[str, Any]:
+def read_cache_file(path: Path) -> dict[str, Any]:
     """Return the JSON object of a file. Raises OSError, ValueError and TypeError."""
     return dict(json.loads(_read(path)))  # json notices a byte-order mark, and UTF-16
 
@@ -21,7 +21,7 @@ def _read(path: Path) -> bytes:
     return path.read_bytes()
 
 
-def write_copy(path: Path, text: str) -> None:
+def write_cache_file(path: Path, text: str) -> None:
     """Replace a file as a whole, unless it has this text. Raises OSError.
 
     A reader finds the old text or the new one, also after a crash, and however many processes

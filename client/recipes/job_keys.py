@@ -39,7 +39,7 @@ from ..results import KeyValue, RangeResult, TxnResult
 from ..streams.watch import EventType, WatchEvent
 
 MAX_PRIORITY: Final = 0xFFFF
-MOST_BYTES_MOVED: Final = 256 * 1024
+MAX_BYTES_MOVED: Final = 256 * 1024
 """How much one transaction moves, unless one job is larger: far less than a request may have."""
 
 _FAILED: Final = b"failed.queue/"
@@ -205,7 +205,7 @@ class JobKeys:
         txn, size = Txn(), 0
         for job in due:
             size += len(job.key) + len(job.value)
-            if txn.success and size > MOST_BYTES_MOVED:
+            if txn.success and size > MAX_BYTES_MOVED:
                 break
             job_id = job.key.removeprefix(self.later).partition(b"-")[2]
             txn = txn.when(mod_revision(job.key) == job.mod_revision)

@@ -12,16 +12,16 @@ from datetime import datetime
 from typing import Any, Final, TypeAlias
 
 from ...lazy_dataclasses import dataclass
-from ..arguments import needed_seconds, whole_number
+from ..arguments import required_seconds, whole_number
 from ..errors import InvalidArgument
 from ..keys import KeyLike, to_bytes
 
 JobValue: TypeAlias = KeyLike | dict[str, Any] | list[Any]
 RetryDelay: TypeAlias = float | Callable[[int], float]
 
-MOST_SCHEDULED_BYTES: Final = 1_500_000
+MAX_SCHEDULED_BYTES: Final = 1_500_000
 """A little less than a request may have: the one that moves the job has more keys than the put."""
-MOST_ERROR_LETTERS: Final = 1000
+MAX_ERROR_LETTERS: Final = 1000
 
 GIVEN_BACK: Final = "it was given back"
 WORKER_LOST: Final = "its last worker died, lost its lease, or did not say why"
@@ -63,7 +63,7 @@ def _check_names(value: object) -> None:
 
 def delay_seconds(field: str, value: Any) -> float:
     """Check for a delay that ends. Raises InvalidArgument."""
-    seconds = needed_seconds(field, value, or_zero=True)
+    seconds = required_seconds(field, value, or_zero=True)
     if seconds == math.inf:
         raise InvalidArgument(f"{field}: a finite number of seconds is needed, not {value!r}")
     return seconds
@@ -87,9 +87,9 @@ def due_time(delay: float | None, at: datetime | None, now: float) -> float | No
 
 def check_movable(value: bytes) -> None:
     """Raise InvalidArgument for a job that could be scheduled, but never be moved when due."""
-    if len(value) > MOST_SCHEDULED_BYTES:
+    if len(value) > MAX_SCHEDULED_BYTES:
         raise InvalidArgument(
-            f"value: a job that is due later has at most {MOST_SCHEDULED_BYTES:,} bytes, "
+            f"value: a job that is due later has at most {MAX_SCHEDULED_BYTES:,} bytes, "
             f"not {len(value):,}"
         )
 
@@ -102,7 +102,7 @@ def error_text(error: BaseException | str) -> str:
         error = "".join(traceback.format_exception_only(error)).strip()
     elif not isinstance(error, str):
         raise InvalidArgument(f"error: a text or an exception is needed, not {error!r}")
-    return error[:MOST_ERROR_LETTERS]
+    return error[:MAX_ERROR_LETTERS]
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ from .callbacks import report
 from .clock import monotonic
 from .helper_threads import Job
 from .interrupts import wait
-from .threads import OwnThread, wait_seconds
+from .threads import ClientThread, wait_seconds
 
 Work: TypeAlias = Callable[[], None]
 
@@ -30,7 +30,7 @@ class Background:
         self.is_ending = False
         """Whether it has stopped itself, e.g. in a callback; then it ends when that is over."""
         self._job = Job(self._run, cancels_calls=True)
-        self._thread = OwnThread(self._job.carry_out, "background")
+        self._thread = ClientThread(self._job.carry_out, "background")
         running.add(self)
         try:
             self._thread.start()

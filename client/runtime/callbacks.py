@@ -17,7 +17,7 @@ from . import reentrancy
 P = ParamSpec("P")
 
 
-@reentrancy.at_ease
+@reentrancy.reentrancy_safe
 def call_back(callback: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> None:
     """Call it; exceptions go to the loop's exception handler, or to threading.excepthook."""
     try:

@@ -28,7 +28,7 @@ _standard_log = logging.getLogger(NAME)
 
 QUIET_SECONDS: Final = 10.0
 """How long a repeated event is held back."""
-MOST_CHANGES: Final = 50
+MAX_CHANGES: Final = 50
 """How many changes of one endpoint, or of the pin, are reported in QUIET_SECONDS. A member that
 accepts connections and drops them causes hundreds."""
 
@@ -136,9 +136,9 @@ class Changes:
             return
         about = {} if endpoint is None else {"endpoint": endpoint}
         times = self._count(endpoint or "the pin")
-        if times <= MOST_CHANGES:
+        if times <= MAX_CHANGES:
             _report(level, event, **about, **facts)
-        elif times == MOST_CHANGES + 1:
+        elif times == MAX_CHANGES + 1:
             _report("warning", "changes_kept_back", **about, seconds=QUIET_SECONDS)
 
     def _count(self, about: str) -> int:
@@ -250,7 +250,7 @@ def threads_stand_still() -> None:
             "uWSGI runs threads only during requests: leases, locks, registrations and watches end "
             "between them. Start it with --enable-threads"
         )
-        reentrancy.tell(partial(_log, "warning", "threads_stand_still", reason=text))
+        reentrancy.defer_log(partial(_log, "warning", "threads_stand_still", reason=text))
 
 
 def settings_doubtful(what: str, reason: str) -> None:
@@ -280,7 +280,7 @@ def _report(level: str, event: str, **facts: Any) -> None:
         return
     if not facts.get("kept_back"):
         facts.pop("kept_back", None)
-    reentrancy.tell(partial(_log, level, event, **facts))
+    reentrancy.defer_log(partial(_log, level, event, **facts))
 
 
 def _log(level: str, event: str, **facts: Any) -> None:

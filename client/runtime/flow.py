@@ -40,7 +40,7 @@ class Stub(Protocol):
 class Send(NamedTuple):
     """Send a unary request; the result is the reply. A failure is thrown as CallFailed."""
 
-    link: Stub
+    subchannel: Stub
     rpc: Rpc[Any, Any]
     request: Message
     timeout_seconds: float | None
@@ -67,13 +67,13 @@ class LookUp(NamedTuple):
     name: str
 
 
-class Ask(NamedTuple):
+class CallBlocking(NamedTuple):
     """Call a function of the user's, which may block; an error of its own is thrown."""
 
     function: Callable[[], Any]
 
 
-Step: TypeAlias = Send | Sleep | AwaitChange | LookUp | Ask
+Step: TypeAlias = Send | Sleep | AwaitChange | LookUp | CallBlocking
 
 Flow: TypeAlias = Generator[Step, Any, T]
 """A running operation; returns a T."""
@@ -85,7 +85,7 @@ Series: TypeAlias = Generator[Flow[T], T, None]
 REQUIRE_LEADER: Final[Metadata] = (("hasleader", "true"),)
 """Makes a member without a leader refuse a call and end a stream, instead of going silent."""
 
-LINK_CLOSED: Final = "the connection was closed before the call was sent"
+CLOSED_BEFORE_SEND: Final = "the connection was closed before the call was sent"
 """The error text of a call whose connection had just been closed."""
 
 CLOSED_UNDER_STREAM: Final = "the connection was closed under an open stream"

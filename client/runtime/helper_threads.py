@@ -16,7 +16,7 @@ from queue import SimpleQueue
 from typing import Any, Final, ParamSpec, TypeVar
 
 from . import reentrancy
-from .threads import OwnThread
+from .threads import ClientThread
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -159,7 +159,7 @@ class Helpers:
 
     def _add(self) -> bool:
         """Start another thread; return False if that is not possible."""
-        thread = OwnThread(self._serve, "main")
+        thread = ClientThread(self._serve, "main")
         with self._lock:
             self._idle.add(thread)
         try:

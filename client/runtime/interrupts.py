@@ -31,7 +31,7 @@ from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 from ..errors import InvalidArgument
 from . import forks, reentrancy
 from .helper_threads import Helpers, Job, here
-from .threads import OwnThread
+from .threads import ClientThread
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -129,7 +129,7 @@ def _refuse(_: object) -> NoReturn:
 
 def _do_later(work: Callable[[], None]) -> Any:
     if not sys.is_finalizing():  # else it ends with the process
-        OwnThread(partial(_shield, work, None), "closing").start()
+        ClientThread(partial(_shield, work, None), "closing").start()
 
 
 def _shield(
@@ -145,7 +145,7 @@ def _shield(
     """
     forks.notice()
     me = get_ident()
-    if reentrancy.is_out_of_turn(me, sys._getframe(1).f_back):
+    if reentrancy.is_reentrant(me, sys._getframe(1).f_back):
         return if_busy(work)
     if me != _state.main:
         return reentrancy.work(work)
@@ -222,7 +222,7 @@ def rest() -> None:
             helpers.dismiss()
 
 
-@reentrancy.at_ease
+@reentrancy.reentrancy_safe
 def _elsewhere(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
     """Do the work on another thread. An exception from a signal handler ends it, and is raised."""
     job = Job(work)

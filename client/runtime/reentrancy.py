@@ -4,10 +4,10 @@ Python can run application code on a thread that is in the middle of the client'
 calls the client, it needs locks that the thread already holds, and responses that the thread was
 about to read. Three rules prevent a deadlock:
 
-- A re-entrant call uses a separate set of connections (:func:`call_beside`).
+- A re-entrant call uses a separate set of connections (:func:`call_reentrantly`).
 - An open watch, lease or lock rejects re-entrant calls, because its state may be half updated.
   Closing it is allowed, and is handed to another thread.
-- Reports to the application are deferred until the thread has left the client (:func:`tell`).
+- Reports to the application are deferred until the thread has left the client (:func:`defer_log`).
 
 At interpreter shutdown, the other threads stop wherever they are, possibly holding a lock. Calls
 that start after that point also use separate connections.
@@ -52,7 +52,7 @@ _OWN: Final = tuple(f"{_PACKAGE}.{room}" for room in ("client", "balancers", "ht
 _PASSED_OVER: Final = frozenset({"contextlib", "functools"})
 """Modules through which the client calls itself."""
 _entries: Final[set[CodeType]] = set()
-_at_ease: Final[set[CodeType]] = set()
+_reentrancy_safe: Final[set[CodeType]] = set()
 _serving: Final[set[int]] = set()
 """The client's own threads, which never leave it."""
 _suspended: Final[dict[object, int]] = {}
@@ -75,9 +75,9 @@ def entry(function: Code) -> Code:
     return function
 
 
-def at_ease(function: Code) -> Code:
+def reentrancy_safe(function: Code) -> Code:
     """Mark a function that calls the program's code on purpose, while it holds nothing."""
-    _at_ease.add(function.__code__)
+    _reentrancy_safe.add(function.__code__)
     return function
 
 
@@ -93,7 +93,7 @@ def work(function: Callable[[], T]) -> T:
     finally:
         threads.pop(me, None)  # it may have forked meanwhile
         if me in postponed:
-            tell_postponed()
+            flush_deferred_logs()
 
 
 def present_depth() -> int:
@@ -123,7 +123,7 @@ def is_interrupted(frame: FrameType | None) -> bool:
     while frame is not None:
         name = frame.f_globals.get("__name__") or ""
         if name.startswith(_OWN):
-            if frame.f_code in _at_ease:
+            if frame.f_code in _reentrancy_safe:
                 return False
             if frame.f_code in _entries:
                 return is_programs
@@ -133,15 +133,15 @@ def is_interrupted(frame: FrameType | None) -> bool:
     return False
 
 
-def is_out_of_turn(thread: int, frame: FrameType | None) -> bool:
+def is_reentrant(thread: int, frame: FrameType | None) -> bool:
     """Whether what is called from this frame must not use the client's present connections."""
     if thread in threads:
         return is_interrupted(frame)
     return is_finalizing() and _here.depth < LAST
 
 
-def call_beside(call: Callable[[int], T]) -> T:
-    """Make a call that :func:`is_out_of_turn`; ``call`` gets its depth."""
+def call_reentrantly(call: Callable[[int], T]) -> T:
+    """Make a call that :func:`is_reentrant`; ``call`` gets its depth."""
     me = get_ident()
     outer, outer_reports = threads.pop(me, None), postponed.pop(me, None)
     before = _here.depth
@@ -180,7 +180,7 @@ def _free_depth(interrupted: int) -> int:
     raise InvalidArgument(BUSY)
 
 
-def tell(report: Report) -> None:
+def defer_log(report: Report) -> None:
     """Deliver a report to the application once this thread holds nothing that others wait for.
 
     Log handlers take locks, and a thread that holds one may be waiting for a response that this
@@ -199,8 +199,8 @@ def tell(report: Report) -> None:
         postponed.setdefault(me, []).append(report)
 
 
-@at_ease
-def tell_postponed() -> None:
+@reentrancy_safe
+def flush_deferred_logs() -> None:
     """Report what this thread has kept back; it must hold nothing."""
     for report in postponed.pop(get_ident(), ()):
         report()

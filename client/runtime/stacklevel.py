@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 
 
-def level_of_caller() -> int:
+def caller_stacklevel() -> int:
     """Return the ``stacklevel`` of the first frame outside this package."""
     package = __name__.partition(".")[0]
     frame, level = inspect.currentframe(), 0

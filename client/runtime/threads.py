@@ -10,7 +10,7 @@ from functools import partial
 from . import reentrancy
 
 
-class OwnThread(threading.Thread):
+class ClientThread(threading.Thread):
     """A thread of the client's; it does not keep the process alive.
 
     When Python ends, daemon threads stop wherever they are, and new ones would never begin. So then

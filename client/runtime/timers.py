@@ -8,7 +8,7 @@ from collections.abc import Callable
 from .callbacks import call_back
 from .clock import clock_that_counts_sleep
 from .interrupts import wait
-from .threads import OwnThread, wait_seconds
+from .threads import ClientThread, wait_seconds
 
 
 class Timers:
@@ -36,7 +36,7 @@ class Timers:
             else:
                 self._times[wake] = moment
                 if not self._is_running:
-                    thread = OwnThread(self._run, "timers")
+                    thread = ClientThread(self._run, "timers")
                     thread.start()  # it first waits for the lock
                     self._thread, self._is_running = thread, True
             self._changed.notify()

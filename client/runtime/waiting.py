@@ -109,7 +109,7 @@ def run_until(ended: Callable[[], object], work: Callable[[], T]) -> T | None:
     return work()
 
 
-@reentrancy.at_ease
+@reentrancy.reentrancy_safe
 def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call a function of the program's. Raises InvalidArgument if it is async."""
     result = function(*args, **kwargs)

@@ -9,12 +9,12 @@ from ...balancers.api import Failure
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..channel.credentials import Token
-from ..channel.subchannel import Link, StreamRegistration
+from ..channel.subchannel import StreamRegistration, Subchannel
 from ..errors import EtcdError
 from ..interceptors.caller import Caller
 from ..runtime import events
 from ..runtime.clock import monotonic
-from ..runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
 from .stream import CancelStream
 
 UNANSWERED: Final = CallFailed(Code.DEADLINE_EXCEEDED, "stream not answered")
@@ -39,7 +39,7 @@ class StreamAttempt:
         self._call = call
         self._rpc = rpc
         self._clock = clock
-        self._link: Link | None = None
+        self._subchannel: Subchannel | None = None
         self._registration: StreamRegistration | None = None
         self._started = clock()
         self._owes_report = False
@@ -69,7 +69,7 @@ class StreamAttempt:
 
     def cancel_if_client_closed(self) -> None:
         """Cancel a stream that cannot be moved: only when the client was closed."""
-        if self._call.connections.closed:
+        if self._call.channel.closed:
             self.move()
 
     def metadata(self, own: Metadata = ()) -> Metadata:
@@ -79,25 +79,27 @@ class StreamAttempt:
     @property
     def closed_failure(self) -> CallFailed:
         """The failure of a stream whose connection, or client, was closed."""
-        text = LINK_CLOSED if self.stream is None else CLOSED_UNDER_STREAM
+        text = CLOSED_BEFORE_SEND if self.stream is None else CLOSED_UNDER_STREAM
         return CallFailed(Code.UNAVAILABLE, text)
 
-    def attach(self, link: Link, on_drain: Callable[[], None], *, picked: bool = True) -> None:
+    def attach(
+        self, subchannel: Subchannel, on_drain: Callable[[], None], *, picked: bool = True
+    ) -> None:
         """Register the stream on a link. Raises ClientClosed.
 
         ``on_drain`` is called when streams have to leave the link. ``picked``: the balancer chose
         the link, and gets the result.
         """
-        self._link, self._owes_report = link, picked
-        self.endpoint = link.url
+        self._subchannel, self._owes_report = subchannel, picked
+        self.endpoint = subchannel.url
         self._started = self._clock()
-        self._registration = self._call.connections.register_stream(link, on_drain)
+        self._registration = self._call.channel.register_stream(subchannel, on_drain)
         self._call.observer.stream_opened(self, self._rpc.name)
 
     def answered(self) -> None:
         """Report the first answer to the balancer: the pick was a success."""
-        if self._owes_report and self._link is not None:
-            self._report(self._link, None)
+        if self._owes_report and self._subchannel is not None:
+            self._report(self._subchannel, None)
 
     def finish(self, failed: CallFailed | None) -> EtcdError | None:
         """End the registration, and return the error for the stream's users.
@@ -105,36 +107,38 @@ class StreamAttempt:
         None: the server ended the stream normally. A stream that was cancelled here before it was
         answered says nothing about its member.
         """
-        link, registration = self._link, self._registration
+        subchannel, registration = self._subchannel, self._registration
         if registration is not None:
             registration.leave()
             self._call.observer.stream_ended(self)
         if self.dropped is not None:
             failed = UNANSWERED if self.dropped.unanswered else None
-        if link is None:
+        if subchannel is None:
             return None
         failure: Failure | None = None
         error: EtcdError | None = None
         if failed is not None:
             failure, error = self._call.judge_stream(
-                self._rpc, link, failed, self._started, self.token
+                self._rpc, subchannel, failed, self._started, self.token
             )
         if self._owes_report:
-            self._report(link, failure or Failure.CANCELLED)
+            self._report(subchannel, failure or Failure.CANCELLED)
         if self.dropped is None or self.dropped != CancelStream():
             refused = self.dropped is not None and self.dropped.token_refused
-            reason = "token refused" if refused else str(failed) if failed else self._reason(link)
+            reason = (
+                "token refused" if refused else str(failed) if failed else self._reason(subchannel)
+            )
             events.stream_moved(self._rpc.path, self.endpoint, reason)
             self._call.observer.stream_moved(self._rpc.name, self.endpoint)
         return error
 
-    def _reason(self, link: Link) -> str:
+    def _reason(self, subchannel: Subchannel) -> str:
         """Return why it ended without a failure."""
         if not self.moved:
             return "ended by the server"
-        return "no longer an endpoint" if link.gone else "moved by the balancer"
+        return "no longer an endpoint" if subchannel.gone else "moved by the balancer"
 
-    def _report(self, link: Link, failure: Failure | None) -> None:
+    def _report(self, subchannel: Subchannel, failure: Failure | None) -> None:
         self._owes_report = False
         now = self._clock()
-        self._call.connections.done(link, failure, now - self._started, now)
+        self._call.channel.done(subchannel, failure, now - self._started, now)

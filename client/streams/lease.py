@@ -8,7 +8,7 @@ from typing import TypeAlias
 from ...protos.rpcs import (
     LEASE_LEASE_KEEP_ALIVE,
 )
-from ..error_handler.classification import Trouble
+from ..error_handler.classification import AttemptError
 from ..errors import (
     LeaseLost,
     PermissionDenied,
@@ -53,14 +53,14 @@ def open_lease(
     ttl: int,
     lease_id: int,
     timeout: float | None,
-    doubts: list[Trouble] | None = None,
+    ambiguous_failures: list[AttemptError] | None = None,
 ) -> Flow[tuple[LeaseGrant, Renewal]]:
     """Grant a lease, and return it with its renewal.
 
-    ``doubts`` collects the failures after which it may have been granted.
+    ``ambiguous_failures`` collects the failures after which it may have been granted.
     """
     requested_at = clock_that_counts_sleep()
-    granted = yield from grant_lease(call, ttl, lease_id, timeout, doubts)
+    granted = yield from grant_lease(call, ttl, lease_id, timeout, ambiguous_failures)
     return granted, Renewal.granted(granted.id, granted.ttl, requested_at)
 
 
@@ -70,7 +70,8 @@ def open_until_known(call: Caller, ttl: int) -> Opening:
     What an unanswered request may have granted has no keys, and expires.
     """
     return lambda: until_known(
-        lambda left, doubts: open_lease(call, ttl, 0, left, doubts), call.timeout_seconds
+        lambda left, ambiguous_failures: open_lease(call, ttl, 0, left, ambiguous_failures),
+        call.timeout_seconds,
     )
 
 

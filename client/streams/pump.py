@@ -13,11 +13,11 @@ from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
 from ..channel.runtime import Runtime
-from ..channel.subchannel import Link
+from ..channel.subchannel import Subchannel
 from ..errors import EtcdError, PermissionDenied
 from ..interceptors.caller import Caller
 from ..runtime.clock import clock_that_counts_sleep
-from ..runtime.flow import REQUIRE_LEADER, Ask, Flow, Metadata
+from ..runtime.flow import REQUIRE_LEADER, CallBlocking, Flow, Metadata
 from .attempt import StreamAttempt
 from .stream import (
     Actions,
@@ -132,7 +132,7 @@ class Pump(Generic[Q, R]):
             self.close(bug)
             raise
 
-    def _place(self, attempt: StreamAttempt) -> Flow[Link]:
+    def _place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Pick an endpoint for the next stream, not the last one's if there is another."""
         attempt.token = yield from self.call.token_of_stream(self._rpc)
         tried = [self._last_endpoint] if self._last_endpoint else []
@@ -180,8 +180,8 @@ def _read_version_page(call: Caller, endpoint: str) -> Flow[str | None]:
     if call.version_page is None:
         return None
     try:
-        member = call.connections.link(endpoint).endpoint
-        version: str = yield Ask(partial(call.version_page, member))
+        member = call.channel.subchannel(endpoint).endpoint
+        version: str = yield CallBlocking(partial(call.version_page, member))
     except Exception:  # it is a guess that this page can be had
         return None
     return version

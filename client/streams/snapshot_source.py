@@ -12,10 +12,10 @@ from typing import Final
 
 from ...protos.errors import Code
 from ...protos.rpcs import MAINTENANCE_SNAPSHOT
-from ..channel.channel import LEAST_PAUSE_SECONDS
-from ..channel.credentials import Refusals
-from ..channel.subchannel import Link
-from ..error_handler.backoff import Pauses
+from ..channel.channel import MIN_POLL_SECONDS
+from ..channel.credentials import TokenRejections
+from ..channel.subchannel import Subchannel
+from ..error_handler.backoff import BackoffSequence
 from ..error_handler.classification import is_about_token
 from ..errors import (
     ConnectionLost,
@@ -42,7 +42,7 @@ _TRY_ELSEWHERE: Final = (
 )
 BEGIN_SHARE: Final = 0.4
 """The share of the time left that an endpoint has to begin, if there are others to try."""
-LEAST_BEGIN_SECONDS: Final = 0.2
+MIN_BEGIN_SECONDS: Final = 0.2
 _NOT_BEGUN: Final = CallFailed(Code.DEADLINE_EXCEEDED, "no byte of the snapshot arrived in time")
 
 
@@ -81,11 +81,11 @@ class SnapshotSource:
     def __init__(self, call: Caller, endpoint: str | None, timeout: float | None) -> None:
         self._call = call
         self._endpoint = endpoint
-        self._pauses = Pauses(Random(), first_seconds=0.05, most_seconds=1.0)
+        self._pauses = BackoffSequence(Random(), first_seconds=0.05, most_seconds=1.0)
         self._tried: list[str] = []
-        self._refusals = Refusals()
+        self._refusals = TokenRejections()
         started = monotonic()
-        allowed_seconds = call.allowance(timeout)
+        allowed_seconds = call.resolve_timeout(timeout)
         self._begin_by = started + allowed_seconds
         self._end_by = math.inf if timeout is None else started + allowed_seconds
 
@@ -98,35 +98,39 @@ class SnapshotSource:
     @property
     def begin_seconds(self) -> float:
         """How long the first byte may take, so that there is time to try another endpoint."""
-        left = max(LEAST_BEGIN_SECONDS, self._begin_by - monotonic())
-        is_only_one = self._endpoint is not None or self._call.connections.size < 2
-        return left if is_only_one else max(LEAST_BEGIN_SECONDS, BEGIN_SHARE * left)
+        left = max(MIN_BEGIN_SECONDS, self._begin_by - monotonic())
+        is_only_one = self._endpoint is not None or self._call.channel.size < 2
+        return left if is_only_one else max(MIN_BEGIN_SECONDS, BEGIN_SHARE * left)
 
     @property
     def is_picked(self) -> bool:
         """Whether the balancer chooses the endpoint, not the caller."""
         return self._endpoint is None
 
-    def place(self, attempt: StreamAttempt) -> Flow[Link]:
+    def place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Choose the endpoint for an attempt, and get its token."""
         attempt.token = yield from self._call.token_of_stream(
             MAINTENANCE_SNAPSHOT, self._left_to_begin
         )
         if self._endpoint is not None:
             try:
-                link = yield from self._call.connections.reached(self._endpoint, self._begin_by)
+                subchannel = yield from self._call.channel.reached(self._endpoint, self._begin_by)
             except KeyError:
                 text = f"{self._endpoint} is not among the client's endpoints"
                 raise InvalidArgument(text) from None
             # Where the balancer keeps no connection, this one has only just been opened
-            while link.channel is not None and not link.channel.is_settled and self._may_begin:
-                yield Sleep(LEAST_PAUSE_SECONDS)
-            return link
-        link = yield from self._call.place(
+            while (
+                subchannel.handle is not None
+                and not subchannel.handle.is_settled
+                and self._may_begin
+            ):
+                yield Sleep(MIN_POLL_SECONDS)
+            return subchannel
+        subchannel = yield from self._call.place(
             MAINTENANCE_SNAPSHOT, self._left_to_begin, tried=self._tried
         )
-        self._tried.append(link.url)
-        return link
+        self._tried.append(subchannel.url)
+        return subchannel
 
     @property
     def _may_begin(self) -> bool:

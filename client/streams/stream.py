@@ -35,7 +35,7 @@ from typing import Final, Generic, TypeAlias, TypeVar
 
 from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import ResponseHeader
-from ..error_handler.backoff import Pauses
+from ..error_handler.backoff import BackoffSequence
 
 Q = TypeVar("Q")
 R = TypeVar("R")
@@ -139,7 +139,7 @@ class StreamMachine(Generic[Q, R]):
         self.closed_by: Exception | None = None
         """Why the machine was closed."""
         self._linger_seconds = linger_seconds
-        self._pauses = Pauses(random)
+        self._pauses = BackoffSequence(random)
         self._actions: list[Action[Q]] = []
         self._requests = 0
         """How many messages were put on the latest stream."""

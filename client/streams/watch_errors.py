@@ -9,7 +9,7 @@ from ...protos import errors as table
 from ...protos.errors import Code
 from ...protos.etcdserverpb import ResponseHeader, WatchResponse
 from ...protos.rpcs import WATCH_WATCH
-from ..error_handler.classification import diagnose, error_class
+from ..error_handler.classification import classify, error_class
 from ..errors import (
     CallError,
     Compacted,
@@ -35,7 +35,7 @@ def refusal(response: WatchResponse) -> CallError:
         compacted.compact_revision = response.compact_revision
         return compacted
     text = _STATUS_PREFIX.sub("", response.cancel_reason, count=1) or table.WATCH_CANCELED.text
-    trouble = diagnose(CallFailed(Code.UNKNOWN, text), time_left=True)
+    trouble = classify(CallFailed(Code.UNKNOWN, text), time_left=True)
     kind = error_class(trouble)
     if kind in (Refused, OutcomeUnknown):
         kind = WatchCanceled

@@ -37,7 +37,7 @@ from ...protos.etcdserverpb import (
     WatchResponse,
 )
 from ...protos.rpcs import WATCH_WATCH
-from ..channel.credentials import Refusals
+from ..channel.credentials import TokenRejections
 from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import (
     CallError,
@@ -95,7 +95,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         error, and the number of the stream."""
         self._opened = 0
         """The number of the latest stream."""
-        self._refusals = Refusals()
+        self._refusals = TokenRejections()
         """Of whole streams, for their token."""
         self._oversized = 0
         """The number of consecutive streams that ended with an oversized response."""

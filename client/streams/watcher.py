@@ -25,7 +25,7 @@ from typing import Final
 from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from ...protos.mvccpb import Event
-from ..channel.credentials import Refusals
+from ..channel.credentials import TokenRejections
 
 NO_ID: Final = -1
 
@@ -116,7 +116,7 @@ class Watcher:
         self.requests_before = 0
         """How many requests for progress had been sent on that stream by then."""
         self.down_since = 0.0
-        self.refusals = Refusals()
+        self.refusals = TokenRejections()
         """Of its creation, for the stream's token. So may be a denial, if the keys may be read."""
         self.error: Exception | None = None
         """Why it ended; None: its user ended it."""

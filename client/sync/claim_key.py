@@ -14,7 +14,7 @@ from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
 from ..results import KeyValue, TxnResult
 from ..runtime.clock import monotonic
 from ..runtime.waiting import sleep
-from .drivers.streams import SyncStreams
+from .drivers.streams import SyncCore
 from .lease import Lease
 from .release import retry_while
 
@@ -31,12 +31,12 @@ class ClaimKey:
     first one. That is why only one claim of a client can have a key at a time.
     """
 
-    def __init__(self, streams: SyncStreams, queue: LockQueue, lease: Lease) -> None:
+    def __init__(self, core: SyncCore, queue: LockQueue, lease: Lease) -> None:
         self.current: KeyValue | None = None
         """The key as it was last read; None: it is not known to exist."""
         self.is_gone = False
         """Whether the claim has certainly left the queue."""
-        self._streams = streams
+        self._core = core
         self._queue = queue
         self._lease = lease
         self._may_exist = False
@@ -55,7 +55,7 @@ class ClaimKey:
 
         Raises InvalidArgument if the earlier claim is still in use.
         """
-        name, claims = self._streams.call.whole_key(self.name), self._streams.claims
+        name, claims = self._core.call.full_key(self.name), self._core.claims
         earlier = claims.get(name)
         if isinstance(earlier, ClaimKey) and earlier._is_deleting:
             earlier._finish_deletion()
@@ -70,7 +70,7 @@ class ClaimKey:
     def free(self) -> None:
         """Let another claim on the same lease have the name."""
         with suppress(IndexError):  # it is not reserved, or is being freed by another thread
-            self._streams.claims.pop(self._reservation.pop(), None)
+            self._core.claims.pop(self._reservation.pop(), None)
 
     def create(self, value: bytes) -> Joined:
         """Create the key with this value, and so join the queue. Raises LeaseNotFound.
@@ -115,7 +115,7 @@ class ClaimKey:
             return
         self._is_deleting = True
         try:
-            self._streams.backlog.add(self._delete_at_last)
+            self._core.backlog.add(self._delete_at_last)
         except (ClientClosed, RuntimeError):  # its loop is closed, or no thread can start
             self._is_deleting = False
             self.free()
@@ -132,7 +132,7 @@ class ClaimKey:
 
     def _end_on_close(self, seconds: float) -> None:
         """Delete the key because the client closes, unless that revokes its lease."""
-        if self._lease in self._streams.leases or self.is_gone or not self._may_exist:
+        if self._lease in self._core.leases or self.is_gone or not self._may_exist:
             return
         self._delete(seconds)
         self.is_gone = self.current is not None  # else it may still be created
@@ -153,7 +153,7 @@ class ClaimKey:
                 self.delete(None)
                 self.mark_gone()
             return
-        deadline = monotonic() + self._streams.call.timeout_seconds
+        deadline = monotonic() + self._core.call.timeout_seconds
         while self._is_deleting and monotonic() < deadline:
             sleep(PAUSE_SECONDS)
 
@@ -164,8 +164,8 @@ class ClaimKey:
         except NoSpace:
             # Before 3.5.7 a full store refuses every transaction, but no plain deletion. The key is
             # named for the lease, and only one claim of this client can have it.
-            deletion = kv.delete(self._streams.call, self.name, timeout=timeout, retry="safe")
-            self._streams.run(deletion)
+            deletion = kv.delete(self._core.call, self.name, timeout=timeout, retry="safe")
+            self._core.run(deletion)
 
     def _commit(self, txn: Txn, timeout: float | None = None) -> TxnResult:
-        return self._streams.run(commit_until_known(self._streams.call, txn, timeout))
+        return self._core.run(commit_until_known(self._core.call, txn, timeout))

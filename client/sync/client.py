@@ -13,8 +13,8 @@ from weakref import WeakSet
 
 from ..arguments import flag, revision, seconds, whole_number
 from ..channel.endpoint_view import EndpointView
-from ..config import Config, Settings, settle
-from ..core.service_base import Part
+from ..config import Config, Settings, resolve_config
+from ..core.service_base import ServiceBase
 from ..endpoints import Endpoint, EndpointLike, PathLike
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike, to_bytes
@@ -27,14 +27,14 @@ from ..runtime.waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import recipes, snapshot
 from .drivers.runtime import SyncRuntime
-from .drivers.streams import SyncStreams
+from .drivers.streams import SyncCore
 from .kv import ClientTxn as ClientTxn
 from .lease import Leases
 from .namespace import Namespace
 from .release import ReleaseAll
 
 
-class Members(Part[SyncStreams]):
+class Members(ServiceBase[SyncCore]):
     """The members of the cluster: ``client.members``."""
 
     list = blocking(members.list_)
@@ -45,7 +45,7 @@ class Members(Part[SyncStreams]):
     update = blocking(members.update)
 
 
-class Auth(Part[SyncStreams]):
+class Auth(ServiceBase[SyncCore]):
     """Users, roles and permissions: ``client.auth``."""
 
     status = blocking(auth.status)
@@ -66,7 +66,7 @@ class Auth(Part[SyncStreams]):
     revoke_permission = blocking(auth.revoke_permission)
 
 
-class Maintenance(Part[SyncStreams]):
+class Maintenance(ServiceBase[SyncCore]):
     """Status, hashes, alarms, snapshots and downgrades: ``client.maintenance``."""
 
     status = blocking(maintenance.status)
@@ -103,7 +103,7 @@ class Maintenance(Part[SyncStreams]):
         Raises FileExistsError while another snapshot is being written to the same path.
         """
         return snapshot.save(
-            self._streams, path, endpoint=endpoint, progress=progress, timeout=timeout
+            self._core, path, endpoint=endpoint, progress=progress, timeout=timeout
         )
 
     def snapshot_chunks(
@@ -113,7 +113,7 @@ class Maintenance(Part[SyncStreams]):
 
         SnapshotCorrupt may be raised only after the last chunk.
         """
-        return snapshot.verified_chunks(self._streams, endpoint, timeout)
+        return snapshot.verified_chunks(self._core, endpoint, timeout)
 
 
 class Client(Namespace):
@@ -142,30 +142,30 @@ class Client(Namespace):
         arguments: dict[str, Any] = dict(settings)
         if endpoints is not None:
             arguments["endpoints"] = endpoints
-        self.config = settle(config, arguments=arguments)
-        super().__init__(SyncStreams.of(self.config))
-        self.members = Members(self._streams)
-        self.auth = Auth(self._streams)
-        self.maintenance = Maintenance(self._streams)
-        self.leases = Leases(self._streams)
+        self.config = resolve_config(config, arguments=arguments)
+        super().__init__(SyncCore.of(self.config))
+        self.members = Members(self._core)
+        self.auth = Auth(self._core)
+        self.maintenance = Maintenance(self._core)
+        self.leases = Leases(self._core)
         _clients.add(self)
 
-    def _begin_anew(self) -> None:
+    def _reset_after_fork(self) -> None:
         """Work in a forked child, with connections of its own.
 
         What was open stays the parent's: watches, leases, locks and so on raise ClientForked here.
         """
-        streams, runtime = self._streams, self._runtime
-        if not streams.is_forked or runtime.transport_name != "http2":
+        core, runtime = self._core, self._runtime
+        if not core.is_forked or runtime.transport_name != "http2":
             return
         runtime.discard_connections()
-        fresh = streams.anew(runtime.endpoint_set.present_config())
-        for part in list(streams.parts):
+        fresh = core.anew(runtime.endpoint_set.current_config())
+        for part in list(core.parts):
             part.move(fresh)
 
     @property
     def _runtime(self) -> SyncRuntime:
-        return self._streams.runtime
+        return self._core.runtime
 
     @classmethod
     def from_toml(cls, path: PathLike, **settings: Unpack[Settings]) -> Self:
@@ -178,7 +178,7 @@ class Client(Namespace):
     @shielded
     def endpoints(self) -> Mapping[str, EndpointView]:
         """The state of each endpoint, by its URL; empty before the client is first used."""
-        return self._call.connections.view()
+        return self._call.channel.view()
 
     def set_endpoints(self, endpoints: EndpointLike | Iterable[EndpointLike]) -> None:
         """Replace the endpoints, given as to the constructor.
@@ -249,7 +249,7 @@ class Client(Namespace):
             )
         route = Route(start, there)
         return recipes.MirrorMaker(
-            self._streams,
+            self._core,
             destination,
             route,
             overwrite=flag("overwrite", overwrite),
@@ -284,13 +284,13 @@ class Client(Namespace):
         """
         allowed_seconds, now = closing_seconds(timeout), self._call.now
         deadline = now() + allowed_seconds
-        self._streams.stop_background(allowed_seconds / 2)  # and leave time for the locks
-        held = self._streams.close(ClientClosed("the client is closed"))
+        self._core.stop_background(allowed_seconds / 2)  # and leave time for the locks
+        held = self._core.close(ClientClosed("the client is closed"))
         try:
-            if held and not self._call.connections.closed:
+            if held and not self._call.channel.closed:
                 left = max(deadline - now(), 0.0)
                 releasing = ReleaseAll(held, left, now)
-                self._streams.share(releasing.work, releasing.workers, releasing.seconds_left)
+                self._core.share(releasing.work, releasing.workers, releasing.seconds_left)
         finally:
             self._end()
 
@@ -303,20 +303,20 @@ class Client(Namespace):
         drain_seconds = seconds("drain", drain, or_zero=True) or 0.0
 
         def close() -> None:
-            if self._streams.stop_background(RELEASE_SECONDS):
+            if self._core.stop_background(RELEASE_SECONDS):
                 sleep(drain_seconds)
             self.close()
 
         close_on_signal(close, number)
 
     def _end(self) -> None:
-        links = self._call.connections.close()
+        subchannels = self._call.channel.close()
         try:
             self._runtime.stop()  # only now: until then the balancer may set a timer
-            self._streams.stop_background(RELEASE_SECONDS)  # what is left fails by now
-            self._streams.join()
+            self._core.stop_background(RELEASE_SECONDS)  # what is left fails by now
+            self._core.join()
         finally:
-            self._runtime.close_all(links)
+            self._runtime.close_all(subchannels)
 
     def __enter__(self) -> Self:
         self._runtime.begin()
@@ -331,8 +331,8 @@ class Client(Namespace):
         self.close()
 
     def __del__(self) -> None:
-        streams = getattr(self, "_given", None)  # unset when __init__ raised
-        if streams is not None and streams.call.connections.in_use and not sys.is_finalizing():
+        core = getattr(self, "_bound_core", None)  # unset when __init__ raised
+        if core is not None and core.call.channel.in_use and not sys.is_finalizing():
             warnings.warn(f"unclosed {self!r}", ResourceWarning, source=self, stacklevel=2)
             self.close(timeout=0)  # the code that dropped it must not wait
 
@@ -351,4 +351,4 @@ _clients: WeakSet[Client] = WeakSet()
 @forks.in_child
 def _in_forked_child() -> None:
     for client in list(_clients):
-        client._begin_anew()
+        client._reset_after_fork()

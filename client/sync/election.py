@@ -10,7 +10,7 @@ from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
 from ..arguments import patience
-from ..error_handler.backoff import Pauses
+from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import ClaimLost, Compacted, EtcdError, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
@@ -21,22 +21,22 @@ from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import run_until, sleep, undone_by
 from ..streams.watch import watch_after
-from .drivers.streams import SyncStreams
+from .drivers.streams import SyncCore
 from .lease import Lease
 from .lock import Leadership, read_holder
 from .watch import Watch
 
 T = TypeVar("T")
 
-FIRST_PAUSE_SECONDS: Final = 0.1
-LAST_PAUSE_SECONDS: Final = 5.0
+FIRST_BACKOFF_SECONDS: Final = 0.1
+MAX_BACKOFF_SECONDS: Final = 5.0
 
 
 class Election:
     """An election, by its name: who leads, and how to become leader."""
 
-    def __init__(self, streams: SyncStreams, name: KeyLike) -> None:
-        self._streams = streams
+    def __init__(self, core: SyncCore, name: KeyLike) -> None:
+        self._core = core
         self._prefix = prefix_of(name)
         self.name = to_bytes(name)
 
@@ -55,7 +55,7 @@ class Election:
         leadership, 0: only if there is no leader; None: no limit. Other calls have the client's
         timeout.
         """
-        return Leadership(self._streams, LockQueue.of(self.name), value, ttl, lease, timeout)
+        return Leadership(self._core, LockQueue.of(self.name), value, ttl, lease, timeout)
 
     def lead(
         self,
@@ -85,7 +85,7 @@ class Election:
 
     def _stand(self, value: KeyLike, ttl: int) -> Leadership:
         """Wait until this client leads, for as long as an outage takes."""
-        pauses = Pauses(Random(), FIRST_PAUSE_SECONDS, LAST_PAUSE_SECONDS)
+        pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         while True:
             leadership = self.campaign(value, ttl=ttl)
             try:
@@ -97,11 +97,11 @@ class Election:
 
     def leader(self, *, timeout: float | None = None) -> KeyValue | None:
         """Read the present leader's key, value, lease and revisions; None: there is none."""
-        return read_holder(self._streams, self._prefix, timeout)
+        return read_holder(self._core, self._prefix, timeout)
 
     def observe(self) -> LeaderWatch:
         """Follow who leads; see :class:`LeaderWatch`."""
-        return LeaderWatch(self._streams, self._prefix)
+        return LeaderWatch(self._core, self._prefix)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name.decode(errors='replace')}>"
@@ -116,10 +116,10 @@ class LeaderWatch:
     it needs was compacted away does it go on with the leader of that moment.
     """
 
-    def __init__(self, streams: SyncStreams, prefix: bytes) -> None:
-        self._streams = streams
+    def __init__(self, core: SyncCore, prefix: bytes) -> None:
+        self._core = core
         self._prefix = prefix
-        self._pauses = Pauses(Random())
+        self._pauses = BackoffSequence(Random())
         self._state = ElectionState()
         self._watch: Watch | None = None
         """Keeps the state current; None: it has to be read (again) first."""
@@ -243,10 +243,10 @@ class LeaderWatch:
 
     def _start(self) -> None:
         """Read all candidates, and watch from that revision on."""
-        call = self._streams.call
-        found = self._streams.run(range_(call, self._prefix, prefix=True))
+        call = self._core.call
+        found = self._core.run(range_(call, self._prefix, prefix=True))
         options = watch_after(call, found.revision, self._prefix, prefix=True)
-        watch = Watch(self._streams, options)
+        watch = Watch(self._core, options)
         watch.open()
         earlier, self._watch = self._watch, watch
         self._has_news = self._state.replace(found, found.revision)

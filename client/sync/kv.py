@@ -6,7 +6,7 @@ from __future__ import annotations
 from dataclasses import field
 
 from ...lazy_dataclasses import dataclass
-from ..core.service_base import Part
+from ..core.service_base import ServiceBase
 from ..error_handler.retry_modes import Retry
 from ..methods import blocking, iterating, streaming
 from ..operations import kv, txn
@@ -14,7 +14,7 @@ from ..operations.txn import Txn
 from ..results import TxnResult
 from ..streams import watch
 from ..streams.lease import lease
-from .drivers.streams import SyncStreams
+from .drivers.streams import SyncCore
 from .lease import Lease
 from .watch import Watch
 
@@ -36,7 +36,7 @@ class ClientTxn(Txn):
         return self._client.commit(self, retry=retry, timeout=timeout)
 
 
-class KV(Part[SyncStreams]):
+class KV(ServiceBase[SyncCore]):
     """What a client does with keys. Everything else that works on keys is made of this."""
 
     get = blocking(kv.get)

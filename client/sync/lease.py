@@ -21,7 +21,7 @@ from types import TracebackType
 from typing import Self
 
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
-from ..core.service_base import Part
+from ..core.service_base import ServiceBase
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
 from ..methods import blocking, streaming
@@ -32,7 +32,7 @@ from ..runtime.waiting import Event, postponable, shielded, undone_by
 from ..streams.keep_alive import LossReason, Renewal
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
-from .drivers.streams import SyncStreams
+from .drivers.streams import SyncCore
 from .loss import LossSignal
 from .release import retry_while
 
@@ -48,13 +48,13 @@ class Lease:
 
     def __init__(
         self,
-        streams: SyncStreams,
+        core: SyncCore,
         opening: Opening,
         *,
         revoke_on_exit: bool = True,
     ) -> None:
-        self._streams = streams
-        self._call, self._run = streams.call, streams.run
+        self._core = core
+        self._call, self._run = core.call, core.run
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
         """False: it was granted elsewhere, and outlives this object."""
@@ -87,10 +87,10 @@ class Lease:
         return self
 
     def _start_renewing(self, granted: LeaseGrant, renewal: Renewal) -> None:
-        machine, pump = self._streams.for_leases()
+        machine, pump = self._core.for_leases()
         self._granted, self._renewal = granted, renewal
         if self._revoke_on_exit:
-            self._streams.leases.add(self)
+            self._core.leases.add(self)
         self._lost = LeaseLoss(renewal, self._refresh)
         self._lost.add_callback(self._call.observer.lease_lost)
         self._call.observer.lease_kept(renewal)
@@ -99,12 +99,12 @@ class Lease:
 
     def _refresh(self) -> None:
         """Record its loss if its deadline has passed."""
-        machine, pump = self._streams.for_leases()
+        machine, pump = self._core.for_leases()
         pump.update(machine.woken)
 
     def _on_end(self) -> None:
         """Report that it is not renewed any more."""
-        _, pump = self._streams.for_leases()
+        _, pump = self._core.for_leases()
         pump.unsubscribe(self._renewal)
         self._call.observer.lease_ended(self._renewal)
         if self._renewal.loss is LossReason.EXPIRED:
@@ -173,14 +173,14 @@ class Lease:
     @postponable
     def _end_later(self) -> None:
         """Stop renewing it now, and revoke it in the background if it has to be."""
-        if self not in self._streams.leases:
+        if self not in self._core.leases:
             return
         self._stop(LossReason.CLOSED)
         with suppress(ClientClosed, RuntimeError):  # its loop is closed, or no thread can start
-            self._streams.backlog.add(self._revoke_at_last)
+            self._core.backlog.add(self._revoke_at_last)
 
     def _revoke_at_last(self) -> None:
-        retry_while(lambda: self in self._streams.leases, self.revoke)
+        retry_while(lambda: self in self._core.leases, self.revoke)
 
     def _end_on_close(self, seconds: float) -> None:
         """Revoke it, because the client closes."""
@@ -200,28 +200,28 @@ class Lease:
             return
         try:
             with suppress(EtcdError):
-                self.revoke(timeout=self._streams.backlog.patience_seconds)
+                self.revoke(timeout=self._core.backlog.patience_seconds)
         finally:
-            if self in self._streams.leases:
+            if self in self._core.leases:
                 self._end_later()  # unless the client is closed: then it expires
 
     @property
     def _needs_revoking(self) -> bool:
         """Whether leaving the block has to revoke it."""
-        return self in self._streams.leases and self._renewal.loss is not LossReason.EXPIRED
+        return self in self._core.leases and self._renewal.loss is not LossReason.EXPIRED
 
     def _stop(self, reason: LossReason) -> None:
         """Stop renewing it."""
         self._opened()
-        if self._streams.is_forked:
+        if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
-        machine, pump = self._streams.for_leases()
+        machine, pump = self._core.for_leases()
         pump.update(lambda now: machine.remove(self._renewal, reason, now))
         pump.unsubscribe(self._renewal)
 
     def _forget(self) -> None:
         """Do not revoke it when the client is closed: it is gone, or has to live on."""
-        self._streams.leases.discard(self)
+        self._core.leases.discard(self)
 
     def __repr__(self) -> str:
         granted = self._granted
@@ -276,7 +276,7 @@ def check_lease(ttl: int | None, lease: object | None) -> None:
         )
 
 
-class Leases(Part[SyncStreams]):
+class Leases(ServiceBase[SyncCore]):
     """The calls about leases: ``client.leases``."""
 
     grant = blocking(flows.grant)
@@ -293,9 +293,9 @@ class Leases(Part[SyncStreams]):
         LeaseNotFound, and Unauthenticated when name or password are wrong.
         """
         renewal = Renewal(flows.to_id(lease), None, once=True)
-        allowed_seconds = self._call.allowance(timeout)
-        self._streams.begin()
-        machine, pump = self._streams.for_leases()
+        allowed_seconds = self._call.resolve_timeout(timeout)
+        self._core.begin()
+        machine, pump = self._core.for_leases()
         answered = Event()
         pump.subscribe(renewal, answered.set)
         try:
@@ -305,7 +305,7 @@ class Leases(Part[SyncStreams]):
             pump.unsubscribe(renewal)
             pump.update(lambda now: machine.remove(renewal, LossReason.CLOSED, now))
         if not in_time:  # checked after the removal: from there on it is not sent any more
-            raise self._streams.unanswered_error(
+            raise self._core.unanswered_error(
                 machine, LEASE_LEASE_KEEP_ALIVE, allowed_seconds, renewal.attempts
             )
         return renewed_ttl(renewal)

@@ -19,7 +19,7 @@ from ..runtime.clock import monotonic
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
 from ..streams.keep_alive import LossReason
 from .claim import Claim, ClaimLoss, not_held
-from .drivers.streams import SyncStreams
+from .drivers.streams import SyncCore
 from .lease import Lease
 
 
@@ -54,7 +54,7 @@ class LockClaim(Claim):
 
     @postponable
     def _wake_others(self) -> None:
-        if self._others is not None and not self._streams.is_forked:
+        if self._others is not None and not self._core.is_forked:
             with self._others:
                 self._others.notify_all()
 
@@ -77,16 +77,16 @@ class Lock:
 
     def __init__(
         self,
-        streams: SyncStreams,
+        core: SyncCore,
         queue: LockQueue,
         value: KeyLike,
         ttl: int | None,
         lease: Lease | None,
         timeout: float | None,
     ) -> None:
-        self._streams = streams
+        self._core = core
         self._queue = queue
-        self._make_claim = partial(LockClaim, streams, queue, value, ttl, lease, timeout)
+        self._make_claim = partial(LockClaim, core, queue, value, ttl, lease, timeout)
         self._claim = self._make_claim()
         """The latest one."""
         self._wait_seconds = self._claim._wait_seconds
@@ -143,7 +143,7 @@ class Lock:
 
     @undone_by(lambda lock, _: lock.__exit__(None, None, None))
     def _take(self, user: object, wait_seconds: float, *, in_block: bool = False) -> Self:
-        self._streams.begin()  # before taking a lock, whose holder does not exist in a forked child
+        self._core.begin()  # before taking a lock, whose holder does not exist in a forked child
         began = monotonic()
         claim = self._become_user(user, wait_seconds)
         try:
@@ -196,7 +196,7 @@ class Lock:
 
     def holder(self, *, timeout: float | None = None) -> KeyValue | None:
         """Read who has it now: the key with its value and lease; None: it is free."""
-        return read_holder(self._streams, self._queue.prefix, timeout)
+        return read_holder(self._core, self._queue.prefix, timeout)
 
     def locked(self, *, timeout: float | None = None) -> bool:
         """Read whether any client has it now."""
@@ -234,7 +234,7 @@ class Lock:
     @postponable
     def _free(self, claim: Claim) -> None:
         """Let other threads and tasks have this object, when the latest claim is over."""
-        if self._streams.is_forked:
+        if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
         with self._freed:
             if claim is self._claim and not self._is_in_block:
@@ -282,10 +282,10 @@ class Leadership(Claim):
         self._release(timeout)
 
 
-def read_holder(streams: SyncStreams, prefix: bytes, timeout: float | None) -> KeyValue | None:
+def read_holder(core: SyncCore, prefix: bytes, timeout: float | None) -> KeyValue | None:
     """Read the claim that holds a lock, or leads an election; None: there is none."""
     oldest = range_(
-        streams.call,
+        core.call,
         prefix,
         prefix=True,
         sort_by="create_revision",
@@ -293,5 +293,5 @@ def read_holder(streams: SyncStreams, prefix: bytes, timeout: float | None) -> K
         limit=1,
         timeout=timeout,
     )
-    found = streams.run(oldest)
+    found = core.run(oldest)
     return found.kvs[0] if found.kvs else None

@@ -12,14 +12,14 @@ from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
 from ..runtime.waiting import run_blocking
 from .drivers.snapshot_stream import chunks
-from .drivers.streams import SyncStreams
+from .drivers.streams import SyncCore
 
 WRITE_BYTES: Final = 1 << 20
 """How much is written to the file at once."""
 
 
 def save(
-    streams: SyncStreams,
+    core: SyncCore,
     path: str | os.PathLike[str],
     *,
     endpoint: str | None = None,
@@ -30,7 +30,7 @@ def save(
     receiver = SnapshotReceiver()
     block = bytearray()
     with PartialFile(path) as file:
-        with closing(chunks(streams, receiver, endpoint, timeout)) as blobs:
+        with closing(chunks(core, receiver, endpoint, timeout)) as blobs:
             for blob in blobs:
                 block += blob
                 if len(block) >= WRITE_BYTES:
@@ -44,12 +44,10 @@ def save(
     return snapshot
 
 
-def verified_chunks(
-    streams: SyncStreams, endpoint: str | None, timeout: float | None
-) -> Iterator[bytes]:
+def verified_chunks(core: SyncCore, endpoint: str | None, timeout: float | None) -> Iterator[bytes]:
     """Yield a snapshot's bytes; raise at the end if their digest is wrong."""
     receiver = SnapshotReceiver()
-    with closing(chunks(streams, receiver, endpoint, timeout)) as blobs:
+    with closing(chunks(core, receiver, endpoint, timeout)) as blobs:
         for blob in blobs:
             yield blob
     receiver.finish()

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from .spans import Tracing
 
 
-def chosen_metrics(config: Config) -> ClientMetrics | None:
+def select_metrics(config: Config) -> ClientMetrics | None:
     """Return what counts for a client; None: nothing does. Raises ConfigError."""
     if config.metrics is False:
         return None
@@ -24,7 +24,7 @@ def chosen_metrics(config: Config) -> ClientMetrics | None:
     return metrics_in(config.metrics)
 
 
-def chosen_tracing(config: Config) -> Tracing | None:
+def select_tracing(config: Config) -> Tracing | None:
     """Return what makes a client's spans; None: nothing does. Raises ConfigError."""
     if config.tracing is False:
         return None

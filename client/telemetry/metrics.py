@@ -8,9 +8,9 @@ from typing import Any, Final, Literal, NamedTuple, Protocol
 
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
-from ..channel.endpoint_view import EndpointView, LinkState
+from ..channel.endpoint_view import ConnectivityState, EndpointView
 from .observer import Observer
-from .record import Attempt, CallRecord, code_of
+from .record import AttemptRecord, CallRecord, code_of
 
 
 class Metric(NamedTuple):
@@ -97,7 +97,7 @@ METRICS: Final = (
     LOCKS_LOST,
 )
 
-STATES: Final = (*(state.value for state in LinkState), "ejected")
+STATES: Final = (*(state.value for state in ConnectivityState), "ejected")
 
 
 class Meters(Protocol):
@@ -134,26 +134,26 @@ class ClientMetrics(Observer):
 
     def __init__(self, meters: Meters) -> None:
         self._meters = meters
-        self._connections: Callable[[], Followed | None] = lambda: None
+        self._channel: Callable[[], Followed | None] = lambda: None
         self._calls: dict[tuple[Rpc[Any, Any], Code], Callable[[float], None]] = {}
         self._attempts: dict[tuple[str, Code], Callable[[float], None]] = {}
-        self._streams: dict[object, str] = {}
+        self._core: dict[object, str] = {}
         self._leases: set[object] = set()
 
-    def follow(self, connections: Followed) -> None:
+    def follow(self, channel: Followed) -> None:
         """Read the endpoints' states there, as long as that lives."""
-        self._connections = weakref.ref(connections)
+        self._channel = weakref.ref(channel)
 
     def readings(self) -> Iterator[tuple[Metric, tuple[str, ...], int]]:
         """Yield the present values of the gauges; in a forked child, those of its own clients."""
-        connections = self._connections()
-        if connections is not None and connections.is_forked:
+        channel = self._channel()
+        if channel is not None and channel.is_forked:
             return
-        for url, endpoint in (connections.view() if connections is not None else {}).items():
+        for url, endpoint in (channel.view() if channel is not None else {}).items():
             own = _state(endpoint)
             for state in STATES:
                 yield ENDPOINTS, (url, state), state == own
-        for rpc in tuple(self._streams.values()):
+        for rpc in tuple(self._core.values()):
             yield STREAMS, (rpc,), 1
         yield LEASES, (), len(self._leases)
 
@@ -165,7 +165,7 @@ class ClientMetrics(Observer):
         observe(record.ended - record.started)
         failed = None
         for step in record.steps:
-            if type(step) is not Attempt:
+            if type(step) is not AttemptRecord:
                 continue
             _, seconds, endpoint, code, _ = step
             observe = self._attempts.get((endpoint, code))
@@ -183,10 +183,10 @@ class ClientMetrics(Observer):
         self._count(EJECTIONS, endpoint)
 
     def stream_opened(self, stream: object, rpc: str) -> None:
-        self._streams[stream] = rpc
+        self._core[stream] = rpc
 
     def stream_ended(self, stream: object) -> None:
-        self._streams.pop(stream, None)
+        self._core.pop(stream, None)
 
     def stream_moved(self, rpc: str, endpoint: str) -> None:
         self._count(STREAMS_MOVED, rpc, endpoint)
@@ -211,4 +211,6 @@ def _state(endpoint: EndpointView) -> str:
     """Return an endpoint's state; a connected one may get no calls from the balancer."""
     standing = endpoint.standing
     is_out = bool(standing.reason) or standing.ejected_until is not None
-    return "ejected" if endpoint.state is LinkState.READY and is_out else endpoint.state.value
+    return (
+        "ejected" if endpoint.state is ConnectivityState.READY and is_out else endpoint.state.value
+    )

@@ -10,7 +10,7 @@ from ..errors import CallError, ClientClosed, InvalidArgument
 from ..runtime.flow import CallFailed
 
 
-class Attempt(NamedTuple):
+class AttemptRecord(NamedTuple):
     """One request to one member."""
 
     started: float
@@ -21,7 +21,7 @@ class Attempt(NamedTuple):
     """Why it failed, in the words of the server or of the transport."""
 
 
-class Pause(NamedTuple):
+class WaitRecord(NamedTuple):
     """A time in which the call was not being carried out."""
 
     started: float
@@ -37,7 +37,7 @@ class CallRecord:
     def __init__(self, rpc: Rpc[Any, Any], started: float) -> None:
         self.rpc = rpc
         self.started = self.ended = started
-        self.steps: list[Attempt | Pause] = []
+        self.steps: list[AttemptRecord | WaitRecord] = []
 
     def add(
         self,
@@ -54,16 +54,16 @@ class CallRecord:
         steps = self.steps
         if endpoint:
             code, text = (Code.OK, "") if error is None else _judge(error)
-            steps.append(Attempt(started, ended - started, endpoint, code, text))
+            steps.append(AttemptRecord(started, ended - started, endpoint, code, text))
             return
-        if steps and isinstance(last := steps[-1], Pause) and last.reason == pause:
+        if steps and isinstance(last := steps[-1], WaitRecord) and last.reason == pause:
             started = steps.pop().started
-        steps.append(Pause(started, ended - started, pause))
+        steps.append(WaitRecord(started, ended - started, pause))
 
     @property
-    def attempts(self) -> list[Attempt]:
+    def attempts(self) -> list[AttemptRecord]:
         """Its requests."""
-        return [step for step in self.steps if isinstance(step, Attempt)]
+        return [step for step in self.steps if isinstance(step, AttemptRecord)]
 
 
 def _judge(error: BaseException) -> tuple[Code, str]:

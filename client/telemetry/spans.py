@@ -22,7 +22,7 @@ from opentelemetry.trace import Span, SpanKind, Status, StatusCode, TracerProvid
 from ... import __version__
 from ...protos.errors import Code
 from ..errors import CallError
-from .record import Attempt, CallRecord, Pause, code_of
+from .record import AttemptRecord, CallRecord, WaitRecord, code_of
 
 SCHEMA_URL: Final = "https://opentelemetry.io/schemas/1.45.0"
 
@@ -92,11 +92,11 @@ class CallSpan:
                     self._add_child(step, record.started)
         span.end(self._moment(record.ended, record.started))
 
-    def _add_child(self, step: Attempt | Pause, origin: float) -> None:
-        name = "attempt" if isinstance(step, Attempt) else step.reason
+    def _add_child(self, step: AttemptRecord | WaitRecord, origin: float) -> None:
+        name = "attempt" if isinstance(step, AttemptRecord) else step.reason
         began = self._moment(step.started, origin)
         child = self._tracer.start_span(name, self._context, start_time=began)
-        if isinstance(step, Attempt):
+        if isinstance(step, AttemptRecord):
             _describe(child, step.endpoint, step.code, step.text)
         child.end(self._moment(step.started + step.seconds, origin))
 

@@ -11,7 +11,7 @@ from ..errors import ConfigError
 from ..runtime.green_threads import has_eventlet
 
 
-def chosen_transport(config: Config) -> str:
+def select_transport(config: Config) -> str:
     """Return ``http2`` or ``grpcio``: what the settings say, or what ``auto`` means here.
 
     Raises ConfigError where what the settings need does not work.

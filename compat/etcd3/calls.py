@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any, Final, TypeVar
 
-from ...balancers.api import Need
-from ...client.error_handler.decision import Kind
+from ...balancers.api import Consistency
+from ...client.error_handler.decision import Idempotency
 from ...client.errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, TimedOut
 from ...client.interceptors.caller import Caller
 from ...client.methods import blocking
@@ -44,7 +44,7 @@ def send(call: Caller, rpc: Rpc[Any, Any], request: Any, timeout: float | None) 
     """Send a request, and return the reply."""
     if timeout is None:
         timeout = math.inf if rpc in _SLOW else DEFAULT_SECONDS
-    need = Need.ANY_MEMBER if _is_local(rpc, request) else Need.QUORUM
+    need = Consistency.ANY_MEMBER if _is_local(rpc, request) else Consistency.QUORUM
     kind = _kind_of(rpc, request)
     return call(rpc, request, timeout, need=need, kind=kind, reach_seconds=REACH_SECONDS)
 
@@ -60,12 +60,12 @@ def _is_local(rpc: Rpc[Any, Any], request: Any) -> bool:
     return rpc in _LOCAL
 
 
-def _kind_of(rpc: Rpc[Any, Any], request: Any) -> Kind | None:
+def _kind_of(rpc: Rpc[Any, Any], request: Any) -> Idempotency | None:
     """Return whether a request may be repeated; None: as its RPC usually."""
     if rpc is rpcs.KV_TXN:
-        return Kind.REPEATABLE if reads_only(request) else Kind.NON_REPEATABLE
+        return Idempotency.IDEMPOTENT if reads_only(request) else Idempotency.NON_IDEMPOTENT
     if rpc in _SLOW or (rpc is rpcs.LEASE_LEASE_GRANT and request.ID):
-        return Kind.NON_REPEATABLE
+        return Idempotency.NON_IDEMPOTENT
     return None
 
 
@@ -159,5 +159,5 @@ class Calls(Client):
 
     def __del__(self) -> None:
         """Close without a warning: programs for python-etcd3 seldom close their clients."""
-        if hasattr(self, "_given") and not sys.is_finalizing():
+        if hasattr(self, "_bound_core") and not sys.is_finalizing():
             self.close(timeout=0)

@@ -7,7 +7,7 @@ from functools import cached_property, wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, Final, NoReturn, ParamSpec, Self, TypeVar
 
-from ...client.channel.endpoint_view import LinkState
+from ...client.channel.endpoint_view import ConnectivityState
 from ...client.endpoints import PathLike, Tls
 from ...client.lazy import LazyModule
 from ...client.runtime.flow import Metadata
@@ -207,7 +207,7 @@ class Session:
 
         def doubts(endpoint: Endpoint) -> tuple[bool, bool, bool]:
             view = views.get(endpoint.own.url)
-            is_down = view is not None and view.state is LinkState.FAILING
+            is_down = view is not None and view.state is ConnectivityState.FAILING
             return is_down, endpoint.is_failed(), endpoint is not self.endpoint_in_use
 
         self.endpoint_in_use = min(self._endpoints, key=doubts)

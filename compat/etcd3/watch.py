@@ -65,7 +65,7 @@ class Responses(watch.Watch):
     """A watch whose user gets the server's responses, and python-etcd3's errors."""
 
     def __init__(self, calls: Calls, chosen: options.WatchOptions) -> None:
-        super().__init__(calls._streams, chosen)
+        super().__init__(calls._core, chosen)
         self._calls = calls
         """It closes when nothing refers to it any more."""
         self._ahead: deque[RawBatch] = deque()
@@ -105,7 +105,7 @@ class Responses(watch.Watch):
         try:
             batches = self._next_batches(monotonic() + patience("timeout", timeout))
         except ClientClosed:
-            if self._streams.is_forked:
+            if self._core.is_forked:
                 raise
             return None
         except EtcdError as error:

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Mapping
 from typing import Final, Literal, TypeAlias
 
-from ...client.channel.endpoint_view import EndpointView, LinkState
+from ...client.channel.endpoint_view import ConnectivityState, EndpointView
 from ...lazy_dataclasses import dataclass
 from ..notes import Notes
 from ..reader import Reader
@@ -35,13 +35,13 @@ def state_of(view: EndpointView) -> State:
     """Return whether an endpoint gets calls, or why not."""
     if view.standing.pinned:
         return "pinned"
-    if view.state is LinkState.READY:
+    if view.state is ConnectivityState.READY:
         if view.standing.eligible:
             return "serves"
         return "ejected" if view.standing.reason else "reserve"
-    if view.state is LinkState.CLOSED or (view.standing.connected and not view.reason):
+    if view.state is ConnectivityState.CLOSED or (view.standing.connected and not view.reason):
         return "ejected" if view.standing.reason else "reserve"
-    return "failing" if view.state is LinkState.FAILING else "connecting"
+    return "failing" if view.state is ConnectivityState.FAILING else "connecting"
 
 
 class Endpoints(Source):

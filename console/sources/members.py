@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from time import monotonic
 from typing import Final
 
-from ...client.channel.endpoint_view import LinkState
+from ...client.channel.endpoint_view import ConnectivityState
 from ...client.doctor.observations import address_of
 from ...client.doctor.observe import HANGS
 from ...client.errors import (
@@ -89,7 +89,7 @@ class Members(Source):
     def _lacks_token(self, url: str, error: EtcdError) -> bool:
         """Whether a member runs, and was not asked: without a quorum nobody can log in."""
         view = self.etcd.endpoints.get(url)
-        is_connected = view is not None and view.state is LinkState.READY
+        is_connected = view is not None and view.state is ConnectivityState.READY
         return is_connected and isinstance(error, NotSent) and "no token" in error.text
 
     def _note(self) -> None:

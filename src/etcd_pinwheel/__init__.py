@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from .client.aio.watch import AsyncWatch as AsyncWatch
     from .client.balancing import BalancingPolicy as BalancingPolicy
     from .client.balancing import Generation as Generation
+    from .client.channel.endpoint_view import ConnectivityState as ConnectivityState
     from .client.channel.endpoint_view import EndpointView as EndpointView
     from .client.channel.endpoint_view import LinkState as LinkState
     from .client.channel.plain_password import InsecurePasswordWarning as InsecurePasswordWarning
@@ -119,6 +120,7 @@ if TYPE_CHECKING:
     from .client.operations.txn import put as put
     from .client.recipes.configuration.files import load_settings as load_settings
     from .client.recipes.configuration.files import save_settings as save_settings
+    from .client.recipes.configuration.release import Canary as Canary
     from .client.recipes.configuration.release import Release as Release
     from .client.recipes.configuration.release import SettingsUser as SettingsUser
     from .client.recipes.configuration.release import Trial as Trial
@@ -170,7 +172,7 @@ if TYPE_CHECKING:
     from .client.sync.watch import Watch as Watch
 
 _NAMES = {
-    "client.recipes.configuration.release": "Release SettingsUser Trial",
+    "client.recipes.configuration.release": "Canary Release SettingsUser Trial",
     "client.recipes.configuration.values": "Difference Section",
     "client.recipes.configuration.files": "load_settings save_settings",
     "client.aio.recipes.settings": "AsyncLiveSettings",
@@ -235,7 +237,7 @@ _NAMES = {
     "client.streams.keep_alive": "LossReason",
     "client.keys": "prefix_end",
     "client.operations.lease": "LeaseGrant LeaseRevocation LeaseTimeToLive",
-    "client.channel.endpoint_view": "EndpointView LinkState",
+    "client.channel.endpoint_view": "ConnectivityState EndpointView LinkState",
     "client.operations.maintenance": "Alarm AlarmType DowngradeInfo Hash HashKV Status",
     "client.operations.members": "Member",
     "client.channel.plain_password": "InsecurePasswordWarning",

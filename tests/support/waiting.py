@@ -8,7 +8,7 @@ from typing import Any
 
 import psutil
 
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 
 
 def wait_until(true: Callable[[], bool], seconds: float = 10.0) -> bool:
@@ -34,6 +34,6 @@ def wait_until_disconnected(client: Any) -> None:
     """
 
     def is_disconnected() -> bool:
-        return all(view.state is not LinkState.READY for view in client.endpoints.values())
+        return all(view.state is not ConnectivityState.READY for view in client.endpoints.values())
 
     assert wait_until(is_disconnected, 30), client.endpoints

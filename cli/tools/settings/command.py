@@ -13,7 +13,7 @@ import click
 from ....client.errors import InvalidArgument
 from ....client.keys import prefix_end, text_of
 from ....client.recipes.configuration.files import read_settings, save_settings
-from ....client.recipes.configuration.release import ROOT, Layer, Release, Trial, to_json
+from ....client.recipes.configuration.release import ROOT, Canary, Layer, Release, to_json
 from ....client.recipes.configuration.values import DEFAULT_ENV, differences, name_with_dots
 from ....client.sync.client import Client
 from ....client.sync.recipes.releases import Releases
@@ -400,7 +400,7 @@ def _say(session: Session, number: int, state: str, scope: str = "") -> None:
         session.out.text(f"Release {number} is {state}{scope}.")
 
 
-def _say_ended(session: Session, trials: Iterable[Trial]) -> None:
+def _say_ended(session: Session, trials: Iterable[Canary]) -> None:
     """Say which trials are over because another release is in force for all."""
     for trial in trials if not wants_json(session.out) else ():
         labels = [f"{name}={value}" for name, value in trial.labels.items()]

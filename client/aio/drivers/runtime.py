@@ -10,16 +10,16 @@ from contextlib import suppress
 from contextvars import Context
 from typing import Any, TypeVar
 
-from ...channel.channel import Connections
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
+from ...channel.channel import Channel
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
 from ...config import Config
 from ...endpoints import EndpointLike
 from ...errors import WrongEventLoop, raise_as_misuse
 from ...operations.endpoint_discovery import Discovery
 from ...runtime.clock import monotonic
-from ...runtime.flow import Ask, AwaitChange, Flow, LookUp, Send, Sleep, Step
-from ...transport.selection import chosen_transport
+from ...runtime.flow import AwaitChange, CallBlocking, Flow, LookUp, Send, Sleep, Step
+from ...transport.selection import select_transport
 from .transports import make_transport
 
 T = TypeVar("T")
@@ -31,11 +31,11 @@ class AsyncRuntime:
     """Runs the flows of one client, on the event loop that the client was first used on."""
 
     def __init__(self, config: Config) -> None:
-        self.transport_name = chosen_transport(config)
+        self.transport_name = select_transport(config)
         self._transport, self.endpoint_set = make_transport(
             self.transport_name, config, self.in_background
         )
-        self.connections: Connections
+        self.channel: Channel
         """Set by the client, for each needs the other."""
         self.discovery: Discovery
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -50,10 +50,10 @@ class AsyncRuntime:
 
         Raises WrongEventLoop when it was done on another loop.
         """
-        self.connections.check_open()
+        self.channel.check_open()
         loop = get_running_loop()
         if self._loop is None:
-            self.endpoint_set.begin(self.connections)
+            self.endpoint_set.begin(self.channel)
             self._loop = loop  # set after that, so that it is tried again if it raises
             if self.discovery.runs_in_background:
                 self._discovering = self.in_background(self.run(self.discovery.in_background()))
@@ -73,7 +73,7 @@ class AsyncRuntime:
 
     def set_endpoints(self, given: EndpointLike | Iterable[EndpointLike]) -> None:
         """Replace the endpoints. Raises ConfigError, ClientClosed, WrongEventLoop."""
-        self.connections.check_open()
+        self.channel.check_open()
         if self._loop is not None and self._loop is not _running_loop():
             raise WrongEventLoop(ANOTHER_LOOP)
         self.endpoint_set.change(given, "set")
@@ -92,8 +92,10 @@ class AsyncRuntime:
             while True:
                 try:
                     if type(step) is Send:
-                        link, rpc, request, timeout_seconds, metadata = step
-                        outcome = await link.callables[rpc](request, timeout_seconds, metadata)
+                        subchannel, rpc, request, timeout_seconds, metadata = step
+                        outcome = await subchannel.callables[rpc](
+                            request, timeout_seconds, metadata
+                        )
                     else:
                         outcome = await self._wait(step)
                 except BaseException as error:
@@ -109,7 +111,7 @@ class AsyncRuntime:
         match step:
             case LookUp(resolver, name):
                 return await asyncio.to_thread(resolver, name)
-            case Ask(function):
+            case CallBlocking(function):
                 return await self._ask(function)
             case Sleep(seconds):
                 await asyncio.sleep(seconds)
@@ -120,11 +122,11 @@ class AsyncRuntime:
                     if not changed.done():
                         changed.set_result(None)
 
-                self.connections.when_changed(seen_version, wake)
+                self.channel.when_changed(seen_version, wake)
                 try:
                     await asyncio.wait((changed,), timeout=seconds)
                 finally:
-                    self.connections.forget(wake)
+                    self.channel.forget(wake)
         return None
 
     async def _ask(self, function: Callable[[], T]) -> T:
@@ -184,32 +186,32 @@ class AsyncRuntime:
 
     def _let_go(self) -> None:
         self.stop()
-        for link in self.connections.close() if self.connections.is_idle else ():
-            self.close(link)
+        for subchannel in self.channel.close() if self.channel.is_idle else ():
+            self.close(subchannel)
 
     # Connections
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a link; see :meth:`.Runtime.open`."""
-        self._transport.open(link, changed)
+        self._transport.open(subchannel, changed)
 
     def discard_connections(self) -> None:
         """Close the sockets in a forked child, where the connections are the parent's."""
         self._transport.discard_all()
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close a link in the background."""
-        self._transport.close(link)
+        self._transport.close(subchannel)
 
-    async def close_all(self, links: list[Link]) -> None:
+    async def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close the links, and wait until everything in the background has ended.
 
         If it is cancelled, the rest goes on in the background; called again, it waits for that.
         """
         if self.has_outlived_loop():
-            await self._transport.close_orphans(links)
+            await self._transport.close_orphans(subchannels)
             return
-        await self._transport.close_all(links)
+        await self._transport.close_all(subchannels)
         while others := self._tasks - {asyncio.current_task()}:
             ended, _ = await asyncio.wait(others)
             for task in ended:

@@ -10,27 +10,27 @@ from ....protos.rpcs import MAINTENANCE_SNAPSHOT
 from ...operations.snapshot import SnapshotReceiver
 from ...runtime.flow import CallFailed
 from ...streams.snapshot_source import SnapshotAttempt, SnapshotSource
-from .streams import AsyncStreams
+from .streams import AsyncCore
 
 
 async def chunks(
-    streams: AsyncStreams,
+    core: AsyncCore,
     receiver: SnapshotReceiver,
     endpoint: str | None,
     timeout: float | None,
 ) -> AsyncGenerator[bytes, None]:
     """Yield a snapshot's bytes, from the first endpoint that begins to send them."""
-    streams.begin()
-    source = SnapshotSource(streams.call, endpoint, timeout)
+    core.begin()
+    source = SnapshotSource(core.call, endpoint, timeout)
     while True:
-        attempt = SnapshotAttempt(streams.call)
-        link = await streams.run(source.place(attempt))
+        attempt = SnapshotAttempt(core.call)
+        subchannel = await core.run(source.place(attempt))
         failed: CallFailed | None = None
         loop = asyncio.get_running_loop()
         patience = loop.call_later(source.begin_seconds, attempt.cancel_unless_begun)
         try:
-            attempt.attach(link, attempt.cancel_if_client_closed, picked=source.is_picked)
-            attempt.stream = stream = link.connection.stream(
+            attempt.attach(subchannel, attempt.cancel_if_client_closed, picked=source.is_picked)
+            attempt.stream = stream = subchannel.connection.stream(
                 MAINTENANCE_SNAPSHOT,
                 attempt.metadata(),
                 source.left_seconds,
@@ -49,4 +49,4 @@ async def chunks(
             ended = attempt.finish(failed)
         if ended is None:
             return
-        await streams.run(source.prepare_retry(ended, receiver.received_bytes))
+        await core.run(source.prepare_retry(ended, receiver.received_bytes))

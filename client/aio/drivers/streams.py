@@ -11,7 +11,7 @@ from typing import Any, Self
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
-from ...core.core import Streams
+from ...core.core import ClientCore
 from ...errors import ClientClosed, EtcdError
 from ...interceptors.caller import Caller
 from ...runtime.async_background import Background, Work, stop_all
@@ -113,12 +113,14 @@ class AsyncPump(Pump[Q, R]):
 
     async def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
-        link = await self._run(self._place(attempt))
+        subchannel = await self._run(self._place(attempt))
         failed: CallFailed | None = None
         try:
-            attempt.attach(link, attempt.move)
+            attempt.attach(subchannel, attempt.move)
             self._last_endpoint = attempt.endpoint
-            attempt.stream = link.connection.stream(self._rpc, attempt.metadata(self._metadata))
+            attempt.stream = subchannel.connection.stream(
+                self._rpc, attempt.metadata(self._metadata)
+            )
             await self._read(attempt)
         except CallFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
@@ -142,7 +144,7 @@ class AsyncPump(Pump[Q, R]):
             self.update(event)
 
 
-class AsyncStreams(Streams[AsyncPump[Any, Any]]):
+class AsyncCore(ClientCore[AsyncPump[Any, Any]]):
     """An AsyncClient's streams."""
 
     def __init__(self, runtime: AsyncRuntime, call: Caller) -> None:

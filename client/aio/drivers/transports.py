@@ -8,8 +8,8 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Protocol, TypeAlias
 
 from ...channel.endpoint_set import EndpointSet
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
 from ...config import Config
 
 InBackground: TypeAlias = Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
@@ -18,19 +18,19 @@ InBackground: TypeAlias = Callable[[Coroutine[Any, Any, None]], asyncio.Task[Non
 class Transport(Protocol):
     """What a client's transport does for its runtime."""
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a link; see :meth:`.Runtime.open`."""
 
     def discard_all(self) -> None:
         """Close the sockets in a forked child, where the connections are the parent's."""
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close a link's connection in the background."""
 
-    async def close_all(self, links: list[Link]) -> None:
+    async def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these links, and wait until nothing of them is left."""
 
-    async def close_orphans(self, links: list[Link]) -> None:
+    async def close_orphans(self, subchannels: list[Subchannel]) -> None:
         """Close links whose event loop was closed, and with it all that ran there."""
 
 

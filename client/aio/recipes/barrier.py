@@ -15,7 +15,7 @@ from ...operations.txn import Txn, put
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import shielded, undone_by
 from ...runtime.clock import monotonic
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from ..kv import AsyncKV
 from .mirror import AsyncMirror
 
@@ -26,9 +26,9 @@ class AsyncBarrier:
     It is one key, as for clientv3's ``recipes.Barrier``.
     """
 
-    def __init__(self, streams: AsyncStreams, name: KeyLike) -> None:
-        self._streams = streams
-        self._kv = AsyncKV(streams)
+    def __init__(self, core: AsyncCore, name: KeyLike) -> None:
+        self._core = core
+        self._kv = AsyncKV(core)
         self.name = to_bytes(name, "name")
 
     async def hold(self, *, lease: LeaseLike | None = None) -> bool:
@@ -51,7 +51,7 @@ class AsyncBarrier:
         """
         name = text_of(self.name)
         contents = MirroredKeys(bytes)
-        async with AsyncMirror(self._streams, self.name, contents, only_key=True) as keys:
+        async with AsyncMirror(self._core, self.name, contents, only_key=True) as keys:
             closed = keys.kv(name)
 
             def is_over(_: object) -> bool:
@@ -78,16 +78,16 @@ class AsyncDoubleBarrier:
     """
 
     def __init__(
-        self, streams: AsyncStreams, prefix: bytes, count: int, ttl: int, timeout: float | None
+        self, core: AsyncCore, prefix: bytes, count: int, ttl: int, timeout: float | None
     ) -> None:
-        self._kv = AsyncKV(streams)
+        self._kv = AsyncKV(core)
         self._count = count
         self._wait_seconds = patience("timeout", timeout)
         self._arrivals = text_of(prefix) + "arrived/"
         self._list = text_of(prefix) + "entered"
         self._own = ""
         self._lease = self._kv.lease(ttl)
-        self._keys = AsyncMirror(streams, prefix, MirroredKeys(bytes))
+        self._keys = AsyncMirror(core, prefix, MirroredKeys(bytes))
 
     @undone_by(lambda barrier, _: barrier._release())
     async def enter(self) -> Self:

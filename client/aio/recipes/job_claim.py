@@ -7,7 +7,7 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from ...error_handler.backoff import Pauses
+from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import is_temporary
 from ...errors import (
     ClaimLost,
@@ -38,7 +38,7 @@ from ...runtime.async_waiting import shielded, sleep
 from ...runtime.clock import monotonic
 from ...streams.lease import open_until_known
 from ...streams.watch import watch_after
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease
 from ..release import retry_while
@@ -57,15 +57,15 @@ class AsyncJobClaim:
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         keys: JobKeys,
         rules: RetryRules,
         worker: bytes,
         ttl: int | None,
         lease: AsyncLease | None,
     ) -> None:
-        self._streams = streams
-        self._kv = AsyncKV(streams)
+        self._core = core
+        self._kv = AsyncKV(core)
         self._keys = keys
         self._rules = rules
         self._worker = worker
@@ -81,7 +81,7 @@ class AsyncJobClaim:
     async def take(self, deadline: float) -> None:
         """Take the first free job, or wait for one, also through an outage that begins later."""
         await self._renew_lease()
-        pauses = Pauses(Random())
+        pauses = BackoffSequence(Random())
         while self.taken is None:
             try:
                 await self._withdraw_last()  # or it might hold two jobs, and know of one
@@ -108,7 +108,7 @@ class AsyncJobClaim:
         elif self.lease is None or self.lease.lost:
             await self._end_lease()
             self.lease = None
-            lease = AsyncLease(self._streams, open_until_known(self._streams.call, self._own_ttl))
+            lease = AsyncLease(self._core, open_until_known(self._core.call, self._own_ttl))
             self.lease = await lease.open()
 
     async def _take_free(self) -> Outlook:
@@ -195,8 +195,8 @@ class AsyncJobClaim:
     async def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
         """Wait until a job is put, comes back, or is due."""
         keys, free_at = self._keys, outlook.next_due
-        options = watch_after(self._streams.call, outlook.revision, keys.prefix, prefix=True)
-        async with AsyncWatch(self._streams, options) as watch:
+        options = watch_after(self._core.call, outlook.revision, keys.prefix, prefix=True)
+        async with AsyncWatch(self._core, options) as watch:
             while (seconds := free_at - time.time()) > 0:
                 left = deadline - monotonic()
                 try:
@@ -240,14 +240,14 @@ class AsyncJobClaim:
 
     async def _let_go(self, ways: list[Txn]) -> None:
         """Commit the first of these that is not refused, and then end its own lease."""
-        streams = self._streams
+        core = self._core
         try:
             if ways:
-                seconds = streams.backlog.patience_seconds
-                await streams.run(commit_until_known(streams.call, ways[0], seconds))
+                seconds = core.backlog.patience_seconds
+                await core.run(commit_until_known(core.call, ways[0], seconds))
         except BaseException as error:
             try:
-                streams.backlog.add(partial(self._let_go_at_last, ways))
+                core.backlog.add(partial(self._let_go_at_last, ways))
             except (ClientClosed, RuntimeError):  # its loop is closed, or has no thread
                 await self._end_lease()
             if not isinstance(error, EtcdError):
@@ -268,7 +268,7 @@ class AsyncJobClaim:
             await self.lease.__aexit__(None, None, None)
 
     async def _commit(self, txn: Txn) -> TxnResult:
-        return await self._streams.run(commit_until_known(self._streams.call, txn, None))
+        return await self._core.run(commit_until_known(self._core.call, txn, None))
 
     def _report_unmoved(self, error: EtcdError) -> None:
         events.recipe_failing(f"queue {self._name}", f"a job stays where it is: {error}")

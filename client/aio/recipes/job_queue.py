@@ -28,7 +28,7 @@ from ...recipes.job_rules import (
 from ...recipes.lock_queue import prefix_of
 from ...runtime.async_waiting import shielded, undone_by
 from ...runtime.clock import monotonic
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .job_claim import AsyncJobClaim
@@ -43,13 +43,13 @@ class AsyncJobQueue:
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         name: KeyLike,
         max_attempts: int | None = None,
         retry_delay: RetryDelay = 0,
     ) -> None:
-        self._streams = streams
-        self._kv = AsyncKV(streams)
+        self._core = core
+        self._kv = AsyncKV(core)
         self._keys = JobKeys(prefix_of(name, ".queue"))
         self._rules = RetryRules.of(max_attempts, retry_delay)
 
@@ -60,7 +60,7 @@ class AsyncJobQueue:
         They have their ``id`` and ``value``, and also ``last_error`` and ``failed_after``.
         :meth:`AsyncJob.requeue` puts one back.
         """
-        return AsyncJobQueue(self._streams, self._keys.failed.prefix.removesuffix(b".queue/"))
+        return AsyncJobQueue(self._core, self._keys.failed.prefix.removesuffix(b".queue/"))
 
     async def put(
         self,
@@ -143,7 +143,7 @@ class AsyncJob:
         timeout: float | None,
     ) -> None:
         self._keys, self._rules = queue._keys, queue._rules
-        self._claim = AsyncJobClaim(queue._streams, self._keys, self._rules, worker, ttl, lease)
+        self._claim = AsyncJobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
         self._wait_seconds = patience("timeout", timeout)
         self._begun = False
         self._is_settled = False

@@ -18,9 +18,9 @@ from ...results import KeyValue, RangeResult
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import call_back, shielded, undone_by
 from ...runtime.clock import monotonic
-from ...runtime.reentrancy import at_ease
+from ...runtime.reentrancy import reentrancy_safe
 from ...streams.watch import watch_after
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from ..kv import AsyncKV
 from ..watch import AsyncWatch
 from .watch_loop import AsyncWatchLoop
@@ -28,7 +28,7 @@ from .watch_loop import AsyncWatchLoop
 V = TypeVar("V")
 T = TypeVar("T")
 
-FIRST_PAUSE_SECONDS: Final = 0.5
+FIRST_BACKOFF_SECONDS: Final = 0.5
 """Jittered: thousands of mirrors lose their watch at once when a store is restored."""
 
 
@@ -41,20 +41,20 @@ class AsyncLiveView(Mapping[str, V]):
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         prefix: bytes,
         contents: Contents[V],
         *,
         only_key: bool = False,
     ) -> None:
         """``only_key``: follow the key that is called like the prefix, and no others."""
-        self._streams = streams
-        self._kv = AsyncKV(streams)
+        self._core = core
+        self._kv = AsyncKV(core)
         self._prefix = prefix
         self._is_prefix = not only_key
         self._contents = contents
         self._watch_loop = AsyncWatchLoop(
-            streams, self._follow, FIRST_PAUSE_SECONDS, self._on_trouble
+            core, self._follow, FIRST_BACKOFF_SECONDS, self._on_trouble
         )
         self._news = self._watch_loop.news
         self._version = 0
@@ -99,7 +99,7 @@ class AsyncLiveView(Mapping[str, V]):
         """Return the contents. Raises InvalidArgument before there are any, and ClientForked."""
         if not self._has_contents:
             raise InvalidArgument(f"open it first, e.g. by `with`: {self!r}")
-        self._streams.check_process()
+        self._core.check_process()
         return self._contents
 
     @property
@@ -115,7 +115,7 @@ class AsyncLiveView(Mapping[str, V]):
     def synced(self) -> bool:
         """Whether a member serves its watch at the moment, so that changes arrive at once."""
         watch = self._watch
-        return watch is not None and watch.established and not self._streams.is_forked
+        return watch is not None and watch.established and not self._core.is_forked
 
     # Waiting for changes
 
@@ -125,7 +125,7 @@ class AsyncLiveView(Mapping[str, V]):
 
         ``timeout``: seconds for that; None: the client's ``timeout``. Raises WaitTimedOut.
         """
-        seconds = self._streams.call.allowance(timeout)
+        seconds = self._core.call.resolve_timeout(timeout)
         deadline = monotonic() + seconds
         latest = await self._latest(0, seconds)
         while not self._covers(latest):
@@ -156,7 +156,7 @@ class AsyncLiveView(Mapping[str, V]):
         )
 
     @shielded
-    @at_ease
+    @reentrancy_safe
     async def wait_for(
         self, condition: Callable[[Mapping[str, V]], T], *, timeout: float | None = None
     ) -> T:
@@ -274,13 +274,13 @@ class AsyncLiveView(Mapping[str, V]):
 
     async def _apply_watch(self) -> None:
         options = watch_after(
-            self._streams.call,
+            self._core.call,
             self.revision,
             self._prefix,
             prefix=self._is_prefix,
             tells_resumption=True,
         )
-        async with AsyncWatch(self._streams, options) as watch:
+        async with AsyncWatch(self._core, options) as watch:
             self._watch = watch
             self._watch_loop.pauses.reset()
             try:

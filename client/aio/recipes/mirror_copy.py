@@ -50,10 +50,10 @@ from ...recipes.mirroring.takeover import Destination, Source, interference, obs
 from ...results import KeyValue, RangeResult
 from ..kv import AsyncKV
 
-MOST_OPS: Final = 128
+MAX_OPS: Final = 128
 """etcd's limit for one transaction, unless its ``--max-txn-ops`` says otherwise."""
-LEAST_OPS: Final = 8
-MOST_CLAIMS: Final = 100
+MIN_OPS: Final = 8
+MAX_CLAIMS: Final = 100
 """How often to try to write between two writes of another mirror."""
 
 
@@ -64,7 +64,7 @@ class AsyncMirrorCopy:
     written it. So a write that is sent twice is carried out once.
     """
 
-    def __init__(self, kv: AsyncKV, route: Route, most_ops: int = MOST_OPS) -> None:
+    def __init__(self, kv: AsyncKV, route: Route, most_ops: int = MAX_OPS) -> None:
         self._kv = kv
         self._route = route
         self._key = progress_key(route.dest_prefix)
@@ -150,7 +150,7 @@ class AsyncMirrorCopy:
         The mirror that wrote that may still be running, and be faster each time. So this one writes
         the progress as it is: then the next write of the other fails, and it pauses.
         """
-        for tries_left in reversed(range(MOST_CLAIMS)):
+        for tries_left in reversed(range(MAX_CLAIMS)):
             self.progress = begun or found or self.progress
             try:
                 await self.write((), mirror=self._name)
@@ -288,7 +288,7 @@ class AsyncMirrorCopy:
                 answer = await self._kv.commit(txn, retry="at_least_once")
                 break
             except Refused as error:
-                if error.text != TOO_MANY_OPS.text or self._most_ops <= LEAST_OPS:
+                if error.text != TOO_MANY_OPS.text or self._most_ops <= MIN_OPS:
                     raise
                 self._most_ops //= 2
         if answer.succeeded:

@@ -7,7 +7,7 @@ from typing import Self
 from ...errors import InvalidArgument
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import shielded, undone_by
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from .live_view import AsyncLiveView
 from .presence import AsyncPresence, Entries
 
@@ -19,12 +19,12 @@ class AsyncParty(AsyncLiveView[str]):
     mapping it has the value of each member, by its key.
     """
 
-    def __init__(self, streams: AsyncStreams, prefix: bytes, value: str, ttl: int) -> None:
-        super().__init__(streams, prefix, MirroredKeys(bytes.decode))
+    def __init__(self, core: AsyncCore, prefix: bytes, value: str, ttl: int) -> None:
+        super().__init__(core, prefix, MirroredKeys(bytes.decode))
         self._name = prefix.decode()
         self._value = value
         self._own_key = ""
-        self._presence = AsyncPresence(streams, f"party {self._name[:-1]}", ttl, self._entries)
+        self._presence = AsyncPresence(core, f"party {self._name[:-1]}", ttl, self._entries)
 
     @property
     def key(self) -> str:

@@ -17,13 +17,13 @@ from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep
 from ...runtime.clock import monotonic
 from ...streams.release import RELEASE_SECONDS
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from ..key_deletion import KeyDeletion
 from ..kv import AsyncKV
 from ..lease import AsyncLease
 from .watch_loop import AsyncWatchLoop
 
-FIRST_PAUSE_SECONDS: Final = 0.1
+FIRST_BACKOFF_SECONDS: Final = 0.1
 DENIED_PAUSE_SECONDS: Final = 60.0
 """Permissions change seldom."""
 SPREAD_SECONDS: Final = 1.0
@@ -41,19 +41,19 @@ class AsyncPresence:
     """
 
     def __init__(
-        self, streams: AsyncStreams, what: str, ttl: int, entries: Callable[[int], Entries]
+        self, core: AsyncCore, what: str, ttl: int, entries: Callable[[int], Entries]
     ) -> None:
         """``what``: a name for the log. ``entries``: the keys and values, for the id of a lease.
 
         They may change: see :meth:`refresh`. None of them means that no key should exist.
         """
-        self._streams = streams
-        self._kv = AsyncKV(streams)
+        self._core = core
+        self._kv = AsyncKV(core)
         self._what = what
         self._ttl = ttl
         self._entries = entries
         self._random = Random()
-        self._watch_loop = AsyncWatchLoop(streams, self._follow, FIRST_PAUSE_SECONDS, self._report)
+        self._watch_loop = AsyncWatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
         self._news = self._watch_loop.news
         self._lease: AsyncLease | None = None
         self._written: Entries = {}
@@ -70,7 +70,7 @@ class AsyncPresence:
         program starts. Raises what refuses them.
         """
         self.start()
-        deadline = monotonic() + self._streams.call.timeout_seconds
+        deadline = monotonic() + self._core.call.timeout_seconds
         await self._watch_loop.until(lambda: self.is_settled or self._refusal, deadline)
         if refusal := self._refusal:
             await self.close()
@@ -89,7 +89,7 @@ class AsyncPresence:
     @shielded
     def refresh(self) -> None:
         """Compare the entries with what was written. Raises ClientForked."""
-        self._streams.check_process()
+        self._core.check_process()
         self.is_settled = False
         self._watch_loop.wake()
 
@@ -162,7 +162,7 @@ class AsyncPresence:
                 self._written = {}
                 self._vanished()
 
-        watch = KeyDeletion(self._streams, own, on_deleted)
+        watch = KeyDeletion(self._core, own, on_deleted)
         watch.start(revision)
         self._watch_loop.watches.append(watch)
 

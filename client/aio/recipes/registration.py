@@ -19,8 +19,8 @@ from ...recipes.discovery.layouts import Layout
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
 from ...runtime.clock import monotonic
-from ...runtime.stacklevel import level_of_caller
-from ..drivers.streams import AsyncStreams
+from ...runtime.stacklevel import caller_stacklevel
+from ..drivers.streams import AsyncCore
 from .presence import AsyncPresence, Entries
 
 MISSED_CHECKS: Final = 3
@@ -51,8 +51,8 @@ class AsyncRegistration:
     reason, it comes back.
     """
 
-    def __init__(self, streams: AsyncStreams, options: RegistrationOptions) -> None:
-        self._streams = streams
+    def __init__(self, core: AsyncCore, options: RegistrationOptions) -> None:
+        self._core = core
         self._options = options
         self._instance: Instance | None = None
         self._is_address_final = True
@@ -61,7 +61,7 @@ class AsyncRegistration:
         self._healthy_until = -math.inf if options.check else math.inf
         self._failure = ""
         """Why the last health check has failed."""
-        self._presence = _RegisteredKeys(streams, self)
+        self._presence = _RegisteredKeys(core, self)
         self._checks: Background | None = None
         self._was_checked = Event()
 
@@ -76,7 +76,7 @@ class AsyncRegistration:
     def registered(self) -> bool:
         """Whether callers find it, as far as known."""
         is_there = self._presence.is_settled and bool(self._presence._written)
-        return is_there and self._is_wanted and not self._streams.is_forked
+        return is_there and self._is_wanted and not self._core.is_forked
 
     @property
     def trouble(self) -> str:
@@ -113,18 +113,18 @@ class AsyncRegistration:
         """
         if self._instance is not None:
             raise InvalidArgument("a registration can be opened once; make another one")
-        self._streams.begin()
+        self._core.begin()
         options = self._options
         host, port = split_address(options.address)
         if not host:
-            host = await self._host_towards(self._streams.call.connections.view())
+            host = await self._host_towards(self._core.call.channel.view())
             self._is_address_final = is_for_others(host)
         address = f"{host}:{port}"
         self._instance = check_instance(address, options.id, options.metadata, options.weight)
         try:
             if options.check is not None:
-                self._checks = self._streams.start(self._run_checks)
-                await self._was_checked.wait(self._streams.call.timeout_seconds)
+                self._checks = self._core.start(self._run_checks)
+                await self._was_checked.wait(self._core.call.timeout_seconds)
             await self._presence.open()
             self._warn_if_local()
         except BaseException:
@@ -147,7 +147,7 @@ class AsyncRegistration:
         if self._is_address_final:
             return
         try:
-            found = await self._streams.run(members.list_(self._streams.call, serializable=True))
+            found = await self._core.run(members.list_(self._core.call, serializable=True))
         except EtcdError as error:
             if is_temporary(error):
                 raise
@@ -168,7 +168,7 @@ class AsyncRegistration:
         own = self.instance.address
         text = f"{self._options.service!r} is registered as {own}, which no other machine reaches"
         advice = f"give register() an address that they reach, or {own!r} if all are here"
-        warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=level_of_caller())
+        warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=caller_stacklevel())
 
     @shielded
     async def close(self) -> None:
@@ -225,9 +225,9 @@ class AsyncRegistration:
 class _RegisteredKeys(AsyncPresence):
     """The keys of a registration."""
 
-    def __init__(self, streams: AsyncStreams, registration: AsyncRegistration) -> None:
+    def __init__(self, core: AsyncCore, registration: AsyncRegistration) -> None:
         options = registration._options
-        super().__init__(streams, f"registration of {options.service}", options.ttl, self._current)
+        super().__init__(core, f"registration of {options.service}", options.ttl, self._current)
         self._registration = registration
 
     async def _settle(self) -> None:

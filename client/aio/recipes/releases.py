@@ -12,17 +12,17 @@ from ...operations.compare import mod_revision
 from ...operations.txn import Txn, put
 from ...recipes.configuration.model import StoredModel
 from ...recipes.configuration.release import (
+    Canary,
     Layer,
     Pointer,
     Release,
     SettingsUser,
-    Trial,
     check_trial,
     layers,
 )
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ...results import KeyValue
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from ..kv import AsyncKV
 from .settings import ReleaseReader
 
@@ -35,14 +35,14 @@ class AsyncReleases:
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         app: str,
         env: str,
         inherits: str | Iterable[str],
         defaults: Mapping[str, Any],
         model: StoredModel,
     ) -> None:
-        self._kv = AsyncKV(streams)
+        self._kv = AsyncKV(core)
         self._inherits = inherits
         self._defaults = defaults
         self._model = model
@@ -55,7 +55,7 @@ class AsyncReleases:
         pointer, _ = await self._pointer()
         return await self.get(pointer.release) if pointer.release else None
 
-    async def trials(self) -> tuple[Trial, ...]:
+    async def trials(self) -> tuple[Canary, ...]:
         """Return the releases that only some instances use."""
         pointer, _ = await self._pointer()
         return pointer.trials
@@ -121,7 +121,7 @@ class AsyncReleases:
         trial = check_trial(1, labels, percent)
 
         def move(pointer: Pointer, number: int) -> Pointer:
-            return pointer.start_trial(Trial(number, trial.labels, trial.percent))
+            return pointer.start_trial(Canary(number, trial.labels, trial.percent))
 
         return await self._add(values, author, comment, based_on, move)
 

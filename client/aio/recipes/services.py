@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError, NoInstances
 from ...lazy import LazyModule
-from ...recipes.discovery.cache_file import InstancesCopy, UnusableCopy
+from ...recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
 from ...recipes.discovery.instance import Instance
 from ...recipes.discovery.live_instances import LiveInstances
 from ...results import RangeResult
@@ -19,7 +19,7 @@ from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import run_blocking, shielded, sleep
 from .. import drivers
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from .live_view import AsyncChanges, AsyncLiveView
 
 if TYPE_CHECKING:
@@ -60,12 +60,12 @@ class AsyncServices(AsyncLiveView[Instance]):
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         prefix: bytes,
         contents: LiveInstances,
-        copy: InstancesCopy | None = None,
+        copy: InstanceCacheFile | None = None,
     ) -> None:
-        super().__init__(streams, prefix, contents)
+        super().__init__(core, prefix, contents)
         self._copy = copy
         self._what = f"instances of {contents.service}"
         self._random = Random()
@@ -130,13 +130,13 @@ class AsyncServices(AsyncLiveView[Instance]):
             while await changes.wait_and_clear(seconds):
                 await listener(self.values())
 
-        return self._streams.start(go_on)
+        return self._core.start(go_on)
 
     @shielded
     async def close(self) -> None:
         """Stop following; iterations over changes end, and the last state stays readable."""
         await super().close()
-        if not self._streams.is_forked:
+        if not self._core.is_forked:
             await self._save()
 
     # The local copy
@@ -154,9 +154,9 @@ class AsyncServices(AsyncLiveView[Instance]):
         if self._copy is not None:
             try:
                 copied = await run_blocking(self._copy.read)
-            except UnusableCopy as error:
+            except UnusableCacheFile as error:
                 why_not = str(error)
-        seconds = min(START_SECONDS, self._streams.call.timeout_seconds)
+        seconds = min(START_SECONDS, self._core.call.timeout_seconds)
         try:
             await self._read(None if copied is None else seconds)
         except EtcdError as error:

@@ -21,7 +21,7 @@ from ...errors import (
     SettingsError,
     WaitTimedOut,
 )
-from ...recipes.configuration.cache_file import LocalCopy, Releases
+from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ...recipes.configuration.release import Layer, Pointer, Release, to_json, unpublished
 from ...recipes.configuration.values import (
     Section,
@@ -36,9 +36,9 @@ from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import call, call_back, run_blocking, shielded, undone_by
 from ...runtime.clock import monotonic
-from ...runtime.reentrancy import at_ease
+from ...runtime.reentrancy import reentrancy_safe
 from ...streams.watch import watch_after
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 from ..kv import AsyncKV
 from .presence import AsyncPresence, Entries
 from .watch_loop import AsyncWatchLoop
@@ -47,7 +47,7 @@ M = TypeVar("M")
 F = TypeVar("F", bound=Callable[[Any], object])
 T = TypeVar("T")
 
-FIRST_PAUSE_SECONDS: Final = 0.2
+FIRST_BACKOFF_SECONDS: Final = 0.2
 BAD_PAUSE_SECONDS: Final = 30.0
 """When to look again at a bad release: what resolves its secrets may be down for a moment."""
 REPORT_TTL_SECONDS: Final = 30
@@ -79,7 +79,7 @@ class SettingsOptions(Generic[M]):
     layers: tuple[Layer, ...]
     check: Callable[[Mapping[str, Any]], M]
     defaults: Mapping[str, Any]
-    copy: LocalCopy | None
+    copy: ReleaseCacheFile | None
     instance: str
     labels: Mapping[str, str]
     resolve: Callable[[str], object] | None
@@ -151,14 +151,14 @@ class AsyncLiveSettings(Generic[M]):
     the latest good release. Each is a new object, which does not change.
     """
 
-    def __init__(self, streams: AsyncStreams, options: SettingsOptions[M]) -> None:
-        self._streams = streams
+    def __init__(self, core: AsyncCore, options: SettingsOptions[M]) -> None:
+        self._core = core
         self._options = options
-        self._reader = ReleaseReader(AsyncKV(streams), options.layers)
+        self._reader = ReleaseReader(AsyncKV(core), options.layers)
         self._own = options.layers[-1]
         self._callbacks: list[tuple[str, Callable[[Any], object]]] = []
         self._watch_loop = AsyncWatchLoop(
-            streams, self._follow, FIRST_PAUSE_SECONDS, self._report_problem
+            core, self._follow, FIRST_BACKOFF_SECONDS, self._report_problem
         )
         self._news = self._watch_loop.news
         self._begun = False
@@ -175,7 +175,7 @@ class AsyncLiveSettings(Generic[M]):
         self.trouble = ""
         """Why the settings may be old: etcd cannot be reached, or the latest release is bad."""
         self._report = AsyncPresence(
-            streams, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
+            core, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
         )
 
     @property
@@ -183,7 +183,7 @@ class AsyncLiveSettings(Generic[M]):
         """The settings."""
         if self._source is None:
             raise InvalidArgument(f"open the settings first, e.g. by `with`: {self!r}")
-        self._streams.check_process()
+        self._core.check_process()
         return self._current  # type: ignore[return-value]
 
     @property
@@ -216,7 +216,7 @@ class AsyncLiveSettings(Generic[M]):
         return register
 
     @shielded
-    @at_ease
+    @reentrancy_safe
     async def wait_for(self, condition: Callable[[M], T], *, timeout: float | None = None) -> T:
         """Wait until ``condition(settings)`` is true, and return its result.
 
@@ -425,9 +425,9 @@ class AsyncLiveSettings(Generic[M]):
         loop = self._watch_loop
         loop.stop_watches()
         for layer in self._options.layers:
-            call = self._streams.call
+            call = self._core.call
             options = watch_after(call, revision, layer.pointer, tells_resumption=True)
-            watch = KeyWatch(self._streams, options, loop.wake, lambda _: loop.wake())
+            watch = KeyWatch(self._core, options, loop.wake, lambda _: loop.wake())
             loop.watches.append(watch)
 
     def _report_problem(self, problem: EtcdError | str) -> None:

@@ -10,7 +10,7 @@ from ...arguments import INT64_MIN, whole_number
 from ...error_handler.retry_modes import Retry
 from ...errors import Compacted, InvalidArgument, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, to_bytes
-from ...operations.stm import Attempt, Isolation, check_isolation, pause_seconds
+from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds
 from ...runtime.async_waiting import call, sleep
 from ..kv import AsyncKV
 
@@ -23,7 +23,7 @@ _random: Random = SystemRandom()  # processes that were forked must not pause al
 class AsyncTransaction:
     """What a function reads and writes in :meth:`AsyncClient.transact`."""
 
-    def __init__(self, kv: AsyncKV, attempt: Attempt, deadline: float) -> None:
+    def __init__(self, kv: AsyncKV, attempt: StmAttempt, deadline: float) -> None:
         self._kv = kv
         self._attempt = attempt
         self._deadline = deadline
@@ -69,7 +69,7 @@ async def transact(
     """Run a function until what it has read is unchanged when its writes are committed."""
     check_isolation(isolation)
     deadline = kv._call.deadline(timeout)
-    attempt, attempts = Attempt(isolation), 1
+    attempt, attempts = StmAttempt(isolation), 1
     while True:
         began = kv._call.now()
         transaction = AsyncTransaction(kv, attempt, deadline)
@@ -86,14 +86,14 @@ async def transact(
         except Compacted:
             if not transaction._is_late:  # it was raised by what else the function does
                 raise
-            attempt = Attempt(isolation)
+            attempt = StmAttempt(isolation)
         now = kv._call.now()
         pause = pause_seconds(_random, now - began)
         if now + pause >= deadline:
             raise _too_late(attempts)
         if pause:
             await sleep(pause)
-            attempt = Attempt(isolation)  # by now, what the failed commit has read may be old
+            attempt = StmAttempt(isolation)  # by now, what the failed commit has read may be old
         attempts += 1
 
 

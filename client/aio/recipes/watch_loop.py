@@ -7,16 +7,16 @@ from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Final, Protocol, TypeVar
 
-from ...error_handler.backoff import Pauses
+from ...error_handler.backoff import BackoffSequence
 from ...errors import ClientClosed, EtcdError
 from ...runtime.async_background import Background, Work
 from ...runtime.async_waiting import Condition, sleep
 from ...runtime.clock import monotonic
-from ..drivers.streams import AsyncStreams
+from ..drivers.streams import AsyncCore
 
 T = TypeVar("T")
 
-LAST_PAUSE_SECONDS: Final = 10.0
+MAX_BACKOFF_SECONDS: Final = 10.0
 
 
 class WakingWatch(Protocol):
@@ -35,18 +35,18 @@ class AsyncWatchLoop:
 
     def __init__(
         self,
-        streams: AsyncStreams,
+        core: AsyncCore,
         follow: Callable[[], Awaitable[object]],
         first_pause_seconds: float,
         on_trouble: Callable[[EtcdError], object] = lambda _: None,
     ) -> None:
         """``on_trouble`` gets each error after which ``follow`` is called again."""
-        self._streams = streams
+        self._core = core
         self._follow = follow
         self._on_trouble = on_trouble
         self._workers: list[Background] = []
         self._is_woken = False
-        self.pauses = Pauses(Random(), first_pause_seconds, LAST_PAUSE_SECONDS)
+        self.pauses = BackoffSequence(Random(), first_pause_seconds, MAX_BACKOFF_SECONDS)
         """``follow`` resets them once it has succeeded."""
         self.news = Condition()
         """Held while something changes that others wait for; then it notifies them."""
@@ -60,7 +60,7 @@ class AsyncWatchLoop:
 
     def start(self, work: Work) -> Background:
         """Do some work until it ends or this is closed: :meth:`run`, and what goes on beside it."""
-        worker = self._streams.start(work)
+        worker = self._core.start(work)
         self._workers.append(worker)
         return worker
 
@@ -126,7 +126,7 @@ class AsyncWatchLoop:
 
     async def close(self) -> None:
         """End it, and wait for the work in the background."""
-        if self._streams.is_forked:  # the thread that holds a lock may not exist in this process
+        if self._core.is_forked:  # the thread that holds a lock may not exist in this process
             return
         for worker in self._workers:
             worker.interrupt()  # before run() can see that it is over

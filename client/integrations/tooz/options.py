@@ -7,7 +7,7 @@ from typing import Any, Final
 from urllib.parse import SplitResult, parse_qs, unquote
 
 from ....lazy_dataclasses import dataclass
-from ...config import Config, settle
+from ...config import Config, resolve_config
 from ...errors import ConfigError
 from ..text_options import endpoints_of, whole_seconds
 
@@ -67,7 +67,7 @@ class Options:
             "exactly_once_prefix": "tooz/once/",
         }
         return cls(
-            settle(arguments=settings),
+            resolve_config(arguments=settings),
             whole_seconds(given, "lock_timeout", timeout_seconds),
             whole_seconds(given, "membership_timeout", timeout_seconds),
         )

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from ....lazy_dataclasses import dataclass
-from ...config import Config, settle
+from ...config import Config, resolve_config
 from ..text_options import endpoints_of, whole_seconds
 
 DEFAULT_PREFIX: Final = "torchrun"
@@ -51,5 +51,7 @@ class Options:
             "exactly_once_prefix": f"{prefix}once/",
         }
         return cls(
-            settle(arguments=settings), prefix, whole_seconds(given, "ttl", DEFAULT_TTL_SECONDS)
+            resolve_config(arguments=settings),
+            prefix,
+            whole_seconds(given, "ttl", DEFAULT_TTL_SECONDS),
         )

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from ...endpoints import PathLike
 from ...errors import SettingsError
-from ..cache_file import read_copy, write_copy
+from ..cache_file import read_cache_file, write_cache_file
 from .release import Layer, to_json
 
 Releases = Mapping[Layer, tuple[int, Mapping[str, Any]]]
@@ -19,7 +19,7 @@ _LAYERS: Final = "layers"
 whose settings they are. Releases have names with a slash."""
 
 
-class LocalCopy:
+class ReleaseCacheFile:
     """One file, which is replaced as a whole. It has references to secrets, not the secrets."""
 
     def __init__(self, path: PathLike, namespace: str = "") -> None:
@@ -31,7 +31,7 @@ class LocalCopy:
         """Replace the copy; return whose it was, if it was of other settings. Raises OSError."""
         before, names = self._owner(), self._names(layers)
         named = {str(layer): {"release": n, "values": v} for layer, (n, v) in releases.items()}
-        write_copy(self.path, to_json({_LAYERS: names, **named}))
+        write_cache_file(self.path, to_json({_LAYERS: names, **named}))
         return "" if before == names[-1] else before
 
     def _names(self, layers: Sequence[Layer]) -> list[str]:
@@ -39,7 +39,7 @@ class LocalCopy:
 
     def _owner(self) -> str:
         try:
-            return str(read_copy(self.path)[_LAYERS][-1])
+            return str(read_cache_file(self.path)[_LAYERS][-1])
         except (OSError, ValueError, TypeError, LookupError):
             return ""
 
@@ -49,7 +49,7 @@ class LocalCopy:
         Raises SettingsError if it cannot be read, or is of another application or environment.
         """
         try:
-            named = read_copy(self.path)
+            named = read_cache_file(self.path)
             copied = [str(each) for each in named.pop(_LAYERS, ())]
             found = {layer: named[str(layer)] for layer in layers if str(layer) in named}
             releases = {layer: (int(f["release"]), dict(f["values"])) for layer, f in found.items()}

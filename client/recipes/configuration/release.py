@@ -18,7 +18,7 @@ from dataclasses import asdict, replace
 from dataclasses import fields as dataclass_fields
 from datetime import UTC, datetime
 from hashlib import sha256
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from ....lazy_dataclasses import dataclass
 from ...arguments import is_text, whole_number
@@ -31,7 +31,7 @@ MAX_RELEASE_BYTES: Final = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
-class Trial:
+class Canary:
     """A release that only some instances use."""
 
     release: int
@@ -48,7 +48,7 @@ class Trial:
         return int.from_bytes(digest[:4]) * 100 < self.percent * 2**32
 
     @classmethod
-    def from_fields(cls, fields: Mapping[str, Any]) -> Trial:
+    def from_fields(cls, fields: Mapping[str, Any]) -> Canary:
         return cls(int(fields["release"]), dict(fields["labels"]), float(fields["percent"]))
 
 
@@ -62,7 +62,7 @@ class Release:
     time: str
     """When it was published, by the publisher's clock: ISO 8601, UTC."""
     comment: str
-    ended_trials: tuple[Trial, ...] = ()
+    ended_trials: tuple[Canary, ...] = ()
     """Those of earlier releases that were over when this one came into force."""
 
     @classmethod
@@ -72,7 +72,7 @@ class Release:
         values: Mapping[str, Any],
         author: str,
         comment: str,
-        ended_trials: tuple[Trial, ...] = (),
+        ended_trials: tuple[Canary, ...] = (),
     ) -> Release:
         now = datetime.now(UTC).isoformat(timespec="seconds")
         return cls(number, values, author, now, comment, ended_trials)
@@ -100,7 +100,7 @@ class Release:
             author, time, comment = (
                 str(fields.get(name, "")) for name in ("author", "time", "comment")
             )
-            ended = tuple(Trial.from_fields(each) for each in fields.get("ended_trials", ()))
+            ended = tuple(Canary.from_fields(each) for each in fields.get("ended_trials", ()))
             return cls(number, values, author, time, comment, ended)
         except (ValueError, TypeError, KeyError) as error:
             raise SettingsError(f"release {number} cannot be read: {error!r}") from None
@@ -114,7 +114,7 @@ class Pointer:
     """The one for all; 0: none."""
     latest: int = 0
     """The last number that was given."""
-    trials: tuple[Trial, ...] = ()
+    trials: tuple[Canary, ...] = ()
 
     def chosen_by(self, instance: str, labels: Mapping[str, str]) -> int:
         """Return the release that an instance uses: that of the latest trial that includes it."""
@@ -128,13 +128,13 @@ class Pointer:
         left = tuple(trial for trial in self.trials if trial.release > number)
         return replace(self, release=number, latest=max(self.latest, number), trials=left)
 
-    def start_trial(self, trial: Trial) -> Pointer:
+    def start_trial(self, trial: Canary) -> Pointer:
         """Add a trial, or change the one of the same release."""
         trials = {each.release: each for each in self.trials} | {trial.release: trial}
         latest = max(self.latest, trial.release)
         return replace(self, latest=latest, trials=tuple(trials.values()))
 
-    def trials_until(self, later: Pointer) -> tuple[Trial, ...]:
+    def trials_until(self, later: Pointer) -> tuple[Canary, ...]:
         """Return the trials that a later pointer does not have any more."""
         left = {trial.release for trial in later.trials}
         return tuple(trial for trial in self.trials if trial.release not in left)
@@ -154,21 +154,21 @@ class Pointer:
             return cls()
         try:
             fields = dict(json.loads(data))
-            trials = tuple(Trial.from_fields(each) for each in fields.get("trials", ()))
+            trials = tuple(Canary.from_fields(each) for each in fields.get("trials", ()))
             return cls(int(fields["release"]), int(fields["latest"]), trials)
         except (ValueError, TypeError, KeyError) as error:
             text = f"the pointer to the release cannot be read: {error!r}"
             raise SettingsError(text) from None
 
 
-def check_trial(release: int, labels: Mapping[str, str] | None, percent: float) -> Trial:
+def check_trial(release: int, labels: Mapping[str, str] | None, percent: float) -> Canary:
     """Return a trial. Raises InvalidArgument."""
     wanted = dict(labels or {})
     if not all(isinstance(text, str) for pair in wanted.items() for text in pair):
         raise InvalidArgument(f"labels: names and values have to be text: {labels!r}")
     if not isinstance(percent, int | float) or not 0 < percent <= 100:
         raise InvalidArgument(f"percent: a number from 0 to 100 is needed, not {percent!r}")
-    return Trial(whole_number("number", release, 1), wanted, percent)
+    return Canary(whole_number("number", release, 1), wanted, percent)
 
 
 @dataclass(frozen=True, slots=True)
@@ -284,3 +284,7 @@ def _as_json(value: Any) -> Any:
     if hasattr(value, "isoformat"):  # as TOML and YAML have them
         return str(value.isoformat())
     raise TypeError(f"{type(value).__name__} {value!r}")
+
+
+# Former names, which applications and pickles still use
+Trial: TypeAlias = Canary

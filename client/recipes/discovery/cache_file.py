@@ -11,17 +11,17 @@ from typing import Any, Final
 
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
-from ..cache_file import read_copy, write_copy
+from ..cache_file import read_cache_file, write_cache_file
 from .instance import Instance
 
 _UNREADABLE: Final = (OSError, ValueError, TypeError, LookupError, RecursionError)
 
 
-class UnusableCopy(Exception):
+class UnusableCacheFile(Exception):
     """A copy cannot be started from; the text says why."""
 
 
-class InstancesCopy:
+class InstanceCacheFile:
     """One file with the instances of one service. Its methods block; any thread may call them."""
 
     def __init__(self, path: PathLike, prefix: str) -> None:
@@ -44,13 +44,15 @@ class InstancesCopy:
         try:
             return self._read()
         except FileNotFoundError:
-            raise UnusableCopy(f"there is no local copy {self.path} yet") from None
+            raise UnusableCacheFile(f"there is no local copy {self.path} yet") from None
         except _UNREADABLE as error:
             problem = f"{type(error).__name__}: {error}"
-            raise UnusableCopy(f"the local copy {self.path} cannot be used: {problem}") from None
+            raise UnusableCacheFile(
+                f"the local copy {self.path} cannot be used: {problem}"
+            ) from None
 
     def _read(self) -> list[Instance]:
-        found = read_copy(self.path)
+        found = read_cache_file(self.path)
         if "service" not in found:
             raise ValueError("it is not of a service")
         if found["service"] != self._prefix:
@@ -71,7 +73,9 @@ class InstancesCopy:
             except _UNREADABLE as error:
                 problem = f"{type(error).__name__}: {error}"
             instances = [_fields_of(latest[name]) for name in sorted(latest)]
-            write_copy(self.path, json.dumps({"service": self._prefix, "instances": instances}))
+            write_cache_file(
+                self.path, json.dumps({"service": self._prefix, "instances": instances})
+            )
             self._saved = latest
             return problem
 

@@ -10,14 +10,14 @@ from ....lazy_dataclasses import dataclass
 
 V = TypeVar("V")
 
-Kind: TypeAlias = Literal["created", "changed", "deleted"]
+Idempotency: TypeAlias = Literal["created", "changed", "deleted"]
 
 
 @dataclass(frozen=True, slots=True)
 class Change(Generic[V]):
     """A key that was created, changed or deleted."""
 
-    kind: Kind
+    kind: Idempotency
     key: str
     value: V | None
     """The present value; None: it is deleted."""
@@ -30,7 +30,7 @@ class Change(Generic[V]):
             return (
                 None if later.kind == "deleted" else replace(later, kind="created", previous=None)
             )
-        kind: Kind = "changed" if self.kind == "deleted" else later.kind
+        kind: Idempotency = "changed" if self.kind == "deleted" else later.kind
         return replace(later, kind=kind, previous=self.previous)
 
 

@@ -9,7 +9,7 @@ from typing import Generic, Protocol, TypeVar
 from ...keys import text_of
 from ...results import KeyValue
 from ...streams.watch import EventType, WatchBatch
-from .changes import Change, Kind
+from .changes import Change, Idempotency
 
 V = TypeVar("V")
 
@@ -108,7 +108,7 @@ class MirroredKeys(Generic[V]):
             self.invalid[name] = error
             return None
         self.invalid.pop(name, None)
-        kind: Kind = "changed" if name in self.values else "created"
+        kind: Idempotency = "changed" if name in self.values else "created"
         previous = self.values.get(name)
         self.values[name] = value
         return Change(kind, name, value, previous)

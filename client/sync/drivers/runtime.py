@@ -10,21 +10,21 @@ import weakref
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
-from ...channel.channel import Connections
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
+from ...channel.channel import Channel
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
 from ...config import Config
 from ...endpoints import EndpointLike
 from ...errors import raise_as_misuse
 from ...operations.endpoint_discovery import Discovery
 from ...runtime import forks, reentrancy
 from ...runtime.clock import monotonic
-from ...runtime.flow import Ask, AwaitChange, Flow, LookUp, Send, Sleep, Step
+from ...runtime.flow import AwaitChange, CallBlocking, Flow, LookUp, Send, Sleep, Step
 from ...runtime.interrupts import shielded, wait
-from ...runtime.threads import OwnThread
+from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Event, sleep
-from ...transport.selection import chosen_transport
+from ...transport.selection import select_transport
 from .transports import make_transport
 
 T = TypeVar("T")
@@ -40,11 +40,11 @@ class SyncRuntime:
     """Runs the flows of one client; any number of threads may use it at once."""
 
     def __init__(self, config: Config) -> None:
-        self.transport_name = chosen_transport(config)
+        self.transport_name = select_transport(config)
         self._transport, self.endpoint_set = make_transport(
             self.transport_name, config, self.in_background, self._look_up
         )
-        self.connections: Connections
+        self.channel: Channel
         """Set by the client, for each needs the other."""
         self.discovery: Discovery
         self._begun = False
@@ -59,17 +59,17 @@ class SyncRuntime:
     @shielded
     def begin(self) -> None:
         """Start connecting, unless that was done before. Raises ClientClosed, InvalidArgument."""
-        self.connections.check_open()
+        self.channel.check_open()
         if not self._begun:
             self._transport.begin()
-        first = self.endpoint_set.begin(self.connections)
+        first = self.endpoint_set.begin(self.channel)
         self._begun = True
         if first and self.discovery.runs_in_background:
             self.spawn(self.discovery.in_background(), lambda _: None)
 
     def set_endpoints(self, given: EndpointLike | Iterable[EndpointLike]) -> None:
         """Replace the endpoints. Raises ConfigError, ClientClosed."""
-        self.connections.check_open()
+        self.channel.check_open()
         endpoints = self.endpoint_set.read(given)  # may warn of the caller's line: on this thread
         self._replace_endpoints(endpoints)
 
@@ -92,8 +92,8 @@ class SyncRuntime:
             while True:
                 try:
                     if type(step) is Send:
-                        link, rpc, request, timeout_seconds, metadata = step
-                        outcome = link.callables[rpc](request, timeout_seconds, metadata)
+                        subchannel, rpc, request, timeout_seconds, metadata = step
+                        outcome = subchannel.callables[rpc](request, timeout_seconds, metadata)
                     else:
                         outcome = self._wait(step)
                 except BaseException as error:
@@ -102,7 +102,7 @@ class SyncRuntime:
                 else:
                     step = flow.send(outcome)
                 if reentrancy.postponed:
-                    reentrancy.tell_postponed()
+                    reentrancy.flush_deferred_logs()
         except StopIteration as stop:
             result: T = stop.value
             return result
@@ -111,20 +111,20 @@ class SyncRuntime:
         match step:
             case LookUp(resolver, name):
                 return self._look_up(resolver, name)
-            case Ask(function):
+            case CallBlocking(function):
                 return self._look_up(function)
             case Sleep(seconds):
                 sleep(seconds)
             case AwaitChange(seen_version, seconds):
                 changed = Event()
-                self.connections.when_changed(seen_version, changed.set)
+                self.channel.when_changed(seen_version, changed.set)
                 try:
                     changed.wait(math.inf if seconds is None else seconds)
                 finally:
-                    self.connections.forget(changed.set)
+                    self.channel.forget(changed.set)
         return None
 
-    @reentrancy.at_ease
+    @reentrancy.reentrancy_safe
     def _look_up(self, resolver: Callable[..., Any], *name: Any) -> Any:
         """Call a user's function. It cannot be interrupted, so closing does not wait for it."""
         thread = threading.current_thread()
@@ -147,7 +147,7 @@ class SyncRuntime:
         for earlier in list(self._threads):  # they cannot leave by themselves: they would still run
             if earlier.ident is not None and not earlier.is_alive():
                 self._threads.discard(earlier)
-        thread = OwnThread(work)
+        thread = ClientThread(work)
         self._threads.add(thread)
         try:
             thread.start()
@@ -169,26 +169,26 @@ class SyncRuntime:
 
     # Connections
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a link; see :meth:`.Runtime.open`."""
-        self._transport.open(link, changed)
+        self._transport.open(subchannel, changed)
 
     def discard_connections(self) -> None:
         """Close the sockets in a forked child, where the connections are the parent's."""
         _born.discard(self)  # locks that a thread of the parent held are never released here
         self._transport.discard_all()
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close a link in the background."""
-        self._transport.close(link)
+        self._transport.close(subchannel)
 
-    def close_all(self, links: list[Link]) -> None:
+    def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close the links, and wait until everything in the background has ended.
 
         If a signal handler interrupts it, the rest goes on in the background; called again, it
         waits for that.
         """
-        self._transport.close_all(links)
+        self._transport.close_all(subchannels)
         self._timers.end()
         for thread in self._threads - {threading.current_thread()}:
             while thread.is_alive() and thread not in self._looking_up:
@@ -196,9 +196,9 @@ class SyncRuntime:
 
     def end(self) -> None:
         """Close all connections, and wait until everything in the background has ended."""
-        links = self.connections.close()
+        subchannels = self.channel.close()
         self.stop()
-        self.close_all(links)
+        self.close_all(subchannels)
 
     def at_exit(self) -> None:
         """Stop the timers and the threads of connections, before the interpreter ends."""

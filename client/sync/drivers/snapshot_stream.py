@@ -12,36 +12,36 @@ from ...runtime.flow import CallFailed
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
 from ...streams.snapshot_source import SnapshotAttempt, SnapshotSource
-from .streams import SyncStreams
+from .streams import SyncCore
 
 
 def chunks(
-    streams: SyncStreams,
+    core: SyncCore,
     receiver: SnapshotReceiver,
     endpoint: str | None,
     timeout: float | None,
 ) -> ShieldedGenerator[bytes]:
     """Yield a snapshot's bytes, from the first endpoint that begins to send them."""
-    return ShieldedGenerator(_chunks(streams, receiver, endpoint, timeout))
+    return ShieldedGenerator(_chunks(core, receiver, endpoint, timeout))
 
 
 def _chunks(
-    streams: SyncStreams,
+    core: SyncCore,
     receiver: SnapshotReceiver,
     endpoint: str | None,
     timeout: float | None,
 ) -> Generator[bytes, None, None]:
-    streams.begin()
-    source = SnapshotSource(streams.call, endpoint, timeout)
+    core.begin()
+    source = SnapshotSource(core.call, endpoint, timeout)
     while True:
-        attempt = SnapshotAttempt(streams.call)
-        link = streams.run(source.place(attempt))
+        attempt = SnapshotAttempt(core.call)
+        subchannel = core.run(source.place(attempt))
         failed: CallFailed | None = None
         patience = threading.Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
         patience.daemon = True
         try:
-            attempt.attach(link, attempt.cancel_if_client_closed, picked=source.is_picked)
-            attempt.stream = stream = link.connection.stream(
+            attempt.attach(subchannel, attempt.cancel_if_client_closed, picked=source.is_picked)
+            attempt.stream = stream = subchannel.connection.stream(
                 MAINTENANCE_SNAPSHOT,
                 attempt.metadata(),
                 source.left_seconds,
@@ -61,7 +61,7 @@ def _chunks(
             _stop(patience)
         if ended is None:
             return
-        streams.run(source.prepare_retry(ended, receiver.received_bytes))
+        core.run(source.prepare_retry(ended, receiver.received_bytes))
 
 
 def _stop(timer: threading.Timer) -> None:

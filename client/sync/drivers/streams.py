@@ -20,7 +20,7 @@ from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
-from ...core.core import Streams
+from ...core.core import ClientCore
 from ...errors import ClientClosed, EtcdError, InvalidArgument, NotSent
 from ...interceptors.caller import Caller
 from ...operations.lease import revoke
@@ -29,7 +29,7 @@ from ...runtime.background import Background, Work, stop_all
 from ...runtime.callbacks import call_back
 from ...runtime.flow import CallFailed, Metadata
 from ...runtime.interrupts import postponable, shielded, wait
-from ...runtime.threads import OwnThread
+from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Condition
 from ...streams.attempt import StreamAttempt
@@ -99,7 +99,7 @@ class SyncPump(Pump[Q, R]):
         uwsgi.check_threads()
         attempt = StreamAttempt(self.call, self._rpc)
         self._attempt = attempt
-        thread = OwnThread(lambda: self._serve(attempt), self._rpc.name)
+        thread = ClientThread(lambda: self._serve(attempt), self._rpc.name)
         self._threads.add(thread)
         try:
             thread.start()
@@ -135,12 +135,12 @@ class SyncPump(Pump[Q, R]):
 
     def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
-        link = self._run(self._place(attempt))
+        subchannel = self._run(self._place(attempt))
         failed: CallFailed | None = None
         try:
-            attempt.attach(link, attempt.move)
+            attempt.attach(subchannel, attempt.move)
             self._last_endpoint = attempt.endpoint
-            stream = link.connection.stream(self._rpc, attempt.metadata(self._metadata))
+            stream = subchannel.connection.stream(self._rpc, attempt.metadata(self._metadata))
             self._read(attempt, stream)
         except CallFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
@@ -165,7 +165,7 @@ class SyncPump(Pump[Q, R]):
         self.update(lambda now: event(now) if attempt.dropped is None else ())
 
 
-class SyncStreams(Streams[SyncPump[Any, Any]]):
+class SyncCore(ClientCore[SyncPump[Any, Any]]):
     """A client's streams, and the timers that they share."""
 
     def __init__(self, runtime: SyncRuntime, call: Caller) -> None:
@@ -177,11 +177,11 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
         self.backlog: Backlog[Work] = Backlog(begin, call.timeout_seconds)
         """Releases that did not succeed in time."""
         self._timers = Timers()
-        self._beside: dict[int, SyncStreams] = {}
+        self._beside: dict[int, SyncCore] = {}
         _living.add(self)
 
-    for_watches = shielded(Streams[SyncPump[Any, Any]].for_watches)
-    for_leases = shielded(Streams[SyncPump[Any, Any]].for_leases)
+    for_watches = shielded(ClientCore[SyncPump[Any, Any]].for_watches)
+    for_leases = shielded(ClientCore[SyncPump[Any, Any]].for_leases)
 
     @classmethod
     def of(cls, config: Config) -> Self:
@@ -189,13 +189,13 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
         runtime = SyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
 
-    def beside(self, depth: int) -> SyncStreams:
+    def beside(self, depth: int) -> SyncCore:
         """Return the streams that a re-entrant call uses, on separate connections.
 
-        ``depth`` selects the connection set; see :func:`.inside.call_beside`.
+        ``depth`` selects the connection set; see :func:`.inside.call_reentrantly`.
         """
-        self.call.connections.check_open()
-        config = self.runtime.endpoint_set.present_config()
+        self.call.channel.check_open()
+        config = self.runtime.endpoint_set.current_config()
         others = self._beside.get(depth)
         if others is None:
             if is_finalizing():
@@ -203,13 +203,13 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
             others = self._beside.setdefault(depth, self.anew(config))
         elif not config.discovery_srv and others.runtime.endpoint_set.endpoints != config.endpoints:
             others.runtime.set_endpoints(config.endpoints)
-        prefix = self.call.whole_key(b"")
+        prefix = self.call.full_key(b"")
         return others.within(prefix) if prefix else others
 
-    def prepare_end(self) -> None:
+    def prepare_for_shutdown(self) -> None:
         """Make the connections for calls after the end of all threads: then it is too late."""
-        if self.call.connections.in_use:
-            config = self.runtime.endpoint_set.present_config()
+        if self.call.channel.in_use:
+            config = self.runtime.endpoint_set.current_config()
             self._beside[reentrancy.LAST + 1] = self.anew(config)
 
     def revoke_held(self) -> None:
@@ -222,7 +222,7 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
                 with suppress(EtcdError):
                     others.run(revoke(others.call, lease.id, timeout=RELEASE_SECONDS))
 
-        reentrancy.call_beside(revoke_beside)
+        reentrancy.call_reentrantly(revoke_beside)
 
     def start(self, work: Work) -> Background:
         """Do work in the background until it ends, is stopped, or the client is closed."""
@@ -274,8 +274,8 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
         for pump in self._pumps():
             pump.join()
         self._timers.end()
-        for streams in list(self._beside.values()):
-            streams.runtime.end()
+        for core in list(self._beside.values()):
+            core.runtime.end()
 
     def _pump(
         self, rpc: Rpc[Any, Any], machine: StreamMachine[Any, Any], metadata: Metadata
@@ -283,11 +283,11 @@ class SyncStreams(Streams[SyncPump[Any, Any]]):
         return SyncPump(self.runtime, self._own_call, rpc, machine, self._timers, metadata)
 
 
-_living: Final[WeakSet[SyncStreams]] = WeakSet()
+_living: Final[WeakSet[SyncCore]] = WeakSet()
 
 
 @atexit.register
 def _at_exit() -> None:
     forks.notice()
-    for streams in list(_living):
-        streams.prepare_end()
+    for core in list(_living):
+        core.prepare_for_shutdown()

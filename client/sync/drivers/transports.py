@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import Any, Protocol, TypeAlias
 
 from ...channel.endpoint_set import EndpointSet
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
 from ...config import Config
 from ...runtime.green_threads import check_threads
 
@@ -21,16 +21,16 @@ class Transport(Protocol):
     def begin(self) -> None:
         """Prepare for the first connection. Raises InvalidArgument if it cannot work here."""
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a link; see :meth:`.Runtime.open`."""
 
     def discard_all(self) -> None:
         """Close the sockets in a forked child, where the connections are the parent's."""
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close a link's connection in the background."""
 
-    def close_all(self, links: list[Link]) -> None:
+    def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these links; the caller waits for the background threads."""
 
     def at_exit(self) -> None:

@@ -16,7 +16,7 @@ from ...operations.txn import Txn, put
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, undone_by
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..kv import KV
 from .mirror import Mirror
 
@@ -27,9 +27,9 @@ class Barrier:
     It is one key, as for clientv3's ``recipes.Barrier``.
     """
 
-    def __init__(self, streams: SyncStreams, name: KeyLike) -> None:
-        self._streams = streams
-        self._kv = KV(streams)
+    def __init__(self, core: SyncCore, name: KeyLike) -> None:
+        self._core = core
+        self._kv = KV(core)
         self.name = to_bytes(name, "name")
 
     def hold(self, *, lease: LeaseLike | None = None) -> bool:
@@ -52,7 +52,7 @@ class Barrier:
         """
         name = text_of(self.name)
         contents = MirroredKeys(bytes)
-        with Mirror(self._streams, self.name, contents, only_key=True) as keys:
+        with Mirror(self._core, self.name, contents, only_key=True) as keys:
             closed = keys.kv(name)
 
             def is_over(_: object) -> bool:
@@ -79,16 +79,16 @@ class DoubleBarrier:
     """
 
     def __init__(
-        self, streams: SyncStreams, prefix: bytes, count: int, ttl: int, timeout: float | None
+        self, core: SyncCore, prefix: bytes, count: int, ttl: int, timeout: float | None
     ) -> None:
-        self._kv = KV(streams)
+        self._kv = KV(core)
         self._count = count
         self._wait_seconds = patience("timeout", timeout)
         self._arrivals = text_of(prefix) + "arrived/"
         self._list = text_of(prefix) + "entered"
         self._own = ""
         self._lease = self._kv.lease(ttl)
-        self._keys = Mirror(streams, prefix, MirroredKeys(bytes))
+        self._keys = Mirror(core, prefix, MirroredKeys(bytes))
 
     @undone_by(lambda barrier, _: barrier._release())
     def enter(self) -> Self:

@@ -8,7 +8,7 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from ...error_handler.backoff import Pauses
+from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import is_temporary
 from ...errors import (
     ClaimLost,
@@ -39,7 +39,7 @@ from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep
 from ...streams.lease import open_until_known
 from ...streams.watch import watch_after
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..kv import KV
 from ..lease import Lease
 from ..release import retry_while
@@ -58,15 +58,15 @@ class JobClaim:
 
     def __init__(
         self,
-        streams: SyncStreams,
+        core: SyncCore,
         keys: JobKeys,
         rules: RetryRules,
         worker: bytes,
         ttl: int | None,
         lease: Lease | None,
     ) -> None:
-        self._streams = streams
-        self._kv = KV(streams)
+        self._core = core
+        self._kv = KV(core)
         self._keys = keys
         self._rules = rules
         self._worker = worker
@@ -82,7 +82,7 @@ class JobClaim:
     def take(self, deadline: float) -> None:
         """Take the first free job, or wait for one, also through an outage that begins later."""
         self._renew_lease()
-        pauses = Pauses(Random())
+        pauses = BackoffSequence(Random())
         while self.taken is None:
             try:
                 self._withdraw_last()  # or it might hold two jobs, and know of one
@@ -109,7 +109,7 @@ class JobClaim:
         elif self.lease is None or self.lease.lost:
             self._end_lease()
             self.lease = None
-            lease = Lease(self._streams, open_until_known(self._streams.call, self._own_ttl))
+            lease = Lease(self._core, open_until_known(self._core.call, self._own_ttl))
             self.lease = lease.open()
 
     def _take_free(self) -> Outlook:
@@ -196,8 +196,8 @@ class JobClaim:
     def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
         """Wait until a job is put, comes back, or is due."""
         keys, free_at = self._keys, outlook.next_due
-        options = watch_after(self._streams.call, outlook.revision, keys.prefix, prefix=True)
-        with Watch(self._streams, options) as watch:
+        options = watch_after(self._core.call, outlook.revision, keys.prefix, prefix=True)
+        with Watch(self._core, options) as watch:
             while (seconds := free_at - time.time()) > 0:
                 left = deadline - monotonic()
                 try:
@@ -241,14 +241,14 @@ class JobClaim:
 
     def _let_go(self, ways: list[Txn]) -> None:
         """Commit the first of these that is not refused, and then end its own lease."""
-        streams = self._streams
+        core = self._core
         try:
             if ways:
-                seconds = streams.backlog.patience_seconds
-                streams.run(commit_until_known(streams.call, ways[0], seconds))
+                seconds = core.backlog.patience_seconds
+                core.run(commit_until_known(core.call, ways[0], seconds))
         except BaseException as error:
             try:
-                streams.backlog.add(partial(self._let_go_at_last, ways))
+                core.backlog.add(partial(self._let_go_at_last, ways))
             except (ClientClosed, RuntimeError):  # its loop is closed, or has no thread
                 self._end_lease()
             if not isinstance(error, EtcdError):
@@ -269,7 +269,7 @@ class JobClaim:
             self.lease.__exit__(None, None, None)
 
     def _commit(self, txn: Txn) -> TxnResult:
-        return self._streams.run(commit_until_known(self._streams.call, txn, None))
+        return self._core.run(commit_until_known(self._core.call, txn, None))
 
     def _report_unmoved(self, error: EtcdError) -> None:
         events.recipe_failing(f"queue {self._name}", f"a job stays where it is: {error}")

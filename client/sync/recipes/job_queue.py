@@ -29,7 +29,7 @@ from ...recipes.job_rules import (
 from ...recipes.lock_queue import prefix_of
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, undone_by
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..kv import KV
 from ..lease import Lease, LeaseLoss, check_lease
 from .job_claim import JobClaim
@@ -44,13 +44,13 @@ class JobQueue:
 
     def __init__(
         self,
-        streams: SyncStreams,
+        core: SyncCore,
         name: KeyLike,
         max_attempts: int | None = None,
         retry_delay: RetryDelay = 0,
     ) -> None:
-        self._streams = streams
-        self._kv = KV(streams)
+        self._core = core
+        self._kv = KV(core)
         self._keys = JobKeys(prefix_of(name, ".queue"))
         self._rules = RetryRules.of(max_attempts, retry_delay)
 
@@ -61,7 +61,7 @@ class JobQueue:
         They have their ``id`` and ``value``, and also ``last_error`` and ``failed_after``.
         :meth:`Job.requeue` puts one back.
         """
-        return JobQueue(self._streams, self._keys.failed.prefix.removesuffix(b".queue/"))
+        return JobQueue(self._core, self._keys.failed.prefix.removesuffix(b".queue/"))
 
     def put(
         self,
@@ -144,7 +144,7 @@ class Job:
         timeout: float | None,
     ) -> None:
         self._keys, self._rules = queue._keys, queue._rules
-        self._claim = JobClaim(queue._streams, self._keys, self._rules, worker, ttl, lease)
+        self._claim = JobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
         self._wait_seconds = patience("timeout", timeout)
         self._begun = False
         self._is_settled = False

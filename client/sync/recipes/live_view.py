@@ -18,10 +18,10 @@ from ...recipes.mirroring.contents import Contents
 from ...results import KeyValue, RangeResult
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
-from ...runtime.reentrancy import at_ease
+from ...runtime.reentrancy import reentrancy_safe
 from ...runtime.waiting import call_back, shielded, undone_by
 from ...streams.watch import watch_after
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..kv import KV
 from ..watch import Watch
 from .watch_loop import WatchLoop
@@ -29,7 +29,7 @@ from .watch_loop import WatchLoop
 V = TypeVar("V")
 T = TypeVar("T")
 
-FIRST_PAUSE_SECONDS: Final = 0.5
+FIRST_BACKOFF_SECONDS: Final = 0.5
 """Jittered: thousands of mirrors lose their watch at once when a store is restored."""
 
 
@@ -42,19 +42,19 @@ class LiveView(Mapping[str, V]):
 
     def __init__(
         self,
-        streams: SyncStreams,
+        core: SyncCore,
         prefix: bytes,
         contents: Contents[V],
         *,
         only_key: bool = False,
     ) -> None:
         """``only_key``: follow the key that is called like the prefix, and no others."""
-        self._streams = streams
-        self._kv = KV(streams)
+        self._core = core
+        self._kv = KV(core)
         self._prefix = prefix
         self._is_prefix = not only_key
         self._contents = contents
-        self._watch_loop = WatchLoop(streams, self._follow, FIRST_PAUSE_SECONDS, self._on_trouble)
+        self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._on_trouble)
         self._news = self._watch_loop.news
         self._version = 0
         """How often something has changed, for those who wait."""
@@ -98,7 +98,7 @@ class LiveView(Mapping[str, V]):
         """Return the contents. Raises InvalidArgument before there are any, and ClientForked."""
         if not self._has_contents:
             raise InvalidArgument(f"open it first, e.g. by `with`: {self!r}")
-        self._streams.check_process()
+        self._core.check_process()
         return self._contents
 
     @property
@@ -114,7 +114,7 @@ class LiveView(Mapping[str, V]):
     def synced(self) -> bool:
         """Whether a member serves its watch at the moment, so that changes arrive at once."""
         watch = self._watch
-        return watch is not None and watch.established and not self._streams.is_forked
+        return watch is not None and watch.established and not self._core.is_forked
 
     # Waiting for changes
 
@@ -124,7 +124,7 @@ class LiveView(Mapping[str, V]):
 
         ``timeout``: seconds for that; None: the client's ``timeout``. Raises WaitTimedOut.
         """
-        seconds = self._streams.call.allowance(timeout)
+        seconds = self._core.call.resolve_timeout(timeout)
         deadline = monotonic() + seconds
         latest = self._latest(0, seconds)
         while not self._covers(latest):
@@ -155,7 +155,7 @@ class LiveView(Mapping[str, V]):
         )
 
     @shielded
-    @at_ease
+    @reentrancy_safe
     def wait_for(
         self, condition: Callable[[Mapping[str, V]], T], *, timeout: float | None = None
     ) -> T:
@@ -273,13 +273,13 @@ class LiveView(Mapping[str, V]):
 
     def _apply_watch(self) -> None:
         options = watch_after(
-            self._streams.call,
+            self._core.call,
             self.revision,
             self._prefix,
             prefix=self._is_prefix,
             tells_resumption=True,
         )
-        with Watch(self._streams, options) as watch:
+        with Watch(self._core, options) as watch:
             self._watch = watch
             self._watch_loop.pauses.reset()
             try:

@@ -38,13 +38,13 @@ from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep, undone_by
 from ...streams.watch import WatchBatch, watch_after
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..kv import KV
 from ..watch import Watch
-from .mirror_copy import MOST_OPS, MirrorCopy, look_at, read_page
+from .mirror_copy import MAX_OPS, MirrorCopy, look_at, read_page
 from .watch_loop import WatchLoop
 
-FIRST_PAUSE_SECONDS: Final = 0.1
+FIRST_BACKOFF_SECONDS: Final = 0.1
 ASK_SECONDS: Final = 1.0
 """How often the lag is measured."""
 NOTE_SECONDS: Final = 10.0
@@ -71,24 +71,24 @@ class MirrorMaker:
 
     def __init__(
         self,
-        streams: SyncStreams,
+        core: SyncCore,
         destination: KV,
         route: Route,
         *,
         overwrite: bool,
         merge: bool,
         start_revision: int = 0,
-        max_txn_ops: int = MOST_OPS,
+        max_txn_ops: int = MAX_OPS,
     ) -> None:
-        self._streams = streams
-        self._source = KV(streams)
+        self._core = core
+        self._source = KV(core)
         self._route = route
         self._overwrite = overwrite
         self._merge = merge
         self._start_revision = start_revision
         self._copy = MirrorCopy(destination, route, max_txn_ops)
         self._meter = LagMeter()
-        self._watch_loop = WatchLoop(streams, self._follow, FIRST_PAUSE_SECONDS, self._report)
+        self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
         self._news = self._watch_loop.news
         self._begun = self._is_open = False
         self._trouble: EtcdError | None = None
@@ -135,7 +135,7 @@ class MirrorMaker:
         seconds = patience("timeout", timeout)
         deadline = monotonic() + seconds
         self._check_open()
-        target = self._target(min(seconds, self._streams.call.timeout_seconds))
+        target = self._target(min(seconds, self._core.call.timeout_seconds))
         rest_seconds = min(ASK_SECONDS, seconds / 2)
         reached, since = self._meter.reached, monotonic()
         while not self._has(target, is_at_rest=monotonic() - since >= rest_seconds):
@@ -170,7 +170,7 @@ class MirrorMaker:
         if self._begun or self._watch_loop.is_over:
             raise InvalidArgument(f"a {type(self).__name__} can be opened once; make another one")
         self._begun = True
-        self._streams.begin()
+        self._core.begin()
         self._copy.take_over(
             self._source, overwrite=self._overwrite, start_revision=self._start_revision
         )
@@ -213,7 +213,7 @@ class MirrorMaker:
             raise self._watch_loop.error.with_traceback(None)
         if self._watch_loop.is_over or not self._is_open:
             raise InvalidArgument(f"it is not open: {self!r}")
-        self._streams.check_process()
+        self._core.check_process()
 
     def _next_news(self, deadline: float, most_seconds: float = ASK_SECONDS) -> None:
         with self._news:
@@ -302,7 +302,7 @@ class MirrorMaker:
         except TimedOut:  # the line may be slow
             self._page_keys = max(1, most // 4)
             raise
-        was_quick = monotonic() - began < self._streams.call.timeout_seconds / 4
+        was_quick = monotonic() - began < self._core.call.timeout_seconds / 4
         self._page_keys = next_page_keys(most, found.kvs, was_quick=was_quick)
         self._reached(self._position)
 
@@ -310,9 +310,9 @@ class MirrorMaker:
         """Apply all changes of the source, and compare the keys if that is not done."""
         self._position = revision = self._copy.progress.revision
         options = watch_after(
-            self._streams.call, revision, self._route.prefix, prefix=True, tells_resumption=True
+            self._core.call, revision, self._route.prefix, prefix=True, tells_resumption=True
         )
-        with Watch(self._streams, options) as watch:
+        with Watch(self._core, options) as watch:
             self._watch, self._creations = watch, 0
             try:
                 self._check_history()  # first: what it applies becomes the history

@@ -8,12 +8,12 @@ from functools import partial
 from random import Random
 from typing import Final, TypeVar
 
-from ...error_handler.backoff import Pauses
+from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError
 from ...recipes.periods import Task
 from ...runtime.waiting import call, run_until, sleep
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..election import Election
 from ..kv import KV
 from ..lease import Leases
@@ -21,28 +21,28 @@ from ..lock import Leadership
 
 T = TypeVar("T")
 
-FIRST_PAUSE_SECONDS: Final = 0.1
-LAST_PAUSE_SECONDS: Final = 1.0
+FIRST_BACKOFF_SECONDS: Final = 0.1
+MAX_BACKOFF_SECONDS: Final = 1.0
 """Shorter than those of machines that stand for election: after an outage, it has to be known that
 the work is done before another begins it."""
 
 
 def once(
-    streams: SyncStreams,
+    core: SyncCore,
     task: Task,
     work: Callable[[Leadership], object],
     own_name: bytes,
     ttl: int,
 ) -> bool:
     """Wait for a turn, and do the work if it is not done; return whether it was done here."""
-    kv, election = KV(streams), Election(streams, task.election)
+    kv, election = KV(core), Election(core, task.election)
     while True:
         turn = election._stand(own_name, ttl)
         try:
             if _answer(partial(kv.count, task.done)):
                 return False
             if _finish(work, turn):
-                _answer(partial(_record, streams, task, own_name))
+                _answer(partial(_record, core, task, own_name))
                 return True
         finally:
             turn.__exit__(None, None, None)
@@ -63,15 +63,15 @@ def _finish(work: Callable[[Leadership], object], turn: Leadership) -> bool:
         return False
 
 
-def _record(streams: SyncStreams, task: Task, own_name: bytes) -> None:
+def _record(core: SyncCore, task: Task, own_name: bytes) -> None:
     """Let the others know that it is done, also if the turn was lost meanwhile."""
-    lease = Leases(streams).grant(task.kept_seconds)
-    KV(streams).put(task.done, own_name, lease=lease, retry="at_least_once")
+    lease = Leases(core).grant(task.kept_seconds)
+    KV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
 def _answer(ask: Callable[[], T]) -> T:
     """Return etcd's answer, for as long as an outage takes."""
-    pauses = Pauses(Random(), FIRST_PAUSE_SECONDS, LAST_PAUSE_SECONDS)
+    pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         try:
             return ask()

@@ -8,7 +8,7 @@ from typing import Self
 from ...errors import InvalidArgument
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.waiting import shielded, undone_by
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from .live_view import LiveView
 from .presence import Entries, Presence
 
@@ -20,12 +20,12 @@ class Party(LiveView[str]):
     mapping it has the value of each member, by its key.
     """
 
-    def __init__(self, streams: SyncStreams, prefix: bytes, value: str, ttl: int) -> None:
-        super().__init__(streams, prefix, MirroredKeys(bytes.decode))
+    def __init__(self, core: SyncCore, prefix: bytes, value: str, ttl: int) -> None:
+        super().__init__(core, prefix, MirroredKeys(bytes.decode))
         self._name = prefix.decode()
         self._value = value
         self._own_key = ""
-        self._presence = Presence(streams, f"party {self._name[:-1]}", ttl, self._entries)
+        self._presence = Presence(core, f"party {self._name[:-1]}", ttl, self._entries)
 
     @property
     def key(self) -> str:

@@ -18,13 +18,13 @@ from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep
 from ...streams.release import RELEASE_SECONDS
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..key_deletion import KeyDeletion
 from ..kv import KV
 from ..lease import Lease
 from .watch_loop import WatchLoop
 
-FIRST_PAUSE_SECONDS: Final = 0.1
+FIRST_BACKOFF_SECONDS: Final = 0.1
 DENIED_PAUSE_SECONDS: Final = 60.0
 """Permissions change seldom."""
 SPREAD_SECONDS: Final = 1.0
@@ -42,19 +42,19 @@ class Presence:
     """
 
     def __init__(
-        self, streams: SyncStreams, what: str, ttl: int, entries: Callable[[int], Entries]
+        self, core: SyncCore, what: str, ttl: int, entries: Callable[[int], Entries]
     ) -> None:
         """``what``: a name for the log. ``entries``: the keys and values, for the id of a lease.
 
         They may change: see :meth:`refresh`. None of them means that no key should exist.
         """
-        self._streams = streams
-        self._kv = KV(streams)
+        self._core = core
+        self._kv = KV(core)
         self._what = what
         self._ttl = ttl
         self._entries = entries
         self._random = Random()
-        self._watch_loop = WatchLoop(streams, self._follow, FIRST_PAUSE_SECONDS, self._report)
+        self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
         self._news = self._watch_loop.news
         self._lease: Lease | None = None
         self._written: Entries = {}
@@ -71,7 +71,7 @@ class Presence:
         program starts. Raises what refuses them.
         """
         self.start()
-        deadline = monotonic() + self._streams.call.timeout_seconds
+        deadline = monotonic() + self._core.call.timeout_seconds
         self._watch_loop.until(lambda: self.is_settled or self._refusal, deadline)
         if refusal := self._refusal:
             self.close()
@@ -90,7 +90,7 @@ class Presence:
     @shielded
     def refresh(self) -> None:
         """Compare the entries with what was written. Raises ClientForked."""
-        self._streams.check_process()
+        self._core.check_process()
         self.is_settled = False
         self._watch_loop.wake()
 
@@ -163,7 +163,7 @@ class Presence:
                 self._written = {}
                 self._vanished()
 
-        watch = KeyDeletion(self._streams, own, on_deleted)
+        watch = KeyDeletion(self._core, own, on_deleted)
         watch.start(revision)
         self._watch_loop.watches.append(watch)
 

@@ -19,9 +19,9 @@ from ...recipes.discovery.instance import Instance, check_instance
 from ...recipes.discovery.layouts import Layout
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
-from ...runtime.stacklevel import level_of_caller
+from ...runtime.stacklevel import caller_stacklevel
 from ...runtime.waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from .presence import Entries, Presence
 
 MISSED_CHECKS: Final = 3
@@ -52,8 +52,8 @@ class Registration:
     reason, it comes back.
     """
 
-    def __init__(self, streams: SyncStreams, options: RegistrationOptions) -> None:
-        self._streams = streams
+    def __init__(self, core: SyncCore, options: RegistrationOptions) -> None:
+        self._core = core
         self._options = options
         self._instance: Instance | None = None
         self._is_address_final = True
@@ -62,7 +62,7 @@ class Registration:
         self._healthy_until = -math.inf if options.check else math.inf
         self._failure = ""
         """Why the last health check has failed."""
-        self._presence = _RegisteredKeys(streams, self)
+        self._presence = _RegisteredKeys(core, self)
         self._checks: Background | None = None
         self._was_checked = Event()
 
@@ -77,7 +77,7 @@ class Registration:
     def registered(self) -> bool:
         """Whether callers find it, as far as known."""
         is_there = self._presence.is_settled and bool(self._presence._written)
-        return is_there and self._is_wanted and not self._streams.is_forked
+        return is_there and self._is_wanted and not self._core.is_forked
 
     @property
     def trouble(self) -> str:
@@ -114,18 +114,18 @@ class Registration:
         """
         if self._instance is not None:
             raise InvalidArgument("a registration can be opened once; make another one")
-        self._streams.begin()
+        self._core.begin()
         options = self._options
         host, port = split_address(options.address)
         if not host:
-            host = self._host_towards(self._streams.call.connections.view())
+            host = self._host_towards(self._core.call.channel.view())
             self._is_address_final = is_for_others(host)
         address = f"{host}:{port}"
         self._instance = check_instance(address, options.id, options.metadata, options.weight)
         try:
             if options.check is not None:
-                self._checks = self._streams.start(self._run_checks)
-                self._was_checked.wait(self._streams.call.timeout_seconds)
+                self._checks = self._core.start(self._run_checks)
+                self._was_checked.wait(self._core.call.timeout_seconds)
             self._presence.open()
             self._warn_if_local()
         except BaseException:
@@ -148,7 +148,7 @@ class Registration:
         if self._is_address_final:
             return
         try:
-            found = self._streams.run(members.list_(self._streams.call, serializable=True))
+            found = self._core.run(members.list_(self._core.call, serializable=True))
         except EtcdError as error:
             if is_temporary(error):
                 raise
@@ -169,7 +169,7 @@ class Registration:
         own = self.instance.address
         text = f"{self._options.service!r} is registered as {own}, which no other machine reaches"
         advice = f"give register() an address that they reach, or {own!r} if all are here"
-        warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=level_of_caller())
+        warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=caller_stacklevel())
 
     @shielded
     def close(self) -> None:
@@ -226,9 +226,9 @@ class Registration:
 class _RegisteredKeys(Presence):
     """The keys of a registration."""
 
-    def __init__(self, streams: SyncStreams, registration: Registration) -> None:
+    def __init__(self, core: SyncCore, registration: Registration) -> None:
         options = registration._options
-        super().__init__(streams, f"registration of {options.service}", options.ttl, self._current)
+        super().__init__(core, f"registration of {options.service}", options.ttl, self._current)
         self._registration = registration
 
     def _settle(self) -> None:

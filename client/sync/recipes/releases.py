@@ -13,17 +13,17 @@ from ...operations.compare import mod_revision
 from ...operations.txn import Txn, put
 from ...recipes.configuration.model import StoredModel
 from ...recipes.configuration.release import (
+    Canary,
     Layer,
     Pointer,
     Release,
     SettingsUser,
-    Trial,
     check_trial,
     layers,
 )
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ...results import KeyValue
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..kv import KV
 from .settings import ReleaseReader
 
@@ -36,14 +36,14 @@ class Releases:
 
     def __init__(
         self,
-        streams: SyncStreams,
+        core: SyncCore,
         app: str,
         env: str,
         inherits: str | Iterable[str],
         defaults: Mapping[str, Any],
         model: StoredModel,
     ) -> None:
-        self._kv = KV(streams)
+        self._kv = KV(core)
         self._inherits = inherits
         self._defaults = defaults
         self._model = model
@@ -56,7 +56,7 @@ class Releases:
         pointer, _ = self._pointer()
         return self.get(pointer.release) if pointer.release else None
 
-    def trials(self) -> tuple[Trial, ...]:
+    def trials(self) -> tuple[Canary, ...]:
         """Return the releases that only some instances use."""
         pointer, _ = self._pointer()
         return pointer.trials
@@ -122,7 +122,7 @@ class Releases:
         trial = check_trial(1, labels, percent)
 
         def move(pointer: Pointer, number: int) -> Pointer:
-            return pointer.start_trial(Trial(number, trial.labels, trial.percent))
+            return pointer.start_trial(Canary(number, trial.labels, trial.percent))
 
         return self._add(values, author, comment, based_on, move)
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError, NoInstances
 from ...lazy import LazyModule
-from ...recipes.discovery.cache_file import InstancesCopy, UnusableCopy
+from ...recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
 from ...recipes.discovery.instance import Instance
 from ...recipes.discovery.live_instances import LiveInstances
 from ...results import RangeResult
@@ -20,7 +20,7 @@ from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import run_blocking, shielded, sleep
 from .. import drivers
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from .live_view import Changes, LiveView
 
 if TYPE_CHECKING:
@@ -61,12 +61,12 @@ class Services(LiveView[Instance]):
 
     def __init__(
         self,
-        streams: SyncStreams,
+        core: SyncCore,
         prefix: bytes,
         contents: LiveInstances,
-        copy: InstancesCopy | None = None,
+        copy: InstanceCacheFile | None = None,
     ) -> None:
-        super().__init__(streams, prefix, contents)
+        super().__init__(core, prefix, contents)
         self._copy = copy
         self._what = f"instances of {contents.service}"
         self._random = Random()
@@ -130,13 +130,13 @@ class Services(LiveView[Instance]):
             while changes.wait_and_clear(seconds):
                 listener(self.values())
 
-        return self._streams.start(go_on)
+        return self._core.start(go_on)
 
     @shielded
     def close(self) -> None:
         """Stop following; iterations over changes end, and the last state stays readable."""
         super().close()
-        if not self._streams.is_forked:
+        if not self._core.is_forked:
             self._save()
 
     # The local copy
@@ -154,9 +154,9 @@ class Services(LiveView[Instance]):
         if self._copy is not None:
             try:
                 copied = run_blocking(self._copy.read)
-            except UnusableCopy as error:
+            except UnusableCacheFile as error:
                 why_not = str(error)
-        seconds = min(START_SECONDS, self._streams.call.timeout_seconds)
+        seconds = min(START_SECONDS, self._core.call.timeout_seconds)
         try:
             self._read(None if copied is None else seconds)
         except EtcdError as error:

@@ -22,7 +22,7 @@ from ...errors import (
     SettingsError,
     WaitTimedOut,
 )
-from ...recipes.configuration.cache_file import LocalCopy, Releases
+from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ...recipes.configuration.release import Layer, Pointer, Release, to_json, unpublished
 from ...recipes.configuration.values import (
     Section,
@@ -36,10 +36,10 @@ from ...recipes.configuration.values import (
 from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
-from ...runtime.reentrancy import at_ease
+from ...runtime.reentrancy import reentrancy_safe
 from ...runtime.waiting import call, call_back, run_blocking, shielded, undone_by
 from ...streams.watch import watch_after
-from ..drivers.streams import SyncStreams
+from ..drivers.streams import SyncCore
 from ..kv import KV
 from .presence import Entries, Presence
 from .watch_loop import WatchLoop
@@ -48,7 +48,7 @@ M = TypeVar("M")
 F = TypeVar("F", bound=Callable[[Any], object])
 T = TypeVar("T")
 
-FIRST_PAUSE_SECONDS: Final = 0.2
+FIRST_BACKOFF_SECONDS: Final = 0.2
 BAD_PAUSE_SECONDS: Final = 30.0
 """When to look again at a bad release: what resolves its secrets may be down for a moment."""
 REPORT_TTL_SECONDS: Final = 30
@@ -80,7 +80,7 @@ class SettingsOptions(Generic[M]):
     layers: tuple[Layer, ...]
     check: Callable[[Mapping[str, Any]], M]
     defaults: Mapping[str, Any]
-    copy: LocalCopy | None
+    copy: ReleaseCacheFile | None
     instance: str
     labels: Mapping[str, str]
     resolve: Callable[[str], object] | None
@@ -152,14 +152,14 @@ class LiveSettings(Generic[M]):
     latest good release. Each is a new object, which does not change.
     """
 
-    def __init__(self, streams: SyncStreams, options: SettingsOptions[M]) -> None:
-        self._streams = streams
+    def __init__(self, core: SyncCore, options: SettingsOptions[M]) -> None:
+        self._core = core
         self._options = options
-        self._reader = ReleaseReader(KV(streams), options.layers)
+        self._reader = ReleaseReader(KV(core), options.layers)
         self._own = options.layers[-1]
         self._callbacks: list[tuple[str, Callable[[Any], object]]] = []
         self._watch_loop = WatchLoop(
-            streams, self._follow, FIRST_PAUSE_SECONDS, self._report_problem
+            core, self._follow, FIRST_BACKOFF_SECONDS, self._report_problem
         )
         self._news = self._watch_loop.news
         self._begun = False
@@ -176,7 +176,7 @@ class LiveSettings(Generic[M]):
         self.trouble = ""
         """Why the settings may be old: etcd cannot be reached, or the latest release is bad."""
         self._report = Presence(
-            streams, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
+            core, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
         )
 
     @property
@@ -184,7 +184,7 @@ class LiveSettings(Generic[M]):
         """The settings."""
         if self._source is None:
             raise InvalidArgument(f"open the settings first, e.g. by `with`: {self!r}")
-        self._streams.check_process()
+        self._core.check_process()
         return self._current  # type: ignore[return-value]
 
     @property
@@ -217,7 +217,7 @@ class LiveSettings(Generic[M]):
         return register
 
     @shielded
-    @at_ease
+    @reentrancy_safe
     def wait_for(self, condition: Callable[[M], T], *, timeout: float | None = None) -> T:
         """Wait until ``condition(settings)`` is true, and return its result.
 
@@ -426,9 +426,9 @@ class LiveSettings(Generic[M]):
         loop = self._watch_loop
         loop.stop_watches()
         for layer in self._options.layers:
-            call = self._streams.call
+            call = self._core.call
             options = watch_after(call, revision, layer.pointer, tells_resumption=True)
-            watch = KeyWatch(self._streams, options, loop.wake, lambda _: loop.wake())
+            watch = KeyWatch(self._core, options, loop.wake, lambda _: loop.wake())
             loop.watches.append(watch)
 
     def _report_problem(self, problem: EtcdError | str) -> None:

@@ -11,7 +11,7 @@ from ...arguments import INT64_MIN, whole_number
 from ...error_handler.retry_modes import Retry
 from ...errors import Compacted, InvalidArgument, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, to_bytes
-from ...operations.stm import Attempt, Isolation, check_isolation, pause_seconds
+from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds
 from ...runtime.waiting import call, sleep
 from ..kv import KV
 
@@ -24,7 +24,7 @@ _random: Random = SystemRandom()  # processes that were forked must not pause al
 class Transaction:
     """What a function reads and writes in :meth:`Client.transact`."""
 
-    def __init__(self, kv: KV, attempt: Attempt, deadline: float) -> None:
+    def __init__(self, kv: KV, attempt: StmAttempt, deadline: float) -> None:
         self._kv = kv
         self._attempt = attempt
         self._deadline = deadline
@@ -70,7 +70,7 @@ def transact(
     """Run a function until what it has read is unchanged when its writes are committed."""
     check_isolation(isolation)
     deadline = kv._call.deadline(timeout)
-    attempt, attempts = Attempt(isolation), 1
+    attempt, attempts = StmAttempt(isolation), 1
     while True:
         began = kv._call.now()
         transaction = Transaction(kv, attempt, deadline)
@@ -87,14 +87,14 @@ def transact(
         except Compacted:
             if not transaction._is_late:  # it was raised by what else the function does
                 raise
-            attempt = Attempt(isolation)
+            attempt = StmAttempt(isolation)
         now = kv._call.now()
         pause = pause_seconds(_random, now - began)
         if now + pause >= deadline:
             raise _too_late(attempts)
         if pause:
             sleep(pause)
-            attempt = Attempt(isolation)  # by now, what the failed commit has read may be old
+            attempt = StmAttempt(isolation)  # by now, what the failed commit has read may be old
         attempts += 1
 
 

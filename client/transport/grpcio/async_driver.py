@@ -17,10 +17,10 @@ from ....protos.etcdserverpb import StatusRequest
 from ....protos.rpc import Rpc
 from ....protos.rpcs import MAINTENANCE_STATUS
 from ...channel.endpoint_set import EndpointSet
-from ...channel.endpoint_view import LinkState
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
-from ...runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ...channel.endpoint_view import ConnectivityState
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
+from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
 from .channels import (
     ASK_SECONDS,
     ChannelSetup,
@@ -52,32 +52,36 @@ class GrpcioTransport:
         self._endpoint_set = endpoint_set
         self._in_background = in_background
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Give a link its channel, which connects; see :meth:`.Runtime.open`."""
         check_files()
-        setup = self._endpoint_set.setup(link.endpoint)
+        setup = self._endpoint_set.setup(subchannel.endpoint)
         if setup.credentials is None:
             channel = grpc.aio.insecure_channel(setup.target, setup.options)
         else:
             channel = grpc.aio.secure_channel(setup.target, setup.credentials, setup.options)
-        link.channel = GrpcioConnection(channel)
-        link.watcher = self._in_background(_watch(link, channel, setup.server_name, changed))
+        subchannel.handle = GrpcioConnection(channel)
+        subchannel.watcher = self._in_background(
+            _watch(subchannel, channel, setup.server_name, changed)
+        )
 
     def discard_all(self) -> None:
         """Do nothing: in a forked child grpcio must not be touched."""
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close a link's channel in the background; its watcher then ends, too."""
-        connection, link.channel = link.channel, None
-        link.callables.clear()
+        connection, subchannel.handle = subchannel.handle, None
+        subchannel.callables.clear()
         if connection is not None:
             self._in_background(connection.channel.close(None))
 
-    async def close_all(self, links: list[Link]) -> None:
+    async def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these links, and wait for their watchers and for gRPC's own tasks."""
-        watchers = [link.watcher for link in links if link.channel is not None]
-        for link in links:
-            self.close(link)
+        watchers = [
+            subchannel.watcher for subchannel in subchannels if subchannel.handle is not None
+        ]
+        for subchannel in subchannels:
+            self.close(subchannel)
         try:
             if watchers:
                 await asyncio.wait(watchers, timeout=UNWATCHED_SECONDS)
@@ -87,10 +91,10 @@ class GrpcioTransport:
         if finishing := [task for task in asyncio.all_tasks() if _finishes_stream(task)]:
             await asyncio.wait(finishing, timeout=STATUS_SECONDS)
 
-    async def close_orphans(self, links: list[Link]) -> None:
+    async def close_orphans(self, subchannels: list[Subchannel]) -> None:
         """Close links whose event loop was closed, and with it all that ran there."""
-        for link in links:
-            connection, link.channel = link.channel, None
+        for subchannel in subchannels:
+            connection, subchannel.handle = subchannel.handle, None
             if connection is not None:
                 await connection.channel.close(None)
 
@@ -111,7 +115,7 @@ class GrpcioConnection:
             try:
                 reply = await call(request, timeout=timeout, metadata=metadata)
             except BaseException as error:
-                failed = _translated(error, LINK_CLOSED)
+                failed = _translated(error, CLOSED_BEFORE_SEND)
                 if failed is None:
                     raise
                 raise failed from error
@@ -143,7 +147,7 @@ class GrpcioStream:
         try:
             self._call = call(requests, timeout=timeout_seconds, metadata=metadata)
         except grpc.aio.UsageError as error:
-            raise CallFailed(Code.UNAVAILABLE, LINK_CLOSED) from error
+            raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
         self._replies = aiter(self._call)
 
     async def _taken(self) -> Any:
@@ -235,21 +239,25 @@ def _closed_under_call() -> bool:
 
 
 async def _watch(
-    link: Link,
+    subchannel: Subchannel,
     channel: grpc.aio.Channel,
     server_name: str,
-    changed: weakref.WeakMethod[LinkChanged],
+    changed: weakref.WeakMethod[SubchannelChanged],
 ) -> None:
     """Report what happens to a channel's connection, for as long as the client lives."""
     tracker = ConnectivityTracker()
     try:
         connectivity = channel.get_state(try_to_connect=True)
-        while link.channel is not None:
+        while subchannel.handle is not None:
             if (state := tracker.update(connectivity)) is not None:
-                reason = await _ask_why(link, server_name) if state is LinkState.FAILING else ""
+                reason = (
+                    await _ask_why(subchannel, server_name)
+                    if state is ConnectivityState.FAILING
+                    else ""
+                )
                 if (report := changed()) is None:
                     return
-                report(link, state, reason)
+                report(subchannel, state, reason)
                 del report
             await channel.wait_for_state_change(connectivity)
             connectivity = channel.get_state()
@@ -257,10 +265,10 @@ async def _watch(
         return
 
 
-async def _ask_why(link: Link, server_name: str) -> str:
+async def _ask_why(subchannel: Subchannel, server_name: str) -> str:
     """Find out why a channel fails: it refuses calls with the reason, without sending them."""
     try:
-        await link.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
+        await subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
     except CallFailed as failed:
         if failed.code is Code.UNAVAILABLE:  # else it has just been connected
             return connect_failure(failed.text, server_name)

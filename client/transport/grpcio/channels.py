@@ -18,7 +18,7 @@ import grpc
 from ....lazy_dataclasses import dataclass
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
-from ...channel.endpoint_view import LinkState
+from ...channel.endpoint_view import ConnectivityState
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls
@@ -184,7 +184,7 @@ class ConnectivityTracker:
     def __init__(self) -> None:
         self._before: grpc.ChannelConnectivity | None = None
 
-    def update(self, connectivity: grpc.ChannelConnectivity) -> LinkState | None:
+    def update(self, connectivity: grpc.ChannelConnectivity) -> ConnectivityState | None:
         """Return what a new state means; None: nothing to report.
 
         READY: the connection is up. FAILING: it could not be made. CLOSED: it was lost.
@@ -192,11 +192,11 @@ class ConnectivityTracker:
         before, self._before = self._before, connectivity
         match connectivity:
             case grpc.ChannelConnectivity.READY:
-                return LinkState.READY
+                return ConnectivityState.READY
             case grpc.ChannelConnectivity.TRANSIENT_FAILURE:
-                return LinkState.FAILING
+                return ConnectivityState.FAILING
             case grpc.ChannelConnectivity.IDLE if before is not None:
-                return LinkState.CLOSED
+                return ConnectivityState.CLOSED
             case grpc.ChannelConnectivity.CONNECTING if before is grpc.ChannelConnectivity.READY:
-                return LinkState.CLOSED
+                return ConnectivityState.CLOSED
         return None

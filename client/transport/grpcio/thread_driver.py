@@ -19,10 +19,10 @@ from ....protos.etcdserverpb import StatusRequest
 from ....protos.rpc import Rpc
 from ....protos.rpcs import MAINTENANCE_STATUS
 from ...channel.endpoint_set import EndpointSet
-from ...channel.endpoint_view import LinkState
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
-from ...runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ...channel.endpoint_view import ConnectivityState
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
+from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
 from ...runtime.green_threads import check_threads
 from ...runtime.helper_threads import here
 from ...runtime.interrupts import wait
@@ -56,10 +56,10 @@ class GrpcioTransport:
         self._in_background = in_background
         self._lock = threading.RLock()
         """Held to begin or end watching channels, and throughout a fork."""
-        self._watched: list[Link] = []
+        self._watched: list[Subchannel] = []
         self._unwatched: list[WatchedChannel] = []
         """Those that grpc may still be watching. Invariant: a thread waits for the end of that."""
-        self._to_close: list[Link] = []
+        self._to_close: list[Subchannel] = []
         self._is_closing = False
         """Invariant: at most one thread closes links."""
         _born.add(self)
@@ -69,43 +69,43 @@ class GrpcioTransport:
         check_threads()
         check_grpc_yields()
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Give a link its channel, which connects; see :meth:`.Runtime.open`."""
         check_files()
-        setup = self._endpoint_set.setup(link.endpoint)
+        setup = self._endpoint_set.setup(subchannel.endpoint)
         if setup.credentials is None:
             channel = grpc.insecure_channel(setup.target, setup.options)
         else:
             channel = grpc.secure_channel(setup.target, setup.credentials, setup.options)
-        watched = WatchedChannel(channel, _watcher(link, setup.server_name, changed))
+        watched = WatchedChannel(channel, _watcher(subchannel, setup.server_name, changed))
         with self._lock:
-            link.channel, link.watcher = GrpcioConnection(channel), watched
+            subchannel.handle, subchannel.watcher = GrpcioConnection(channel), watched
             try:
                 watched.watch()
             except BaseException:  # no thread could be started: the link can be opened again
-                link.channel = None
-                link.callables.clear()
+                subchannel.handle = None
+                subchannel.callables.clear()
                 channel.close()
                 raise
-            self._watched.append(link)
+            self._watched.append(subchannel)
 
     def discard_all(self) -> None:
         """Do nothing: in a forked child grpcio must not be touched."""
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close a link's channel in the background.
 
         Without a thread to do it, the next call of ``close`` or ``close_all`` does.
         """
         with self._lock:
-            self._to_close.append(link)
+            self._to_close.append(subchannel)
         with suppress(RuntimeError):
             self._close_in_background()
 
-    def close_all(self, links: list[Link]) -> None:
+    def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these links; the caller waits for the background threads."""
         with self._lock:
-            self._to_close += links
+            self._to_close += subchannels
         try:
             self._close_in_background()
         except RuntimeError:
@@ -128,29 +128,35 @@ class GrpcioTransport:
 
     def _close_pending(self) -> None:
         try:
-            while links := self._next_to_close():
-                self._close_channels(links)
+            while subchannels := self._next_to_close():
+                self._close_channels(subchannels)
         except BaseException:
             with self._lock:
                 self._is_closing = False
             raise
 
-    def _next_to_close(self) -> list[Link]:
+    def _next_to_close(self) -> list[Subchannel]:
         """Take the links to close; when there are none, the closing thread has finished."""
         with self._lock:
-            links, self._to_close = self._to_close, []
-            if not links:
+            subchannels, self._to_close = self._to_close, []
+            if not subchannels:
                 self._is_closing = False
-            return links
+            return subchannels
 
-    def _close_channels(self, links: list[Link]) -> None:
+    def _close_channels(self, subchannels: list[Subchannel]) -> None:
         with self._lock:
-            open_ = [link for link in dict.fromkeys(links) if link.channel is not None]
-            watched: list[WatchedChannel] = [link.watcher for link in open_]
-            for link in links:
-                link.channel = None
-                link.callables.clear()
-            self._watched = [link for link in self._watched if link not in links]
+            open_ = [
+                subchannel
+                for subchannel in dict.fromkeys(subchannels)
+                if subchannel.handle is not None
+            ]
+            watched: list[WatchedChannel] = [subchannel.watcher for subchannel in open_]
+            for subchannel in subchannels:
+                subchannel.handle = None
+                subchannel.callables.clear()
+            self._watched = [
+                subchannel for subchannel in self._watched if subchannel not in subchannels
+            ]
             self._unwatched += watched
             for each in watched:
                 each.unwatch()
@@ -175,8 +181,8 @@ class GrpcioTransport:
             self._unwatched.clear()
             self._to_close.clear()
             self._is_closing = False
-        for link in self._watched:
-            link.watcher.watch()
+        for subchannel in self._watched:
+            subchannel.watcher.watch()
         self._lock.release()
 
     def at_exit(self) -> None:
@@ -185,32 +191,38 @@ class GrpcioTransport:
             self._unwatch_all()
 
     def _unwatch_all(self) -> None:
-        watched: list[WatchedChannel] = [link.watcher for link in self._watched]
+        watched: list[WatchedChannel] = [subchannel.watcher for subchannel in self._watched]
         for each in watched:
             each.unwatch()
         for each in watched + self._unwatched:
             each.await_unwatched()
 
 
-def _watcher(link: Link, server_name: str, changed: weakref.WeakMethod[LinkChanged]) -> Watcher:
+def _watcher(
+    subchannel: Subchannel, server_name: str, changed: weakref.WeakMethod[SubchannelChanged]
+) -> Watcher:
     """Make the callback for a channel's states; grpc calls it on a thread of its own."""
     tracker = ConnectivityTracker()
 
     def update(connectivity: grpc.ChannelConnectivity) -> None:
         report = changed()
-        if report is None or link.channel is None:
+        if report is None or subchannel.handle is None:
             return
         state = tracker.update(connectivity)
         if state is not None:
-            report(link, state, _ask_why(link, server_name) if state is LinkState.FAILING else "")
+            report(
+                subchannel,
+                state,
+                _ask_why(subchannel, server_name) if state is ConnectivityState.FAILING else "",
+            )
 
     return update
 
 
-def _ask_why(link: Link, server_name: str) -> str:
+def _ask_why(subchannel: Subchannel, server_name: str) -> str:
     """Find out why a channel fails: it refuses calls with the reason, without sending them."""
     try:
-        link.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
+        subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
     except CallFailed as failed:
         if failed.code is Code.UNAVAILABLE:  # else it has just been connected
             return connect_failure(failed.text, server_name)
@@ -240,7 +252,7 @@ class GrpcioConnection:
             except grpc.RpcError as error:
                 raise call_failed(error) from error
             except ValueError as error:  # grpc's way to say that the channel was closed meanwhile
-                raise CallFailed(Code.UNAVAILABLE, LINK_CLOSED) from error
+                raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
 
         return send
 
@@ -276,7 +288,7 @@ class GrpcioStream:
         try:
             self._call = call(self._taken(), timeout=timeout_seconds, metadata=metadata)
         except ValueError as error:  # grpc's way to say that the channel was closed meanwhile
-            raise CallFailed(Code.UNAVAILABLE, LINK_CLOSED) from error
+            raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
 
     def _taken(self) -> Iterator[Any]:
         while (message := self._requests.get()) is not None:

@@ -13,23 +13,23 @@ from ....http2.delivery import Delivery
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...channel.endpoint_set import EndpointSet
-from ...channel.endpoint_view import LinkState
+from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import cause
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
 from ...runtime.clock import monotonic
-from ...runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
 from .async_dialer import connect
 from .async_socket import Wire
 from .awaited_call import AwaitedCall
 from .calls import StreamCall, parsed
 from .setup import ConnectionSetup
-from .subchannels import Http2Links, LinkReport
+from .subchannels import Http2Subchannels, SubchannelReport
 
 LOST_AT_ONCE: Final = "the server closed the connection at once"
 
 
-class Http2Transport(Http2Links):
+class Http2Transport(Http2Subchannels):
     """The connections of one client's links."""
 
     def __init__(
@@ -41,33 +41,33 @@ class Http2Transport(Http2Links):
         super().__init__(endpoint_set)
         self._in_background = in_background
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a link; see :meth:`.Runtime.open`."""
-        setup, report = self.prepare(link, changed)
+        setup, report = self.prepare(subchannel, changed)
         connection = Http2Connection(setup, report)
-        link.channel = connection
+        subchannel.handle = connection
         self._open.add(connection)
-        link.watcher = self._in_background(connection.connect())
+        subchannel.watcher = self._in_background(connection.connect())
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close a link's connection."""
-        connection, link.channel = link.channel, None
-        link.callables.clear()
+        connection, subchannel.handle = subchannel.handle, None
+        subchannel.callables.clear()
         if connection is not None:
             connection.close()
-            link.watcher.cancel()
+            subchannel.watcher.cancel()
 
-    async def close_all(self, links: list[Link]) -> None:
+    async def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these links; the caller waits for the tasks."""
-        for link in links:
-            self.close(link)
+        for subchannel in subchannels:
+            self.close(subchannel)
         await asyncio.sleep(0)  # lets asyncio close the sockets
 
-    async def close_orphans(self, links: list[Link]) -> None:
+    async def close_orphans(self, subchannels: list[Subchannel]) -> None:
         """Close links whose event loop was closed, and with it all that ran there."""
-        for link in links:
-            connection, link.channel = link.channel, None
-            link.callables.clear()
+        for subchannel in subchannels:
+            connection, subchannel.handle = subchannel.handle, None
+            subchannel.callables.clear()
             if connection is not None:
                 connection.discard()
 
@@ -78,7 +78,7 @@ class Http2Connection:
     def __init__(
         self,
         setup: ConnectionSetup,
-        report: LinkReport,
+        report: SubchannelReport,
     ) -> None:
         self._setup: Final = setup
         self._report = report
@@ -93,23 +93,23 @@ class Http2Connection:
         try:
             wire = await connect(self._setup)
         except asyncio.CancelledError:
-            self._settle(LINK_CLOSED)
+            self._settle(CLOSED_BEFORE_SEND)
             raise
         except Exception as error:  # also without memory or file descriptors: there may be again
             self._settle(cause(error))
-            self._report(LinkState.FAILING, cause(error))
+            self._report(ConnectivityState.FAILING, cause(error))
             return
         if self._failed is not None:
             wire.close()
             return
         if not wire.is_connected:  # lost before this task went on
             self._settle(LOST_AT_ONCE)
-            self._report(LinkState.FAILING, LOST_AT_ONCE)
+            self._report(ConnectivityState.FAILING, LOST_AT_ONCE)
             return
         self._wire = wire
         wire.on_lost, wire.on_goaway = self._on_lost, self._on_goaway
         self._settle(None)
-        self._report(LinkState.READY, "")
+        self._report(ConnectivityState.READY, "")
         if wire.http2.goaway is not None:
             self._on_goaway(wire.http2.goaway)
 
@@ -119,7 +119,7 @@ class Http2Connection:
             self._settled.set_result(None)
 
     def _on_lost(self, text: str) -> None:
-        self._report(LinkState.CLOSED, text)
+        self._report(ConnectivityState.CLOSED, text)
 
     def _on_goaway(self, goaway: GoAway) -> None:
         assert self._wire is not None
@@ -127,7 +127,7 @@ class Http2Connection:
 
     def close(self) -> None:
         """Close it; the calls on it fail."""
-        self._settle(LINK_CLOSED)
+        self._settle(CLOSED_BEFORE_SEND)
         wire = self._wire
         if wire is not None:
             wire.on_lost = wire.on_goaway = None
@@ -135,7 +135,7 @@ class Http2Connection:
 
     def discard(self) -> None:
         """Close the socket, whose event loop was closed."""
-        self._failed = LINK_CLOSED
+        self._failed = CLOSED_BEFORE_SEND
         if self._wire is not None:
             self._wire.discard()
 
@@ -193,7 +193,9 @@ class Http2Connection:
         only: Any = None,
     ) -> Http2Stream:
         if self._wire is None:
-            raise CallFailed(Code.UNAVAILABLE, self._failed or LINK_CLOSED, Delivery.NOT_SENT)
+            raise CallFailed(
+                Code.UNAVAILABLE, self._failed or CLOSED_BEFORE_SEND, Delivery.NOT_SENT
+            )
         block = self._setup.heads(rpc).block(timeout_seconds, metadata)
         call = _Stream(self._wire.http2, block, self._setup.max_receive_bytes)
         stream = Http2Stream(self._wire, call, rpc)

@@ -14,7 +14,7 @@ from ....http2.client import PATIENCE_SECONDS, GoAway
 from ...runtime.clock import monotonic
 from .calls import GrpcCall
 from .keep_alive import SOON_SECONDS
-from .session import Session
+from .session import Http2Session
 from .setup import ConnectionSetup
 
 
@@ -26,13 +26,13 @@ class Resumable(Protocol):
 
 
 class Wire(asyncio.Protocol):
-    """Moves a :class:`.Session`'s bytes. Everything sent in one turn of the loop is one write."""
+    """The socket of an :class:`.Http2Session`. Writes are batched per loop iteration."""
 
     def __init__(self, setup: ConnectionSetup, connecting: socket.socket) -> None:
         """``connecting``: its socket; asyncio looks after it once it is connected."""
         self._socket = connecting
         self.loop = asyncio.get_running_loop()
-        self.session = Session(setup, monotonic, self._goes_away)
+        self.session = Http2Session(setup, monotonic, self._goes_away)
         self.http2 = self.session.http2
         self.opened: asyncio.Future[None] = self.loop.create_future()
         """Done when calls can be sent, or with the reason why not."""

@@ -21,7 +21,7 @@ class CannotConnect(Exception):
     """The server is there, but cannot be talked to; the text says why."""
 
 
-class Session:
+class Http2Session:
     """The bytes of a connection: through a proxy, with TLS, and HTTP/2 within."""
 
     def __init__(

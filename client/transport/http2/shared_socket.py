@@ -29,7 +29,7 @@ from ...runtime.interrupts import wait
 from .calls import GrpcCall
 from .keep_alive import SOON_SECONDS
 from .polling import close_poll, new_poll
-from .session import Session
+from .session import Http2Session
 from .thread_dialer import READ_BYTES
 
 BUSY_SECONDS: Final = 0.2
@@ -63,12 +63,12 @@ _NOBODY: Final = _Nobody()
 
 
 class SharedSocket:
-    """Moves the bytes of a :class:`.Session` for all threads that use it."""
+    """Moves the bytes of a :class:`.Http2Session` for all threads that use it."""
 
     def __init__(
         self,
         connected: socket.socket,
-        session: Session,
+        session: Http2Session,
         on_lost: Callable[[str], None],
         on_goaway: Callable[[GoAway], None],
     ) -> None:

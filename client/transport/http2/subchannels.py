@@ -9,38 +9,41 @@ from typing import Any
 
 from ....http2.client import ClientSide, GoAway
 from ...channel.endpoint_set import EndpointSet
-from ...channel.endpoint_view import LinkState
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
+from ...channel.endpoint_view import ConnectivityState
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
 from .keep_alive import PingPace
 from .setup import ConnectionSetup
 
 
-class LinkReport:
+class SubchannelReport:
     """Tells a client's pool what becomes of one connection."""
 
     def __init__(
-        self, link: Link, changed: weakref.WeakMethod[LinkChanged], ping_pace: PingPace
+        self,
+        subchannel: Subchannel,
+        changed: weakref.WeakMethod[SubchannelChanged],
+        ping_pace: PingPace,
     ) -> None:
-        self._link = link
+        self._subchannel = subchannel
         self._changed = changed
         self._ping_pace = ping_pace
 
-    def __call__(self, state: LinkState, reason: str, *, serves_on: bool = False) -> None:
+    def __call__(self, state: ConnectivityState, reason: str, *, serves_on: bool = False) -> None:
         if (changed := self._changed()) is not None:
-            changed(self._link, state, reason, serves_on=serves_on)
+            changed(self._subchannel, state, reason, serves_on=serves_on)
 
     def of_goaway(self, goaway: GoAway, http2: ClientSide[Any]) -> partial[None]:
         """Return the report that has a connection replaced, while it finishes its calls.
 
         A server that closes connections before they were of any use is left alone for a while.
         """
-        self._ping_pace.heed(self._link.url, goaway)
+        self._ping_pace.heed(self._subchannel.url, goaway)
         text = f"the server closes the connection: {goaway.text or goaway.code}"
-        return partial(self, LinkState.CLOSED, text, serves_on=http2.outbox.completed > 0)
+        return partial(self, ConnectivityState.CLOSED, text, serves_on=http2.outbox.completed > 0)
 
 
-class Http2Links:
+class Http2Subchannels:
     """The links of one client."""
 
     def __init__(self, endpoint_set: EndpointSet[ConnectionSetup]) -> None:
@@ -49,12 +52,12 @@ class Http2Links:
         self._open: weakref.WeakSet[Any] = weakref.WeakSet()
 
     def prepare(
-        self, link: Link, changed: weakref.WeakMethod[LinkChanged]
-    ) -> tuple[ConnectionSetup, LinkReport]:
+        self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]
+    ) -> tuple[ConnectionSetup, SubchannelReport]:
         """Return how to connect a link, and what to report to."""
-        setup = self._endpoint_set.setup(link.endpoint)
-        every_seconds = self._ping_pace.seconds(link.url, setup.keepalive_seconds)
-        report = LinkReport(link, changed, self._ping_pace)
+        setup = self._endpoint_set.setup(subchannel.endpoint)
+        every_seconds = self._ping_pace.seconds(subchannel.url, setup.keepalive_seconds)
+        report = SubchannelReport(subchannel, changed, self._ping_pace)
         return replace(setup, keepalive_seconds=every_seconds), report
 
     def discard_all(self) -> None:

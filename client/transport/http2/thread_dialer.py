@@ -15,7 +15,7 @@ from ....http2.client import GoAway
 from ...runtime.clock import monotonic
 from .addresses import NEXT_SECONDS, Address, interleaved, numeric_addresses, shown, why_none
 from .reasons import connect_reason
-from .session import Session
+from .session import Http2Session
 from .setup import ConnectionSetup
 
 READ_BYTES: Final = 64 * 1024
@@ -37,14 +37,14 @@ def addresses_of(setup: ConnectionSetup) -> list[Address]:
         raise ConnectionError(f"the name {host!r} cannot be resolved: {error}") from error
 
 
-class Attempt:
+class DialAttempt:
     """An attempt to connect to one address."""
 
     def __init__(
         self, address: Address, setup: ConnectionSetup, on_goaway: Callable[[GoAway], None]
     ) -> None:
         self.address = address
-        self.session = Session(setup, monotonic, on_goaway)
+        self.session = Http2Session(setup, monotonic, on_goaway)
         self.until = monotonic() + setup.connect_seconds
         self.events = selectors.EVENT_WRITE
         """What to wait for."""
@@ -91,15 +91,15 @@ def connect(
     setup: ConnectionSetup,
     on_goaway: Callable[[GoAway], None],
     is_wanted: Callable[[], bool],
-) -> Attempt:
+) -> DialAttempt:
     """Return the first attempt that succeeds. Raises ConnectionError, which says why none did."""
     waiting = list(reversed(addresses))
     reasons: list[str] = []
     next_at = 0.0
     with selectors.DefaultSelector() as selector:
-        attempts: dict[Attempt, None] = {}
+        attempts: dict[DialAttempt, None] = {}
 
-        def fail(attempt: Attempt, error: BaseException) -> None:
+        def fail(attempt: DialAttempt, error: BaseException) -> None:
             reason = connect_reason(error, setup, is_connected=attempt.is_connected)
             reasons.append(f"{shown(attempt.address)}: {reason}")
             selector.unregister(attempt.socket)
@@ -113,7 +113,7 @@ def connect(
                     address = waiting.pop()
                     next_at = now + NEXT_SECONDS
                     try:
-                        attempt = Attempt(address, setup, on_goaway)
+                        attempt = DialAttempt(address, setup, on_goaway)
                     except OSError as error:
                         reason = connect_reason(error, setup, is_connected=False)
                         reasons.append(f"{shown(address)}: {reason}")
@@ -121,7 +121,7 @@ def connect(
                     attempts[attempt] = None
                     selector.register(attempt.socket, attempt.events, attempt)
                 for key, _ in selector.select(_LOOK_SECONDS):
-                    attempt = cast("Attempt", key.data)
+                    attempt = cast("DialAttempt", key.data)
                     try:
                         if attempt.go_on():
                             selector.unregister(attempt.socket)

@@ -13,22 +13,22 @@ from ....http2.delivery import Delivery
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...channel.endpoint_set import EndpointSet
-from ...channel.endpoint_view import LinkState
+from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import cause
-from ...channel.runtime import LinkChanged
-from ...channel.subchannel import Link
+from ...channel.runtime import SubchannelChanged
+from ...channel.subchannel import Subchannel
 from ...runtime.clock import monotonic
-from ...runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed, Metadata
+from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
 from ...runtime.green_threads import check_threads
 from ...runtime.waiting import Event
 from .calls import StreamCall, UnaryCall, parsed
 from .setup import ConnectionSetup
 from .shared_socket import SharedSocket, lost, release
-from .subchannels import Http2Links, LinkReport
+from .subchannels import Http2Subchannels, SubchannelReport
 from .thread_dialer import addresses_of, connect
 
 
-class Http2Transport(Http2Links):
+class Http2Transport(Http2Subchannels):
     """The connections of one client's links, each with a thread that reads while no caller does."""
 
     def __init__(
@@ -49,30 +49,30 @@ class Http2Transport(Http2Links):
         """Raise InvalidArgument if gevent or eventlet have replaced the threads since."""
         check_threads()
 
-    def open(self, link: Link, changed: weakref.WeakMethod[LinkChanged]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a link; see :meth:`.Runtime.open`."""
-        setup, report = self.prepare(link, changed)
+        setup, report = self.prepare(subchannel, changed)
         connection = Http2Connection(setup, self._look_up, report)
-        link.channel = connection
+        subchannel.handle = connection
         try:
             self._in_background(connection.run)
         except BaseException:  # no thread could be started: the link can be opened again
-            link.channel = None
-            link.callables.clear()
+            subchannel.handle = None
+            subchannel.callables.clear()
             raise
         self._open.add(connection)
 
-    def close(self, link: Link) -> None:
+    def close(self, subchannel: Subchannel) -> None:
         """Close a link's connection; its thread ends soon after."""
-        connection, link.channel = link.channel, None
-        link.callables.clear()
+        connection, subchannel.handle = subchannel.handle, None
+        subchannel.callables.clear()
         if connection is not None:
             connection.close()
 
-    def close_all(self, links: list[Link]) -> None:
+    def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these links; the caller waits for the threads."""
-        for link in links:
-            self.close(link)
+        for subchannel in subchannels:
+            self.close(subchannel)
 
     def at_exit(self) -> None:
         """End the threads, but not the connections: other exit handlers may need them."""
@@ -87,7 +87,7 @@ class Http2Connection:
         self,
         setup: ConnectionSetup,
         look_up: Callable[..., Any],
-        report: LinkReport,
+        report: SubchannelReport,
     ) -> None:
         self._setup: Final = setup
         self._look_up = look_up
@@ -108,7 +108,7 @@ class Http2Connection:
             shared = self._socket = self._connect()
         except Exception as error:  # also without memory or file descriptors: there may be again
             self._settle(cause(error))
-            self._report(LinkState.FAILING, cause(error))
+            self._report(ConnectivityState.FAILING, cause(error))
             return
         try:
             self._serve(shared)
@@ -131,7 +131,7 @@ class Http2Connection:
             shared.close()
         else:
             self._settle(None)
-            self._report(LinkState.READY, "")
+            self._report(ConnectivityState.READY, "")
             with shared.lock:
                 self._is_reported, early = True, self._early
             if early is not None:
@@ -155,7 +155,7 @@ class Http2Connection:
 
     def _on_lost(self, text: str) -> None:
         assert self._socket is not None
-        self._tell(self._socket, partial(self._report, LinkState.CLOSED, text))
+        self._tell(self._socket, partial(self._report, ConnectivityState.CLOSED, text))
 
     def _on_goaway(self, goaway: GoAway) -> None:
         assert self._socket is not None
@@ -163,7 +163,7 @@ class Http2Connection:
 
     def close(self) -> None:
         """Close it; the calls on it fail."""
-        self._settle(LINK_CLOSED)
+        self._settle(CLOSED_BEFORE_SEND)
         if self._socket is not None:
             self._socket.close()
 
@@ -177,7 +177,7 @@ class Http2Connection:
         if self._socket is not None:
             self._socket.unwatch()
         else:
-            self._settle(LINK_CLOSED)
+            self._settle(CLOSED_BEFORE_SEND)
 
     @property
     def is_settled(self) -> bool:
@@ -231,7 +231,9 @@ class Http2Connection:
         only: Any = None,
     ) -> Http2Stream:
         if self._socket is None:
-            raise CallFailed(Code.UNAVAILABLE, self._failed or LINK_CLOSED, Delivery.NOT_SENT)
+            raise CallFailed(
+                Code.UNAVAILABLE, self._failed or CLOSED_BEFORE_SEND, Delivery.NOT_SENT
+            )
         block = self._setup.heads(rpc).block(timeout_seconds, metadata)
         call = _Stream(self._socket.http2, block, self._setup.max_receive_bytes)
         if timeout_seconds is not None:

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from ....client.errors import SettingsError
-from ....client.recipes.configuration.release import Layer, Pointer, Trial
+from ....client.recipes.configuration.release import Canary, Layer, Pointer
 from ....client.recipes.configuration.values import DEFAULT_ENV
 from ....lazy_dataclasses import dataclass
 from ...key_range import KeyRange
@@ -148,7 +148,7 @@ def _listed(releases: Releases, revision: int) -> Sequence[Listed]:
 
 
 async def _tried(
-    look: Look, releases: Releases, layer: Layer, pointer: Pointer, trial: Trial, users: Users
+    look: Look, releases: Releases, layer: Layer, pointer: Pointer, trial: Canary, users: Users
 ) -> Tried:
     description = description_of(look.models.get(layer.app))
     try:

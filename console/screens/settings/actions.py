@@ -8,7 +8,7 @@ from typing import Any
 
 from ....client.aio.recipes.releases import AsyncReleases
 from ....client.errors import InvalidArgument, SettingsError
-from ....client.recipes.configuration.release import Layer, Trial
+from ....client.recipes.configuration.release import Canary, Layer
 from ...fields import Fields
 from ...screen import CannotDo, Done, Writer
 from ...sentences import Sentence, say
@@ -66,7 +66,7 @@ class _Target:
                 return CannotDo(say("settings.newer", current.number, current.author))
         return CannotDo(say("settings.refused", str(error)))
 
-    async def trial(self, release: int) -> Trial:
+    async def trial(self, release: int) -> Canary:
         """Return the trial of a release. Raises CannotDo if somebody has ended it."""
         for trial in await self.releases.trials():
             if trial.release == release:
@@ -117,7 +117,7 @@ async def _try(
     if number != expected:  # somebody else has just got it
         percent = percent_for(number, target.users, count)
         await target.releases.widen_trial(number, percent=percent)
-    tried = tried_by(Trial(number, {}, percent), target.users, target.layer)
+    tried = tried_by(Canary(number, {}, percent), target.users, target.layer)
     said = say("settings.did-try", number, tried)
     return await target.done(said, number, ("end", {"release": number}))
 
@@ -146,7 +146,7 @@ async def widen(writer: Writer, fields: Fields) -> Done:
     trial = await target.trial(number)
     percent = percent_for(number, target.users, count) if count else _percent(fields)
     await target.releases.widen_trial(number, labels=trial.labels, percent=percent)
-    tried = tried_by(Trial(number, trial.labels, percent), target.users, target.layer)
+    tried = tried_by(Canary(number, trial.labels, percent), target.users, target.layer)
     said = say("settings.did-widen", number, percent if trial.labels else 0, tried)
     return await target.done(
         said, number, ("widen", {"release": number, "percent": str(trial.percent)})
@@ -171,7 +171,7 @@ async def end(writer: Writer, fields: Fields) -> Done:
     return await target.done(say("settings.did-end", number), number, undo)
 
 
-def _trial_fields(trial: Trial) -> Mapping[str, Any]:
+def _trial_fields(trial: Canary) -> Mapping[str, Any]:
     return {"release": trial.release, "labels": dict(trial.labels), "percent": str(trial.percent)}
 
 

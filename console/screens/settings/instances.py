@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from itertools import groupby
 from typing import Final
 
-from ....client.recipes.configuration.release import Layer, Pointer, SettingsUser, Trial
+from ....client.recipes.configuration.release import Canary, Layer, Pointer, SettingsUser
 from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from ...sources.applications import InForce
@@ -51,7 +51,7 @@ def release_of(user: SettingsUser, layer: Layer) -> int | None:
     return user.releases.get(str(layer))
 
 
-def tried_by(trial: Trial, users: Users, layer: Layer) -> int:
+def tried_by(trial: Canary, users: Users, layer: Layer) -> int:
     """Return how many instances a trial is for.
 
     Instances do not report their labels. So of a trial with labels those count that run it.
@@ -68,7 +68,7 @@ def percent_for(release: int, users: Users, wanted: int) -> float:
     """
 
     def count(percent: float) -> int:
-        trial = Trial(release, {}, percent)
+        trial = Canary(release, {}, percent)
         return sum(trial.includes(user.instance, {}) for user in users)
 
     low, high = 0.0, 100.0

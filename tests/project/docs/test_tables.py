@@ -17,7 +17,7 @@ import etcd_pinwheel
 from etcd_pinwheel import Config
 from etcd_pinwheel.balancers import HealthAwareOptions
 from etcd_pinwheel.client.error_handler.classification import Cause
-from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE, Verdict
+from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE, RetryDecision
 from etcd_pinwheel.client.error_handler.health_aware import HEALTH_AWARE_TABLE
 from etcd_pinwheel.client.error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
 from etcd_pinwheel.server_stub.config.flag import Support
@@ -72,11 +72,11 @@ def _default(config: Config, name: str) -> str:
 
 
 WORDS = {
-    Verdict.RETRY: "retried",
-    Verdict.RETURN: "raised",
-    Verdict.RETRY_ELSEWHERE: "retried elsewhere",
-    Verdict.FAIL_OVER: "retried",
-    Verdict.FAIL_OVER_AND_RETURN: "raised",
+    RetryDecision.RETRY: "retried",
+    RetryDecision.RAISE: "raised",
+    RetryDecision.RETRY_ELSEWHERE: "retried elsewhere",
+    RetryDecision.FAIL_OVER: "retried",
+    RetryDecision.FAIL_OVER_AND_RAISE: "raised",
 }
 
 
@@ -99,18 +99,18 @@ def test_events() -> None:
 
 
 SHORT = {
-    Verdict.RETRY: "retry",
-    Verdict.RETURN: "raise",
-    Verdict.RETRY_ELSEWHERE: "retry elsewhere",
-    Verdict.FAIL_OVER: "switch, retry",
-    Verdict.FAIL_OVER_AND_RETURN: "switch, raise",
+    RetryDecision.RETRY: "retry",
+    RetryDecision.RAISE: "raise",
+    RetryDecision.RETRY_ELSEWHERE: "retry elsewhere",
+    RetryDecision.FAIL_OVER: "switch, retry",
+    RetryDecision.FAIL_OVER_AND_RAISE: "switch, raise",
 }
 
 
 def test_verdicts_of_the_policies() -> None:
     tables = (PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE, ROUND_ROBIN_TABLE, HEALTH_AWARE_TABLE)
 
-    def cell(row: tuple[Verdict, Verdict]) -> str:
+    def cell(row: tuple[RetryDecision, RetryDecision]) -> str:
         return " / ".join(dict.fromkeys(SHORT[verdict] for verdict in row))
 
     expected = [

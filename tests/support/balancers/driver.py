@@ -10,6 +10,7 @@ from etcd_pinwheel.balancers.api import (
     Balancer,
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     Drain,
@@ -17,11 +18,10 @@ from etcd_pinwheel.balancers.api import (
     Event,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    WakeAt,
-    Woken,
+    SetBalancerTimer,
+    TimerFired,
 )
 from etcd_pinwheel.client.balancing import BUILT_IN
 
@@ -82,7 +82,7 @@ class Driver:
             if self.wake_at is None or self.wake_at > self.now:
                 return
             self.wake_at = None
-            self.send(Woken())
+            self.send(TimerFired())
         assert self.wake_at is None or self.wake_at > self.now, "the timer fires in an endless loop"
 
     def sleep_until_woken(self) -> None:
@@ -91,7 +91,7 @@ class Driver:
 
     # Calls
 
-    def pick(self, need: Need = Need.QUORUM, tried: Sequence[str] = ()) -> str | None:
+    def pick(self, need: Consistency = Consistency.QUORUM, tried: Sequence[str] = ()) -> str | None:
         """Pick without ``done``."""
         picked = self.balancer.pick(need, self.now, tried)
         if picked is not None:
@@ -106,7 +106,9 @@ class Driver:
         )
         self.execute(actions)
 
-    def picked(self, need: Need = Need.ANY_MEMBER, tried: Sequence[str] = ()) -> str | None:
+    def picked(
+        self, need: Consistency = Consistency.ANY_MEMBER, tried: Sequence[str] = ()
+    ) -> str | None:
         """Pick, and call ``done`` at once."""
         picked = self.pick(need, tried)
         if picked is not None:
@@ -127,7 +129,7 @@ class Driver:
 
     def _call_before_the_actions(self) -> Sequence[Action]:
         """Make a call before the actions are executed, as other threads may."""
-        if (picked := self.pick(Need.ANY_MEMBER)) is None:
+        if (picked := self.pick(Consistency.ANY_MEMBER)) is None:
             return ()
         return self.balancer.done(picked, None, 0.001, self.now)
 
@@ -148,7 +150,7 @@ class Driver:
                     self.probes.append(endpoint)
                 case Drain(endpoint):
                     assert endpoint in self.endpoints
-                case WakeAt(time):
+                case SetBalancerTimer(time):
                     self.wake_at = time
 
 
@@ -166,7 +168,7 @@ def settled(policy: str, *endpoints: str, seed: int = 0) -> Driver:
 def keeps_all_and_picks_any(driver: Driver) -> None:
     """The rule: a call finds an endpoint as long as any is connected."""
     assert driver.wanted == set(driver.endpoints)
-    for need in Need:
+    for need in Consistency:
         for tried in ((), driver.endpoints, driver.endpoints * 2):
             assert (driver.picked(need, tried) is not None) == bool(driver.connected)
 

@@ -8,8 +8,8 @@ from random import Random
 from typing import Any
 
 from etcd_pinwheel.balancers.round_robin import RoundRobin
-from etcd_pinwheel.client.channel.channel import Connections, Link
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Channel, Subchannel
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff, QuorumBackoff
 from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE
@@ -39,13 +39,13 @@ class NoWorld:
         self.opened: list[str] = []
         self.closed: list[str] = []
 
-    def open(self, link: Link, changed: weakref.WeakMethod[Any]) -> None:
-        self.opened.append(link.endpoint.url)
-        link.channel = object()
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
+        self.opened.append(subchannel.endpoint.url)
+        subchannel.handle = object()
 
-    def close(self, link: Link) -> None:
-        self.closed.append(link.endpoint.url)
-        link.channel = None
+    def close(self, subchannel: Subchannel) -> None:
+        self.closed.append(subchannel.endpoint.url)
+        subchannel.handle = None
 
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
 
@@ -59,12 +59,12 @@ class Stage:
     def __init__(self, *urls: str, ready: Sequence[str] | None = None) -> None:
         self.now = 1000.0
         self.runtime = NoWorld()
-        self.connections = Connections(RoundRobin(Random(1)), self.runtime, lambda: self.now)
-        self.connections.set_endpoints(map(Endpoint, urls))
+        self.channel = Channel(RoundRobin(Random(1)), self.runtime, lambda: self.now)
+        self.channel.set_endpoints(map(Endpoint, urls))
         for url in urls if ready is None else ready:
-            self.say(url, LinkState.READY)
+            self.say(url, ConnectivityState.READY)
         self.call = Caller(
-            self.connections,
+            self.channel,
             ROUND_ROBIN_TABLE,
             QuorumBackoff(Backoff(Random(1))),
             timeout_seconds=5.0,
@@ -73,8 +73,8 @@ class Stage:
         self.sent: list[str] = []
         self.pauses: list[float] = []
 
-    def say(self, url: str, state: LinkState, reason: str = "") -> None:
-        self.connections.link_changed(self.connections.link(url), state, reason)
+    def say(self, url: str, state: ConnectivityState, reason: str = "") -> None:
+        self.channel.subchannel_changed(self.channel.subchannel(url), state, reason)
 
     def play(self, flow: Flow[Any], outcomes: Callable[[int, Send], Any]) -> Any:
         """Run a flow; each Send gets what ``outcomes`` answers, or raises it."""
@@ -99,7 +99,7 @@ class Stage:
                 assert seconds is not None
                 self.now += seconds
             case Send():
-                self.sent.append(step.link.endpoint.url)
+                self.sent.append(step.subchannel.endpoint.url)
                 outcome = outcomes(len(self.sent), step)
                 if isinstance(outcome, CallFailed):
                     raise CallFailed(outcome.code, outcome.text)
@@ -113,7 +113,7 @@ class Stage:
         return self.call(KV_PUT, PutRequest(key=b"k"), timeout)
 
     def assert_all_paid_back(self) -> None:
-        views = self.connections.view().values()
+        views = self.channel.view().values()
         assert sum(view.calls for view in views) == len(self.sent)
 
 

@@ -10,8 +10,8 @@ from typing import Any
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.lock import AsyncLeadership
 from etcd_pinwheel.client.errors import ConnectionLost, EtcdError
-from etcd_pinwheel.client.operations import lease as flows
 from etcd_pinwheel.client.recipes.lock_queue import LockQueue
+from etcd_pinwheel.client.streams import lease as flows
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantRequest, LeaseKeepAliveResponse
 
@@ -41,7 +41,7 @@ class Candidate:
         """``beside``: the claim of the same client whose lease it is on, too."""
         self.store = store
         self.loop = store.loop = store.loop or fresh_loop()
-        self.streams = beside.streams if beside else StoreStreams(store, self.loop)
+        self.core = beside.core if beside else StoreStreams(store, self.loop)
         self.lease_id = lease_id
         self.queue = queue
         self.key_name = queue.key_of(lease_id)
@@ -53,13 +53,13 @@ class Candidate:
         self.given = beside.given if beside else None
         """The lease that lives on."""
         if not own_lease and self.given is None:
-            grant = flows.lease(self.streams.call, TTL, id=lease_id)
-            self.given = AsyncLease(self.streams, grant)
+            grant = flows.lease(self.core.call, TTL, id=lease_id)
+            self.given = AsyncLease(self.core, grant)
             self._begin(self.given.open())
             self.advance()
         ttl = TTL if own_lease else None
         timeout = None if wait == math.inf else wait
-        self.claim = AsyncLeadership(self.streams, queue, b"v", ttl, self.given, timeout)
+        self.claim = AsyncLeadership(self.core, queue, b"v", ttl, self.given, timeout)
 
     # What the test does with it
 
@@ -85,7 +85,7 @@ class Candidate:
         if request := self.request:
             if isinstance(request.message, LeaseGrantRequest):
                 request.message.ID = self.lease_id
-            self.streams.answer(request, lost=None if answered else self.unanswered)
+            self.core.answer(request, lost=None if answered else self.unanswered)
         elif not self._deliver_ahead() and not self.loop.skip_pause(LONGEST_PAUSE_SECONDS):
             return False
         self._go_on()
@@ -94,7 +94,7 @@ class Candidate:
     def fail(self, error: EtcdError) -> None:
         """Let its request fail before it was carried out."""
         if request := self.request:
-            self.streams.fail(request, error)
+            self.core.fail(request, error)
             self._go_on()
 
     def cancel(self) -> None:
@@ -106,19 +106,19 @@ class Candidate:
     def deliver(self) -> None:
         """Deliver the deletion of its key, if the store has one."""
         for watch in self.own_watches:
-            self.streams.watches.deliver(watch)
+            self.core.watches.deliver(watch)
         self._go_on()
 
     def compact(self) -> None:
         """End the watch of its key because of a compaction."""
         for watch in self.own_watches:
-            self.streams.watches.end(watch, compacted=self.store.revision)
+            self.core.watches.end(watch, compacted=self.store.revision)
         self._go_on()
 
     def expire(self) -> None:
         """Let the server say that its lease is gone."""
         self.store.revoke(self.lease_id)
-        machine, pump = self.streams.for_leases()
+        machine, pump = self.core.for_leases()
         answer = LeaseKeepAliveResponse(ID=self.lease_id, TTL=0)
         self.loop.call_soon(pump.update, lambda now: machine.received(answer, now))
         self._go_on()
@@ -129,13 +129,13 @@ class Candidate:
         The first ones fail with these errors.
         """
         count, left = 0, list(failures)
-        while self.streams.runtime.is_at_work:
+        while self.core.runtime.is_at_work:
             if requests := self.background:
                 count += 1
                 if left:
-                    self.streams.fail(requests[0], left.pop(0))
+                    self.core.fail(requests[0], left.pop(0))
                 else:
-                    self.streams.answer(requests[0])
+                    self.core.answer(requests[0])
             elif not self.loop.skip_pause(LONGEST_PAUSE_SECONDS):
                 break
         return count
@@ -173,25 +173,25 @@ class Candidate:
     @property
     def request(self) -> Request | None:
         """Its own request that waits for an answer."""
-        requests = self.streams.runtime.requests
+        requests = self.core.runtime.requests
         return next((each for each in requests if each.task is self._work), None)
 
     @property
     def background(self) -> list[Request]:
         """The requests that its client makes in the background."""
-        runtime = self.streams.runtime
+        runtime = self.core.runtime
         return [each for each in runtime.requests if each.task in runtime.background]
 
     @property
     def own_watches(self) -> list[Any]:
         """What tells it that its key was deleted."""
-        watches = self.streams.watches.watches.values()
+        watches = self.core.watches.watches.values()
         return [each for each in watches if each.start == self.key_name]
 
     @property
     def watches_ahead(self) -> list[Any]:
         """What tells it that those ahead of it are gone."""
-        watches = self.streams.watches.watches.values()
+        watches = self.core.watches.watches.values()
         return [each for each in watches if each.start != self.key_name]
 
     # Internals
@@ -207,7 +207,7 @@ class Candidate:
             self.work()
 
     def _deliver_ahead(self) -> bool:
-        delivered = [self.streams.watches.deliver(each) for each in self.watches_ahead]
+        delivered = [self.core.watches.deliver(each) for each in self.watches_ahead]
         return any(delivered)
 
 

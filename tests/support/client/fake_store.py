@@ -9,8 +9,8 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from etcd_pinwheel.client.error_handler.classification import Trouble
-from etcd_pinwheel.client.error_handler.decision import Kind
+from etcd_pinwheel.client.error_handler.classification import AttemptError
+from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.errors import LeaseNotFound
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.errors import Code
@@ -168,17 +168,17 @@ class StoreCall:
     observer = Observer()
 
     def __init__(self) -> None:
-        self.connections = self
+        self.channel = self
         self.closed = None
-        self.kinds: list[Kind | None] = []
+        self.kinds: list[Idempotency | None] = []
 
     def retry_of(self, retry: Any) -> str:
         return "safe"
 
-    def whole_key(self, key: bytes) -> bytes:
+    def full_key(self, key: bytes) -> bytes:
         return key
 
-    def allowance(self, timeout: float | None) -> float:
+    def resolve_timeout(self, timeout: float | None) -> float:
         return self.timeout_seconds if timeout is None else timeout
 
     def __call__(
@@ -189,9 +189,9 @@ class StoreCall:
         then: Callable[[Any], Any] | None = None,
         *,
         need: Any = None,
-        kind: Kind | None = None,
+        kind: Idempotency | None = None,
         repeat: bool = False,
-        doubts: list[Trouble] | None = None,
+        ambiguous_failures: list[AttemptError] | None = None,
     ) -> Generator[Message, Any, Any]:
         self.kinds.append(kind)
         reply = yield request

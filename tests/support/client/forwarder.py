@@ -24,7 +24,7 @@ class Forwarder(TcpServer):
         listener: socket.socket | None = None,
     ) -> None:
         self._target = target
-        self._connections: list[socket.socket] = []
+        self._channel: list[socket.socket] = []
         self._forgotten: set[socket.socket] = set()
         self.accepted = 0
         super().__init__(self._serve, listener or socket.create_server((host, port)))
@@ -32,12 +32,12 @@ class Forwarder(TcpServer):
 
     def forget(self) -> None:
         """Silently drop all further data on the existing connections."""
-        self._forgotten.update(self._connections)
+        self._forgotten.update(self._channel)
 
     def _serve(self, client: socket.socket) -> None:
         self.accepted += 1
         server = self.connect(self._target)
-        self._connections += client, server
+        self._channel += client, server
         self.relay(client, server, self._forward)
 
     def _forward(self, source: socket.socket, target: socket.socket) -> None:

@@ -33,7 +33,7 @@ class ObservedStage(Stage):
     def __init__(self, *urls: str, credentials: Credentials | None = None, **ready: Any) -> None:
         super().__init__(*urls, **ready)
         self.call = ObservedCall(
-            self.connections,
+            self.channel,
             ROUND_ROBIN_TABLE,
             QuorumBackoff(Backoff(Random(1))),
             timeout_seconds=5.0,

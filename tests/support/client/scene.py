@@ -8,8 +8,8 @@ from random import Random
 from typing import Any
 
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.channel import Connections, Link
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Channel, Subchannel
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.interceptors.caller import Caller
@@ -22,15 +22,15 @@ class IdleWorld:
     """Opens nothing, and never answers a probe."""
 
     def __init__(self) -> None:
-        self.open_links: list[Link] = []
+        self.open_links: list[Subchannel] = []
 
-    def open(self, link: Link, changed: weakref.WeakMethod[Any]) -> None:
-        self.open_links.append(link)
-        link.channel = object()
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
+        self.open_links.append(subchannel)
+        subchannel.handle = object()
 
-    def close(self, link: Link) -> None:
-        self.open_links.remove(link)
-        link.channel = None
+    def close(self, subchannel: Subchannel) -> None:
+        self.open_links.remove(subchannel)
+        subchannel.handle = None
 
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
 
@@ -45,12 +45,10 @@ class Scene:
         self.now = 1000.0
         chosen = BUILT_IN[policy]
         self.runtime = IdleWorld()
-        self.connections = Connections(
-            chosen.balancer(Random(seed), {}), self.runtime, lambda: self.now
-        )
-        self.connections.set_endpoints(map(Endpoint, urls))
+        self.channel = Channel(chosen.balancer(Random(seed), {}), self.runtime, lambda: self.now)
+        self.channel.set_endpoints(map(Endpoint, urls))
         self.call = Caller(
-            self.connections,
+            self.channel,
             chosen.table,
             chosen.retry_rule(Backoff(Random(seed))),
             first_attempt_share=chosen.first_attempt_share,
@@ -63,8 +61,8 @@ class Scene:
 
     def bring_up(self) -> None:
         """Connect whatever is wished to be."""
-        for link in list(self.runtime.open_links):
-            self.connections.link_changed(link, LinkState.READY, "")
+        for subchannel in list(self.runtime.open_links):
+            self.channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
 
     def play(self, flow: Flow[Any], answer: Callable[[Send], Any]) -> Any:
         """Run a flow; ``answer`` gives each Send its reply, or the CallFailed it ends with."""

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
-from etcd_pinwheel.balancers.api import Action, Event, Failure, Need, Standing
-from etcd_pinwheel.client.channel.channel import Link
+from etcd_pinwheel.balancers.api import Action, Consistency, EndpointStatus, Event, Failure
+from etcd_pinwheel.client.channel.channel import Subchannel
 from etcd_pinwheel.client.channel.probe import HEALTH_CHECK
 from etcd_pinwheel.client.runtime.flow import Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse, StatusResponse
@@ -33,7 +33,7 @@ class Scripted:
         self.told.append(event)
         return self.actions.pop(type(event), [])
 
-    def pick(self, need: Need, now: float, tried: Sequence[str] = ()) -> str | None:
+    def pick(self, need: Consistency, now: float, tried: Sequence[str] = ()) -> str | None:
         return self.next
 
     def done(
@@ -43,8 +43,8 @@ class Scripted:
         actions, self.actions_when_done = self.actions_when_done, []
         return actions
 
-    def standings(self, now: float) -> Mapping[str, Standing]:
-        return {A: Standing(True, True), B: Standing(False, False)}
+    def standings(self, now: float) -> Mapping[str, EndpointStatus]:
+        return {A: EndpointStatus(True, True), B: EndpointStatus(False, False)}
 
 
 class Runtime:
@@ -56,13 +56,13 @@ class Runtime:
         self.did: list[tuple[str, str]] = []
         self.wake: Callable[[], None] | None = None
 
-    def open(self, link: Link, changed: weakref.WeakMethod[Any]) -> None:
-        self.did.append(("open", link.endpoint.url))
-        link.channel = object()
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
+        self.did.append(("open", subchannel.endpoint.url))
+        subchannel.handle = object()
 
-    def close(self, link: Link) -> None:
-        self.did.append(("close", link.endpoint.url))
-        link.channel = None
+    def close(self, subchannel: Subchannel) -> None:
+        self.did.append(("close", subchannel.endpoint.url))
+        subchannel.handle = None
 
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
         self.did.append(("wake_at", str(moment)))
@@ -72,7 +72,7 @@ class Runtime:
         step = next(flow)
         assert isinstance(step, Send)
         if step.rpc is KV_RANGE:
-            self.did.append(("brief probe", step.link.endpoint.url))
+            self.did.append(("brief probe", step.subchannel.endpoint.url))
             with pytest.raises(StopIteration) as answered:
                 flow.send(RangeResponse())
             then(answered.value.value)
@@ -81,9 +81,9 @@ class Runtime:
         step = flow.send(HealthCheckResponse(status=HealthCheckResponse.SERVING))
         assert isinstance(step, Send)
         assert step.rpc is MAINTENANCE_STATUS
-        assert step.link.channel is not None
-        assert step.link.busy
-        self.did.append(("probe", step.link.endpoint.url))
+        assert step.subchannel.handle is not None
+        assert step.subchannel.busy
+        self.did.append(("probe", step.subchannel.endpoint.url))
         with pytest.raises(StopIteration) as stop:
             flow.send(StatusResponse(leader=0, raftTerm=4, isLearner=True))
         then(stop.value.value)

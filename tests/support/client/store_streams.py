@@ -10,7 +10,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from etcd_pinwheel.client.aio.drivers.streams import AsyncPump, AsyncStreams
+from etcd_pinwheel.client.aio.drivers.streams import AsyncCore, AsyncPump
 from etcd_pinwheel.client.errors import EtcdError
 from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.client.streams.stream import CancelStream
@@ -173,7 +173,7 @@ class StoreRuntime:
                 self.requests.remove(request)
 
 
-class StoreStreams(AsyncStreams):
+class StoreStreams(AsyncCore):
     """The streams of a client whose server is a fake store."""
 
     runtime: StoreRuntime  # type: ignore[assignment]

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from etcd_pinwheel import Client, EtcdError
-from etcd_pinwheel.client.channel.endpoint_view import EndpointView, LinkState
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState, EndpointView
 from etcd_pinwheel.client.error_handler.retry_modes import is_temporary
 from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
 from tests.support.real_etcds import ETCD
@@ -194,7 +194,7 @@ def warm(client: Any, policy: str) -> None:
         return client.endpoints.values()  # type: ignore[no-any-return]
 
     eventually(
-        lambda: sum(view.state is LinkState.READY for view in views()) == count,
+        lambda: sum(view.state is ConnectivityState.READY for view in views()) == count,
         "connected",
         lambda: client.endpoints,
     )

@@ -11,15 +11,15 @@ import pytest
 from etcd_pinwheel.balancers.api import (
     Action,
     Connected,
+    Consistency,
     EndpointsChanged,
     Event,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    WakeAt,
-    Woken,
+    SetBalancerTimer,
+    TimerFired,
 )
 from etcd_pinwheel.balancers.health_aware import HealthAware
 from etcd_pinwheel.balancers.health_record import HealthAwareOptions
@@ -54,7 +54,7 @@ class Stage:
     def execute(self, actions: Sequence[Action]) -> Sequence[Action]:
         self.executed += actions
         for action in actions:
-            if isinstance(action, WakeAt):
+            if isinstance(action, SetBalancerTimer):
                 self.wake_at = action.time
         return actions
 
@@ -76,7 +76,7 @@ class Stage:
         self._answer_all()
         while self.wake_at is not None and self.wake_at <= until:
             self.now, self.wake_at = max(self.now, self.wake_at), None
-            self.send(Woken())
+            self.send(TimerFired())
             self._answer_all()
         self.now = until
 
@@ -90,7 +90,7 @@ class Stage:
         self,
         failure: Failure | None = None,
         seconds: float = 0.002,
-        need: Need = Need.QUORUM,
+        need: Consistency = Consistency.QUORUM,
         tried: Sequence[str] = (),
     ) -> str:
         """Make a call on the endpoint that the policy picks, and end it."""
@@ -103,7 +103,7 @@ class Stage:
     def fail_at(self, endpoint: str, failure: Failure, seconds: float = 1.0) -> None:
         """Let one call fail on an endpoint, whatever is picked first."""
         others = [each for each in self.health if each != endpoint]
-        while (picked := self.balancer.pick(Need.QUORUM, self.now, others)) != endpoint:
+        while (picked := self.balancer.pick(Consistency.QUORUM, self.now, others)) != endpoint:
             assert picked is not None
             self.balancer.done(picked, Failure.CANCELLED, 0.0, self.now)
         self.now += seconds
@@ -113,9 +113,9 @@ class Stage:
         """Start calls on an endpoint that never end."""
         others = [each for each in self.health if each != endpoint]
         for _ in range(calls):
-            assert self.balancer.pick(Need.QUORUM, self.now, others) == endpoint
+            assert self.balancer.pick(Consistency.QUORUM, self.now, others) == endpoint
 
-    def shares(self, calls: int = 300, need: Need = Need.QUORUM) -> Counter[str]:
+    def shares(self, calls: int = 300, need: Consistency = Consistency.QUORUM) -> Counter[str]:
         return Counter(self.call(need=need) for _ in range(calls))
 
     def reason(self, endpoint: str) -> str:

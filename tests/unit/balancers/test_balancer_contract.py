@@ -17,12 +17,12 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from etcd_pinwheel.balancers.api import (
     Connected,
+    Consistency,
     Disconnected,
     EndpointsChanged,
     FailedOver,
     Failure,
     Health,
-    Need,
     Probed,
 )
 from etcd_pinwheel.client.balancing import BUILT_IN
@@ -72,8 +72,8 @@ class Contract(RuleBasedStateMachine):
     def an_endpoint_disconnects(self, data: st.DataObject) -> None:
         self.driver.disconnect(data.draw(st.sampled_from(sorted(self.driver.wanted))))
 
-    @rule(need=st.sampled_from(Need), data=st.data())
-    def call_begins(self, need: Need, data: st.DataObject) -> None:
+    @rule(need=st.sampled_from(Consistency), data=st.data())
+    def call_begins(self, need: Consistency, data: st.DataObject) -> None:
         tried = data.draw(st.lists(st.sampled_from(self.driver.endpoints), max_size=6))
         if picked := self.driver.pick(need, tried):
             self.driver.open_picks.append(picked)
@@ -143,10 +143,10 @@ class Contract(RuleBasedStateMachine):
             assert eligible == set(driver.endpoints)
             driver.pass_time(60.0)
             driver.answer_probes()
-            served = {driver.picked(Need.QUORUM) for _ in range(100 * len(driver.endpoints))}
+            served = {driver.picked(Consistency.QUORUM) for _ in range(100 * len(driver.endpoints))}
             assert served == set(driver.endpoints)
         else:
-            assert eligible == {driver.pinned()} == {driver.picked(Need.QUORUM)}
+            assert eligible == {driver.pinned()} == {driver.picked(Consistency.QUORUM)}
 
 
 @pytest.mark.parametrize("policy", POLICIES)
@@ -161,7 +161,7 @@ def test_every_policy_keeps_the_contract(policy: str) -> None:
 def test_without_a_connection_nothing_is_picked(policy: str) -> None:
     balancer = BUILT_IN[policy].balancer(Random(0), {})
     balancer.update(EndpointsChanged((ENDPOINTS[0],)), 0.0)
-    assert balancer.pick(Need.ANY_MEMBER, 0.0) is None
+    assert balancer.pick(Consistency.ANY_MEMBER, 0.0) is None
 
 
 @pytest.mark.parametrize("policy", POLICIES)
@@ -171,6 +171,6 @@ def test_a_policy_uses_only_its_own_random_numbers(policy: str) -> None:
         balancer.update(EndpointsChanged(tuple(ENDPOINTS)), 0.0)
         for endpoint in ENDPOINTS:
             balancer.update(Connected(endpoint), 0.0)
-        return Counter(balancer.pick(Need.QUORUM, 0.0) for _ in range(7))
+        return Counter(balancer.pick(Consistency.QUORUM, 0.0) for _ in range(7))
 
     assert picks(4) == picks(4)

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.balancers.api import FailedOver, Failure, Health, Need
+from etcd_pinwheel.balancers.api import Consistency, FailedOver, Failure, Health
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.error_handler.classification import Cause
-from etcd_pinwheel.client.error_handler.decision import Kind, Verdict
+from etcd_pinwheel.client.error_handler.decision import Idempotency, RetryDecision
 from tests.support.balancers.driver import Driver, settled
 
 POLICIES = list(BUILT_IN)
@@ -55,7 +55,7 @@ def churn(driver: Driver, random: Random, changes: int) -> None:
             if random.random() < 0.7 and endpoint in driver.wanted:
                 driver.connect(endpoint)
         for _ in range(3):
-            if picked := driver.pick(random.choice(list(Need))):
+            if picked := driver.pick(random.choice(list(Consistency))):
                 driver.open_picks.append(picked)
         while len(driver.open_picks) > 6:
             endpoint = driver.open_picks.pop(random.randrange(len(driver.open_picks)))
@@ -108,7 +108,7 @@ def test_the_share_of_each_endpoint(policy: str, least: list[int], most: list[in
         counted = Counter(dict.fromkeys((A, B, C), 0))
         for _ in range(600):
             driver.now += 0.01
-            counted[str(driver.picked(Need.QUORUM))] += 1
+            counted[str(driver.picked(Consistency.QUORUM))] += 1
         for low, count, high in zip(least, sorted(counted.values()), most, strict=True):
             assert low <= count <= high, f"seed {seed}: {counted}"
 
@@ -125,10 +125,10 @@ def call(driver: Driver, works: set[str], cause: Cause) -> str:
         driver.done(picked, None, 0.002)
         return picked
     driver.now += 1.0
-    failure = Failure.TIMED_OUT if cause is Cause.NO_ANSWER else Failure.UNAVAILABLE
+    failure = Failure.TIMED_OUT if cause is Cause.DEADLINE_EXCEEDED else Failure.UNAVAILABLE
     driver.done(picked, failure, 1.0)
-    verdict = BUILT_IN[driver.policy].table.verdict(cause, Kind.NON_REPEATABLE)
-    if verdict in (Verdict.FAIL_OVER, Verdict.FAIL_OVER_AND_RETURN):
+    verdict = BUILT_IN[driver.policy].table.verdict(cause, Idempotency.NON_IDEMPOTENT)
+    if verdict in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
         driver.send(FailedOver(picked, failure))
     while driver.probes:
         endpoint = driver.probes[0]
@@ -141,7 +141,7 @@ def call(driver: Driver, works: set[str], cause: Cause) -> str:
     return picked
 
 
-@pytest.mark.parametrize("cause", [Cause.NO_ANSWER, Cause.NO_LEADER])
+@pytest.mark.parametrize("cause", [Cause.DEADLINE_EXCEEDED, Cause.NO_LEADER])
 @pytest.mark.parametrize(
     ("policy", "failed"),
     [

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.balancers.api import Failure, Health, Need, Probed, Woken
+from etcd_pinwheel.balancers.api import Consistency, Failure, Health, Probed, TimerFired
 from etcd_pinwheel.balancers.budget import CREDIT, SHARE, Budget
 from etcd_pinwheel.balancers.health_record import HealthAwareOptions
 
@@ -44,12 +44,12 @@ def overload(stage: Any, seconds: float) -> int:
     stage.health |= dict.fromkeys(stage.health, UNANSWERED)
     asked, ends = 0, stage.now + seconds
     while stage.now < ends:
-        picked = stage.balancer.pick(Need.QUORUM, stage.now)
+        picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
         stage.now += 2.0
         stage.execute(stage.balancer.done(picked, Failure.TIMED_OUT, 2.0, stage.now))
         if stage.wake_at is not None and stage.wake_at <= stage.now:
             stage.wake_at = None
-            stage.send(Woken())
+            stage.send(TimerFired())
         for probe in stage.probes():
             asked += 1
             stage.send(Probed(probe.endpoint, UNANSWERED))
@@ -97,6 +97,6 @@ def test_a_routine_probe_is_postponed_once_while_answers_are_slow(
         began = stage.now
         while not stage.probes():
             stage.now = stage.wake_at
-            stage.send(Woken())
+            stage.send(TimerFired())
         first_asked.append(stage.now - began)
     assert first_asked[0] < first_asked[1] <= 28.0 + 28.0

@@ -12,13 +12,13 @@ import pytest
 from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Drain,
     EndpointsChanged,
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
 )
 
@@ -69,7 +69,7 @@ def test_members_that_differ_little_share_evenly(
     usual = {A: 0.004, B: 0.006, C: 0.005}
     shares: Counter[str] = Counter()
     for _ in range(1500):
-        picked = stage.balancer.pick(Need.QUORUM, stage.now)
+        picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
         assert picked is not None
         stage.now += 0.01
         stage.balancer.done(picked, None, usual[picked], stage.now)
@@ -82,7 +82,7 @@ def test_a_member_that_is_much_slower_gets_less_and_is_tried_again(stage: Any) -
     def shares(slow: float) -> Counter[str]:
         counted: Counter[str] = Counter()
         for _ in range(300):
-            picked = stage.balancer.pick(Need.QUORUM, stage.now)
+            picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
             assert picked is not None
             stage.now += 0.01
             stage.balancer.done(picked, None, slow if picked == A else 0.002, stage.now)
@@ -98,8 +98,8 @@ def test_a_member_that_is_much_slower_gets_less_and_is_tried_again(stage: Any) -
 def test_busy_members_get_fewer_calls(stage: Any) -> None:
     for endpoint in (A, A, A, B, B, B):
         others = [each for each in (A, B, C) if each != endpoint]
-        assert stage.balancer.pick(Need.QUORUM, stage.now, others) == endpoint
-    picks = [stage.balancer.pick(Need.QUORUM, stage.now) for _ in range(3)]
+        assert stage.balancer.pick(Consistency.QUORUM, stage.now, others) == endpoint
+    picks = [stage.balancer.pick(Consistency.QUORUM, stage.now) for _ in range(3)]
     assert Counter(picks)[C] >= 1
     for endpoint in (A, A, A, B, B, B, *picks):
         assert endpoint is not None
@@ -155,7 +155,7 @@ def test_a_short_deadline_is_no_failure(stage: Any) -> None:
 def test_serializable_answers_do_not_clear_failures(stage: Any) -> None:
     """A member that is cut off from its peers answers these and nothing else."""
     stage.fail_at(A, Failure.TIMED_OUT)
-    assert stage.call(need=Need.ANY_MEMBER, tried=[B, C]) == A
+    assert stage.call(need=Consistency.ANY_MEMBER, tried=[B, C]) == A
     stage.fail_at(A, Failure.TIMED_OUT)
     assert stage.reason(A).startswith("2 calls")
 
@@ -201,7 +201,7 @@ def test_few_calls_are_lost_on_a_member_that_hangs(make_stage: Stage) -> None:
         stage.health[A] = UNANSWERED
         lost = 0
         for _ in range(200):  # a call every 5 ms, answered 4 ms later
-            picked = stage.balancer.pick(Need.QUORUM, stage.now)
+            picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
             stage.now += 0.005
             if picked == A:
                 lost += 1

@@ -12,16 +12,16 @@ import pytest
 from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     EndpointsChanged,
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    Woken,
+    TimerFired,
 )
 from etcd_pinwheel.balancers.health_record import HealthAwareOptions
 
@@ -56,7 +56,7 @@ def test_unhealthy_members_leave_until_a_probe_succeeds(
     stage.run(8.0)
     assert stage.reason(A) == reason
     assert A not in stage.shares(60)
-    assert (A in stage.shares(60, Need.ANY_MEMBER)) is serves_any
+    assert (A in stage.shares(60, Consistency.ANY_MEMBER)) is serves_any
     stage.health[A] = HEALTHY
     stage.run(8.5)
     assert A in stage.shares(60)
@@ -126,7 +126,7 @@ def test_a_brief_probe_is_used_where_a_read_is_enough(
     stage.health[A] = health
     stage.answer(A)
     stage.now += 2.0
-    stage.send(Woken())
+    stage.send(TimerFired())
     again = next(probe for probe in stage.probes() if probe.endpoint == A)
     assert (again.linearizable, again.brief) == (True, brief)
 
@@ -172,7 +172,7 @@ def test_busy_members_are_not_probed(stage: Any) -> None:
         stage.call(seconds=0.01)
         if stage.wake_at is not None and stage.wake_at <= stage.now:
             stage.wake_at = None
-            stage.send(Woken())
+            stage.send(TimerFired())
     assert not stage.probes()
 
 
@@ -199,7 +199,7 @@ def test_a_lost_probe_is_repeated(stage: Any) -> None:
     stage.send(FailedOver(A, Failure.UNAVAILABLE))
     assert len(stage.probes()) == 1
     stage.now += 10.0
-    stage.send(Woken())
+    stage.send(TimerFired())
     assert A in {probe.endpoint for probe in stage.probes()}
 
 
@@ -225,7 +225,7 @@ def test_a_reconnected_member_gets_one_call_until_it_answers(
     stage.send(Disconnected(A, "reset"))
     stage.send(Connected(A))
     stage.now += 1.9
-    picked = [stage.balancer.pick(Need.QUORUM, stage.now) for _ in range(30)]
+    picked = [stage.balancer.pick(Consistency.QUORUM, stage.now) for _ in range(30)]
     assert picked.count(A) == 1
 
 
@@ -255,7 +255,7 @@ def test_a_member_that_connects_and_hangs_costs_one_or_two_calls(make_stage: Sta
         stage.send(Connected(A))
         lost = 0
         for _ in range(1000):
-            picked = stage.balancer.pick(Need.QUORUM, stage.now)
+            picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
             stage.now += 0.01
             if picked == A:
                 lost += 1
@@ -272,7 +272,7 @@ def test_a_pending_probe_of_an_earlier_connection_causes_no_busy_loop(stage: Any
     stage.send(Connected(A))
     stage.now += 2.5
     stage.wake_at = None
-    stage.send(Woken())
+    stage.send(TimerFired())
     assert stage.wake_at > stage.now
 
 
@@ -282,7 +282,7 @@ def test_an_answered_call_brings_a_member_back(stage: Any) -> None:
         stage.health[endpoint] = UNANSWERED
     stage.run(60.0)
     assert all(stage.reason(each) for each in (A, B, C))
-    picked = {stage.call(need=Need.ANY_MEMBER)}
+    picked = {stage.call(need=Consistency.ANY_MEMBER)}
     assert all(stage.reason(each) for each in picked), "any member can answer this call"
     stage.now += 0.01
     picked = {stage.call()}
@@ -314,7 +314,7 @@ def test_if_all_are_unhealthy_one_is_probed_at_a_time(stage: Any) -> None:
 def test_the_only_member_serves_during_its_slow_start(make_stage: Stage) -> None:
     stage = make_stage(A)
     stage.send(Disconnected(A, "reset"))
-    assert stage.balancer.pick(Need.QUORUM, stage.now) is None
+    assert stage.balancer.pick(Consistency.QUORUM, stage.now) is None
     stage.send(Connected(A))
     assert stage.call() == A
 
@@ -330,7 +330,7 @@ def test_the_share_of_a_recovered_member_grows(make_stage: Stage) -> None:
         counted: Counter[str] = Counter()
         for _ in range(500):
             stage.now += 0.006
-            picked = stage.balancer.pick(Need.QUORUM, stage.now)
+            picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
             assert picked is not None
             stage.balancer.done(picked, None, 0.002, stage.now)
             counted[picked] += 1
@@ -392,7 +392,7 @@ def test_a_dead_connection_to_a_live_member_is_replaced(stage: Any) -> None:
         assert stage.now < 110.0
         stage.now += 0.1
         if stage.wake_at is not None and stage.wake_at <= stage.now:
-            stage.send(Woken())
+            stage.send(TimerFired())
         for probe in stage.probes():
             own = probe.endpoint == A and not probe.fresh_connection
             asked += [probe.fresh_connection] if probe.endpoint == A else []
@@ -441,7 +441,7 @@ def test_removed_endpoints_are_forgotten(make_stage: Stage) -> None:
         stage.health[endpoint] = HEALTHY
         stage.send(EndpointsChanged((A, endpoint)))
         stage.send(Connected(endpoint))
-        stage.balancer.pick(Need.QUORUM, stage.now)
+        stage.balancer.pick(Consistency.QUORUM, stage.now)
     assert len(stage.balancer._records) == 2
     lists = stage.balancer._rotation, stage.balancer._any, stage.balancer._fallback
     assert all(len(each) <= 2 for each in lists)

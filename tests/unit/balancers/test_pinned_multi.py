@@ -27,15 +27,15 @@ import pytest
 from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     EndpointsChanged,
     FailedOver,
     Failure,
     Health,
-    Need,
     Probed,
-    Woken,
+    TimerFired,
 )
 from etcd_pinwheel.balancers.pinned_multi import PinnedMulti
 
@@ -52,7 +52,7 @@ def over(*endpoints: str, seed: int = 0, on_error: str = "stay") -> PinnedMulti:
 
 
 def pick(balancer: PinnedMulti, *tried: str) -> str | None:
-    return balancer.pick(Need.QUORUM, 0.0, tried)
+    return balancer.pick(Consistency.QUORUM, 0.0, tried)
 
 
 def test_it_connects_to_every_endpoint_and_keeps_the_connections() -> None:
@@ -65,7 +65,7 @@ def test_it_connects_to_every_endpoint_and_keeps_the_connections() -> None:
 def test_without_a_connection_there_is_no_address() -> None:
     balancer = PinnedMulti(Random(0))
     balancer.update(EndpointsChanged((A, B)), 0.0)
-    for need in Need:
+    for need in Consistency:
         assert balancer.pick(need, 0.0) is None
     balancer.update(Disconnected(A, "refused"), 0.0)
     assert pick(balancer) is None
@@ -83,7 +83,7 @@ def test_the_first_to_connect_is_the_pin_and_later_ones_are_only_recorded() -> N
 
 def test_every_call_goes_to_the_pin() -> None:
     balancer = over(A, B, C)
-    for need in Need:
+    for need in Consistency:
         assert balancer.pick(need, 0.0, [A, A]) == A
 
 
@@ -95,7 +95,7 @@ def test_no_error_moves_the_pin(failure: Failure) -> None:
         assert balancer.done(A, failure, 5.0, 0.0) == ()
         assert balancer.update(FailedOver(A, failure), 0.0) == ()
         assert balancer.update(Probed(A, Health(serving=False, has_leader=False)), 0.0) == ()
-        assert balancer.update(Woken(), 0.0) == ()
+        assert balancer.update(TimerFired(), 0.0) == ()
     assert pick(balancer) == A
 
 

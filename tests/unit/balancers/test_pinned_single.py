@@ -19,6 +19,7 @@ from etcd_pinwheel.balancers.api import (
     Action,
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     EndpointsChanged,
@@ -26,11 +27,10 @@ from etcd_pinwheel.balancers.api import (
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    WakeAt,
-    Woken,
+    SetBalancerTimer,
+    TimerFired,
 )
 from etcd_pinwheel.balancers.pinned_single import CHECK_SECONDS, PinnedSingle
 
@@ -55,11 +55,11 @@ class Stage:
     def send(self, event: Event) -> list[Action]:
         actions: Sequence[Action] = self.balancer.update(event, self.now)
         for action in actions:
-            if isinstance(action, WakeAt):
+            if isinstance(action, SetBalancerTimer):
                 assert action.time > self.now
                 assert self.wake_at is None, "one request is enough, since a timer is a thread"
                 self.wake_at = action.time
-        return [action for action in actions if not isinstance(action, WakeAt)]
+        return [action for action in actions if not isinstance(action, SetBalancerTimer)]
 
     def up(self, *endpoints: str) -> list[Action]:
         return [action for endpoint in endpoints for action in self.send(Connected(endpoint))]
@@ -68,11 +68,11 @@ class Stage:
         """Let time pass until the timer fires."""
         assert self.wake_at is not None
         self.now, self.wake_at = self.wake_at, None
-        return self.send(Woken())
+        return self.send(TimerFired())
 
     @property
     def pin(self) -> str | None:
-        return self.balancer.pick(Need.QUORUM, self.now)
+        return self.balancer.pick(Consistency.QUORUM, self.now)
 
     @property
     def unhealthy(self) -> set[str]:
@@ -116,7 +116,7 @@ def test_others_that_connect_later_are_ignored() -> None:
 
 def test_every_call_goes_to_the_pin() -> None:
     stage = pinned(A, B, C)
-    for need in Need:
+    for need in Consistency:
         assert stage.balancer.pick(need, stage.now, [A, A]) == A
 
 

@@ -22,13 +22,13 @@ from random import Random
 from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     EndpointsChanged,
     FailedOver,
     Failure,
     Health,
-    Need,
     Probed,
 )
 from etcd_pinwheel.balancers.round_robin import RoundRobin
@@ -45,7 +45,7 @@ def over(*endpoints: str, seed: int = 0) -> RoundRobin:
 
 
 def picks(balancer: RoundRobin, count: int) -> list[str | None]:
-    return [balancer.pick(Need.QUORUM, 0.0) for _ in range(count)]
+    return [balancer.pick(Consistency.QUORUM, 0.0) for _ in range(count)]
 
 
 def test_it_connects_to_every_endpoint() -> None:
@@ -91,7 +91,9 @@ def test_nothing_but_the_connection_counts() -> None:
 
 def test_need_and_tried_endpoints_do_not_matter() -> None:
     balancer = over(A, B, C)
-    turns = [balancer.pick(need, 0.0, [A, B, C][:tried]) for need in Need for tried in range(3)]
+    turns = [
+        balancer.pick(need, 0.0, [A, B, C][:tried]) for need in Consistency for tried in range(3)
+    ]
     assert turns[:3] == turns[3:]
     assert set(turns) == {A, B, C}
 
@@ -111,10 +113,10 @@ def test_a_change_of_the_ready_endpoints_restarts_at_random() -> None:
     nexts: Counter[str | None] = Counter()
     for seed in range(100):
         balancer = over(A, B, C, seed=seed)
-        while balancer.pick(Need.QUORUM, 0.0) != A:
+        while balancer.pick(Consistency.QUORUM, 0.0) != A:
             pass
         balancer.update(Disconnected(C, "reset"), 0.0)
-        nexts[balancer.pick(Need.QUORUM, 0.0)] += 1
+        nexts[balancer.pick(Consistency.QUORUM, 0.0)] += 1
     assert set(nexts) == {A, B}
 
 

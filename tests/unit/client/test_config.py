@@ -12,7 +12,7 @@ import pytest
 from grpc.experimental.session_cache import ssl_session_cache_lru
 
 from etcd_pinwheel import AsyncClient, Client, Config, ConfigError, Endpoint, Tls
-from etcd_pinwheel.client.config import settle
+from etcd_pinwheel.client.config import resolve_config
 from tests.support.certificates import sign
 
 TOML = """
@@ -34,7 +34,7 @@ pytestmark = pytest.mark.usefixtures("no_variables")
 
 
 def test_defaults() -> None:
-    config = settle()
+    config = resolve_config()
     assert config == Config()
     assert [endpoint.url for endpoint in config.endpoints] == ["http://127.0.0.1:2379"]
     assert config.timeout == 5.0
@@ -89,7 +89,7 @@ def test_variables() -> None:
 def test_precedence(tmp_path: Path) -> None:
     path = tmp_path / "etcd.toml"
     path.write_text("timeout = 1\nconnect_timeout = 1\nkeepalive_timeout = 1\nserver_name = 'f'")
-    config = settle(
+    config = resolve_config(
         {"timeout": 2, "connect_timeout": 2},
         arguments={"timeout": 3},
         file=path,
@@ -107,9 +107,9 @@ def test_precedence(tmp_path: Path) -> None:
 
 def test_a_config_object_is_complete(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ETCD_PINWHEEL_TIMEOUT", "9")
-    assert settle(Config(timeout=2)).timeout == 2
-    assert settle(Config(timeout=2), arguments={"timeout": 3}).timeout == 3
-    assert settle({}).timeout == 9
+    assert resolve_config(Config(timeout=2)).timeout == 2
+    assert resolve_config(Config(timeout=2), arguments={"timeout": 3}).timeout == 3
+    assert resolve_config({}).timeout == 9
 
 
 @pytest.mark.parametrize("face", [Client, AsyncClient])
@@ -203,7 +203,7 @@ def test_a_name_and_a_password_from_anywhere(tmp_path: Path) -> None:
     environ = {"ETCD_PINWHEEL_USERNAME": "alice", "ETCD_PINWHEEL_PASSWORD": "secret"}
     for config in (Config.from_toml(path), Config.from_environment(environ)):
         assert (config.username, config.password) == ("alice", "secret")
-    mixed = settle(arguments={"username": "bob"}, file=path)
+    mixed = resolve_config(arguments={"username": "bob"}, file=path)
     assert (mixed.username, mixed.password) == ("bob", "secret")
 
 
@@ -214,10 +214,12 @@ def test_a_ready_token_from_anywhere(tmp_path: Path) -> None:
     for config in (Config.from_toml(path), Config.from_environment(environ)):
         assert config.token == "a.b.c"
     user = {"username": "alice", "password": "secret"}
-    replaced = settle(arguments=user, file=path, environ=environ)  # what ranks higher counts
+    replaced = resolve_config(
+        arguments=user, file=path, environ=environ
+    )  # what ranks higher counts
     assert (replaced.username, replaced.token) == ("alice", None)
     for lower in (Config(**user), user):
-        replaced = settle(lower, arguments={"token": "d.e.f"}, environ=environ)
+        replaced = resolve_config(lower, arguments={"token": "d.e.f"}, environ=environ)
         assert (replaced.username, replaced.password, replaced.token) == (None, None, "d.e.f")
 
 
@@ -320,19 +322,19 @@ def test_variables_that_others_make_are_left_alone(made: dict[str, str], service
     """Of services and containers called etcd-pinwheel, etcd-pinwheel-server, ..."""
     environ = {f"ETCD_PINWHEEL_{service}{name}": text for name, text in made.items()}
     environ |= {"ETCD_PINWHEEL_VERSION": "0.1.0", "ETCD_PINWHEEL_TIMEOUT": "7"}
-    assert settle(environ=environ) == Config(timeout=7)
+    assert resolve_config(environ=environ) == Config(timeout=7)
 
 
 def test_an_empty_variable_sets_nothing(tmp_path: Path) -> None:
     """As ``${CA:-}`` leaves it. What has to be something is not to be empty."""
     names = ("CA", "CERT", "KEY", "SERVER_NAME", "USERNAME", "PASSWORD", "DISCOVERY_SRV")
     environ = {f"ETCD_PINWHEEL_{name}": "" for name in names}
-    assert settle(environ=environ) == Config()
+    assert resolve_config(environ=environ) == Config()
     (tmp_path / "etcd.toml").write_text('ca = "ca.pem"')
-    assert settle(file=tmp_path / "etcd.toml", environ=environ) == Config(ca="ca.pem")
+    assert resolve_config(file=tmp_path / "etcd.toml", environ=environ) == Config(ca="ca.pem")
     for name in ("ENDPOINTS", "TIMEOUT", "BALANCER"):
         with pytest.raises(ConfigError):
-            Client(config=settle(environ={f"ETCD_PINWHEEL_{name}": ""}))
+            Client(config=resolve_config(environ={f"ETCD_PINWHEEL_{name}": ""}))
 
 
 @pytest.mark.parametrize(
@@ -351,7 +353,7 @@ def test_an_empty_variable_sets_nothing(tmp_path: Path) -> None:
 )
 def test_an_error_names_the_variable(variable: str, text: str) -> None:
     with pytest.raises(ConfigError) as caught:
-        settle(environ={variable: text})
+        resolve_config(environ={variable: text})
     assert caught.value.field == variable
 
 

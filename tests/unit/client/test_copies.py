@@ -26,7 +26,7 @@ from etcd_pinwheel import (
     put,
     version,
 )
-from etcd_pinwheel.balancers.api import Standing
+from etcd_pinwheel.balancers.api import EndpointStatus
 from etcd_pinwheel.client import errors
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.runtime.flow import CallFailed
@@ -89,7 +89,9 @@ VALUES: list[Any] = [
     public.TraefikLayout(),
     public.Alarm(2, public.AlarmType.NOSPACE),
     public.Snapshot(10, b"digest", 5, "3.6.0"),
-    public.EndpointView("http://a:2379", public.LinkState.READY, "", 1, 2, 3, Standing(True, True)),
+    public.EndpointView(
+        "http://a:2379", public.LinkState.READY, "", 1, 2, 3, EndpointStatus(True, True)
+    ),
     public.SrvRecord("a", 2379),
     public.Tls(ca="ca.pem"),
     public.Endpoint("https://a:2379", public.Tls(ca="ca.pem")),

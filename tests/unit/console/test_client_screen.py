@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from etcd_pinwheel.balancers import Standing
-from etcd_pinwheel.client.channel.endpoint_view import EndpointView, LinkState
+from etcd_pinwheel.balancers import EndpointStatus
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState, EndpointView
 from etcd_pinwheel.console.screens.client import because, headline
 from etcd_pinwheel.console.sources.endpoints import state_of
 
-READY, FAILING = LinkState.READY, LinkState.FAILING
+READY, FAILING = ConnectivityState.READY, ConnectivityState.FAILING
 
 
 def endpoint(state=READY, reason="", *, eligible=False, **standing):
-    known = Standing(connected=state is READY, eligible=eligible, **standing)
+    known = EndpointStatus(connected=state is READY, eligible=eligible, **standing)
     return EndpointView("http://10.0.0.1:2379", state, reason, 5, 1, 0, known)
 
 
@@ -23,9 +23,9 @@ def endpoint(state=READY, reason="", *, eligible=False, **standing):
         (endpoint(eligible=True), "serves", []),
         (endpoint(eligible=True, pinned=True), "pinned", []),
         (endpoint(), "reserve", []),
-        (endpoint(LinkState.CLOSED), "reserve", []),
+        (endpoint(ConnectivityState.CLOSED), "reserve", []),
         (endpoint(FAILING, "refused"), "failing", ["client.because", "refused"]),
-        (endpoint(LinkState.CONNECTING), "connecting", []),
+        (endpoint(ConnectivityState.CONNECTING), "connecting", []),
     ],
 )
 def test_whether_an_endpoint_gets_calls(view, state, why):
@@ -46,7 +46,7 @@ def test_whether_an_endpoint_gets_calls(view, state, why):
     ],
 )
 def test_why_a_balancer_leaves_an_endpoint_out(reason, why):
-    known = Standing(connected=True, eligible=False, reason=reason)
+    known = EndpointStatus(connected=True, eligible=False, reason=reason)
     view = EndpointView("http://10.0.0.1:2379", READY, "", 5, 1, 0, known)
     assert (state_of(view), because(view)) == ("ejected", why)
 

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from etcd_pinwheel.client.recipes.configuration.release import Pointer, Trial
+from etcd_pinwheel.client.recipes.configuration.release import Canary, Pointer
 from etcd_pinwheel.client.recipes.discovery.instance import Instance
 from etcd_pinwheel.client.recipes.discovery.layouts import OwnLayout
 from etcd_pinwheel.console.notes import Notes
@@ -39,8 +39,8 @@ def told(events):
 def test_releases_and_trials():
     pointers = (
         Pointer(1, 1),
-        Pointer(1, 2, (Trial(2, {}, 10),)),
-        Pointer(1, 2, (Trial(2, {}, 50),)),
+        Pointer(1, 2, (Canary(2, {}, 10),)),
+        Pointer(1, 2, (Canary(2, {}, 50),)),
         Pointer(2, 2),
     )
     values = [(10 * n, each.to_json().encode()) for n, each in enumerate(pointers, 1)]

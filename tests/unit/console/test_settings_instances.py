@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from etcd_pinwheel.client.recipes.configuration.release import Layer, Pointer, SettingsUser, Trial
+from etcd_pinwheel.client.recipes.configuration.release import Canary, Layer, Pointer, SettingsUser
 from etcd_pinwheel.client.results import KeyValue
 from etcd_pinwheel.console.screens.settings.instances import (
     groups,
@@ -32,7 +32,7 @@ def user(name, release=None, *, source="etcd", trouble="", **others):
 
 def test_the_band_begins_with_those_who_try_something():
     users = [user("a", 3), user("b", 2), user("c", 5), user("d", 3), user("e")]
-    pointer = Pointer(3, 5, (Trial(5, {}, 20),))
+    pointer = Pointer(3, 5, (Canary(5, {}, 20),))
     found = [(each.release, each.names) for each in groups(users, SHOP, pointer)]
     assert found == [(5, ["c"]), (3, ["a", "d"]), (2, ["b"]), (None, ["e"])]
 
@@ -47,12 +47,12 @@ def test_as_many_instances_try_a_release_as_were_asked_for(count):
     users = [user(f"shop-{n}") for n in range(count)]
     for wanted in {1, count // 3 + 1, count}:
         percent = percent_for(7, users, wanted)
-        assert tried_by(Trial(7, {}, percent), users, SHOP) == wanted
+        assert tried_by(Canary(7, {}, percent), users, SHOP) == wanted
 
 
 def test_instances_with_the_same_name_try_a_release_together():
     users = [user("host"), user("host"), user("host")]
-    assert tried_by(Trial(7, {}, percent_for(7, users, 1)), users, SHOP) == 3
+    assert tried_by(Canary(7, {}, percent_for(7, users, 1)), users, SHOP) == 3
 
 
 @pytest.mark.parametrize(
@@ -62,7 +62,7 @@ def test_instances_with_the_same_name_try_a_release_together():
         ([user("a", 2), user("b", 2)], Pointer(2, 2), say("settings.all-run", 2)),
         ([user("a", 2), user("b", 1)], Pointer(2, 2), say("settings.to-take", 1, 2)),
         ([user("a", 2), user("b", 1, trouble="bad")], Pointer(2, 2), []),
-        ([user("a", 3)], Pointer(2, 3, (Trial(3, {}, 100),)), say("settings.tried", 3, 1, 1)),
+        ([user("a", 3)], Pointer(2, 3, (Canary(3, {}, 100),)), say("settings.tried", 3, 1, 1)),
     ],
 )
 def test_the_title_says_what_is_notable(users, pointer, second):

@@ -66,16 +66,16 @@ def test_calls_under_way_end_as_they_would_have(
     client = connect(stalled.endpoint, balancer=policy, timeout=SOON)
     client.put("k", "v")
     stalled.stall()
-    connections = getattr(client, "_inner", client)._call.connections
-    link = connections.link(f"http://{stalled.endpoint}")
+    channel = getattr(client, "_inner", client)._call.channel
+    link = channel.subchannel(f"http://{stalled.endpoint}")
     with ThreadPoolExecutor(1) as pool:
-        under_way = pool.submit(client.put, "slow", "v", timeout=SOON)
-        assert wait_until(lambda: link.under_way)
+        in_flight = pool.submit(client.put, "slow", "v", timeout=SOON)
+        assert wait_until(lambda: link.in_flight)
         client.set_endpoints([other.endpoint])
         assert client.get("k").value == b"v"
-        assert not under_way.done()
+        assert not in_flight.done()
         stalled.heal()
-        assert under_way.result().revision > 0
+        assert in_flight.result().revision > 0
     assert client.get("slow").value == b"v"
 
 
@@ -154,12 +154,12 @@ def test_moves_are_reported(
     assert wait_until(lambda: all(each.standing.connected for each in client.endpoints.values()))
     second.stall()
     (url,) = urls(second)
-    link = getattr(client, "_inner", client)._call.connections.link(url)
+    link = getattr(client, "_inner", client)._call.channel.subchannel(url)
     with ThreadPoolExecutor(1) as pool:
-        under_way = pool.submit(client.get, "k", timeout=SOON)
-        assert wait_until(lambda: link.under_way == 1)  # the proxy reads no more, and cannot tell
+        in_flight = pool.submit(client.get, "k", timeout=SOON)
+        assert wait_until(lambda: link.in_flight == 1)  # the proxy reads no more, and cannot tell
         second.cut()
-        assert under_way.result().value == b"v"
+        assert in_flight.result().value == b"v"
     (call,) = told("call_moved")
     assert (call["rpc"], call["from"], call["to"]) == (
         "/etcdserverpb.KV/Range",

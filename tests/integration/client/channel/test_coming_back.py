@@ -14,7 +14,7 @@ import pytest
 
 from etcd_pinwheel import NotSent
 from etcd_pinwheel.client.channel import reconnect_backoff
-from etcd_pinwheel.client.channel.channel import Connections
+from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.subchannel import QUIET_SECONDS
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign
@@ -30,9 +30,9 @@ Connect = Callable[..., Any]
 SOON = 20.0
 
 
-def connections_of(client: Any) -> Connections:
-    connections: Connections = getattr(client, "_inner", client)._call.connections
-    return connections
+def connections_of(client: Any) -> Channel:
+    channel: Channel = getattr(client, "_inner", client)._call.channel
+    return channel
 
 
 def view_of(client: Any) -> Any:
@@ -43,7 +43,7 @@ def view_of(client: Any) -> Any:
 @pytest.fixture
 def an_hour(monkeypatch: pytest.MonkeyPatch) -> float:
     """The pause after a failed attempt: nothing but a call brings about another one."""
-    monkeypatch.setattr(reconnect_backoff, "FIRST_PAUSE_SECONDS", 3600.0)
+    monkeypatch.setattr(reconnect_backoff, "FIRST_BACKOFF_SECONDS", 3600.0)
     return 3600.0
 
 
@@ -74,7 +74,7 @@ def test_the_first_call_after_a_pause_finds_a_way(server: LocalMember, connect: 
         ):
             way.forget()
             (url,) = client.endpoints
-            connections_of(client).link(url).quiet_since -= QUIET_SECONDS
+            connections_of(client).subchannel(url).quiet_since -= QUIET_SECONDS
             before = way.accepted
             assert call()
             assert way.accepted == before + 1

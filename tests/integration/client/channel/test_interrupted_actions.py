@@ -18,17 +18,17 @@ import pytest
 from etcd_pinwheel import AsyncClient, Client, ClientClosed, Config
 from etcd_pinwheel.balancers.api import (
     Connect,
+    Consistency,
     Disconnect,
     Disconnected,
     Drain,
     EndpointsChanged,
     FailedOver,
     Failure,
-    Need,
     Probe,
 )
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
-from etcd_pinwheel.client.channel.channel import Connections, Link
+from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -47,9 +47,9 @@ class Interrupted(Runtime):
         super().__init__()
         self.action: str | None = action
 
-    def open(self, link: Link, changed: weakref.WeakMethod[Any]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
         self.interrupt("open")
-        super().open(link, changed)
+        super().open(subchannel, changed)
 
     def spawn(self, *flow: Any) -> None:
         self.interrupt("spawn")
@@ -71,62 +71,62 @@ ENDPOINTS = [Endpoint("a"), Endpoint("b")]
 def test_connecting_continues_after_an_interrupted_attempt() -> None:
     balancer, runtime = Scripted(), Interrupted("open")
     balancer.actions[EndpointsChanged] = [Connect(A), Connect(B)]
-    connections = Connections(balancer, runtime, lambda: 50.0)
+    channel = Channel(balancer, runtime, lambda: 50.0)
     with pytest.raises(KeyboardInterrupt):
-        connections.set_endpoints(ENDPOINTS)
+        channel.set_endpoints(ENDPOINTS)
     assert runtime.did == []
-    connections.set_endpoints(ENDPOINTS)
+    channel.set_endpoints(ENDPOINTS)
     assert runtime.did == [("open", A), ("open", B)]
 
 
-def connected(runtime: Runtime) -> tuple[Scripted, Connections]:
+def connected(runtime: Runtime) -> tuple[Scripted, Channel]:
     balancer = Scripted()
     balancer.actions[EndpointsChanged] = [Connect(A), Connect(B)]
-    connections = Connections(balancer, runtime, lambda: 50.0)
-    connections.set_endpoints(ENDPOINTS)
-    return balancer, connections
+    channel = Channel(balancer, runtime, lambda: 50.0)
+    channel.set_endpoints(ENDPOINTS)
+    return balancer, channel
 
 
 def test_a_call_without_an_endpoint_continues_interrupted_actions() -> None:
-    balancer, connections = connected(runtime := Interrupted("spawn"))
+    balancer, channel = connected(runtime := Interrupted("spawn"))
     balancer.actions[FailedOver] = [Probe(B, 1.0), Disconnect(B), Connect(B)]
     with pytest.raises(KeyboardInterrupt):
-        connections.failed_over(connections.link(B), Failure.BROKEN)
+        channel.failed_over(channel.subchannel(B), Failure.BROKEN)
     assert runtime.did[2:] == []
     balancer.next = None
-    assert connections.pick(Need.QUORUM, 50.0) is None
+    assert channel.pick(Consistency.QUORUM, 50.0) is None
     assert runtime.did[2:] == [("probe", B), ("close", B), ("open", B)]
-    assert connections.view()[B].streams == 0, "the interrupted probe has ended its registration"
+    assert channel.view()[B].streams == 0, "the interrupted probe has ended its registration"
 
 
 def test_a_connection_is_closed_after_an_interrupted_drain() -> None:
-    balancer, connections = connected(runtime := Runtime())
-    link = connections.link(A)
-    connections.register_stream(link, interrupt)
+    balancer, channel = connected(runtime := Runtime())
+    subchannel = channel.subchannel(A)
+    channel.register_stream(subchannel, interrupt)
     balancer.actions[FailedOver] = [Disconnect(A), Drain(B)]
     with pytest.raises(KeyboardInterrupt):
-        connections.failed_over(link, Failure.BROKEN)
+        channel.failed_over(subchannel, Failure.BROKEN)
     assert runtime.did[2:] == [("close", A)]
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
 
 
 def test_a_separate_connection_that_failed_to_open_is_forgotten() -> None:
     runtime = Runtime()
-    _, connections = connected(runtime)
+    _, channel = connected(runtime)
     runtime.open = lambda *_: interrupt()  # type: ignore[method-assign]
     with pytest.raises(KeyboardInterrupt):
-        connections.visit(Endpoint("c"))
-    assert {link.url for link in connections.close()} == {A, B}
+        channel.visit(Endpoint("c"))
+    assert {subchannel.url for subchannel in channel.close()} == {A, B}
 
 
 def test_closing_again_returns_the_links_of_an_interrupted_close() -> None:
-    _, connections = connected(Runtime())
-    registration = connections.register_stream(connections.link(A), interrupt)
+    _, channel = connected(Runtime())
+    registration = channel.register_stream(channel.subchannel(A), interrupt)
     with pytest.raises(KeyboardInterrupt):
-        connections.close()
+        channel.close()
     registration.leave()
-    assert {link.url for link in connections.close()} == {A, B}
-    assert connections.close() == []
+    assert {subchannel.url for subchannel in channel.close()} == {A, B}
+    assert channel.close() == []
 
 
 # With both clients
@@ -142,10 +142,10 @@ def test_a_call_outlasts_an_attempt_that_cannot_begin(
     runtime = AsyncRuntime if face == "async" else SyncRuntime
     do_open, failures = runtime.open, ["can't start new thread"]
 
-    def open_later(*link: Any) -> None:
+    def open_later(*subchannel: Any) -> None:
         if failures:
             raise RuntimeError(failures.pop())
-        do_open(*link)
+        do_open(*subchannel)
 
     monkeypatch.setattr(runtime, "open", open_later)
     client = connect([server.endpoint])
@@ -162,7 +162,7 @@ def test_closing_that_is_interrupted_closes_the_connections(
     watch = client.watch("k").open()
     opened = sockets() - before
     assert opened
-    monkeypatch.setattr(client._streams, "join", interrupt)
+    monkeypatch.setattr(client._core, "join", interrupt)
     with pytest.raises(KeyboardInterrupt):
         client.close()
     monkeypatch.undo()
@@ -201,17 +201,17 @@ class Reports:
         pass
 
 
-def open_one(runtime: SyncRuntime) -> Link:
-    link, reports = Link(Endpoint("127.0.0.1:1")), Reports()
-    runtime.open(link, weakref.WeakMethod(reports.changed))
-    return link
+def open_one(runtime: SyncRuntime) -> Subchannel:
+    subchannel, reports = Subchannel(Endpoint("127.0.0.1:1")), Reports()
+    runtime.open(subchannel, weakref.WeakMethod(reports.changed))
+    return subchannel
 
 
 @pytest.mark.process
 def test_a_channel_that_cannot_be_watched_is_replaced(
     runtime: SyncRuntime, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    link, reports = Link(Endpoint("127.0.0.1:1")), Reports()
+    subchannel, reports = Subchannel(Endpoint("127.0.0.1:1")), Reports()
     made: list[grpc.Channel] = []
 
     def subscribe(channel: grpc.Channel, *_: Any, **__: Any) -> None:
@@ -221,13 +221,13 @@ def test_a_channel_that_cannot_be_watched_is_replaced(
     with monkeypatch.context() as patch:
         patch.setattr("grpc._channel.Channel.subscribe", subscribe)
         with pytest.raises(RuntimeError, match="new thread"):
-            runtime.open(link, weakref.WeakMethod(reports.changed))
+            runtime.open(subchannel, weakref.WeakMethod(reports.changed))
     with pytest.raises(ValueError, match="closed"):
         made[0].unary_unary("/any")(b"", timeout=1.0)
-    assert link.channel is None
-    runtime.open(link, weakref.WeakMethod(reports.changed))
-    assert link.channel is not None
-    runtime.close_all([link])
+    assert subchannel.handle is None
+    runtime.open(subchannel, weakref.WeakMethod(reports.changed))
+    assert subchannel.handle is not None
+    runtime.close_all([subchannel])
 
 
 @pytest.mark.process
@@ -245,9 +245,9 @@ def test_without_a_thread_to_close_it_a_channel_is_closed_later(
     with monkeypatch.context() as patch:
         patch.setattr(threading.Thread, "start", no_thread)
         runtime.close(first)
-        assert first.channel is not None
+        assert first.handle is not None
         runtime.close_all([second])
-        assert first.channel is second.channel is None
+        assert first.handle is second.handle is None
         runtime.close(third)
     runtime.close_all([])
     assert third.channel is None
@@ -259,11 +259,13 @@ def test_closing_waits_for_another_thread_that_closes(
     runtime: SyncRuntime, monkeypatch: pytest.MonkeyPatch, fails: bool
 ) -> None:
     first, second = open_one(runtime), open_one(runtime)
-    open_still: list[Link] = []
+    open_still: list[Subchannel] = []
 
     def close_all() -> None:
         runtime.close_all([second])
-        open_still.extend(link for link in (first, second) if link.channel is not None)
+        open_still.extend(
+            subchannel for subchannel in (first, second) if subchannel.handle is not None
+        )
 
     start, other = threading.Thread.start, threading.Thread(target=close_all)
 
@@ -289,8 +291,8 @@ def test_closing_works_after_another_thread_failed_to(
     first, second = open_one(runtime), open_one(runtime)
     begun = threading.Event()
 
-    def fail(links: list[Link]) -> None:
-        close_channels(links)
+    def fail(subchannels: list[Subchannel]) -> None:
+        close_channels(subchannels)
         begun.set()
         raise MemoryError
 
@@ -303,4 +305,4 @@ def test_closing_works_after_another_thread_failed_to(
         assert begun.wait(SOON)
         runtime.close_all([])
     runtime.close_all([second])
-    assert second.channel is None
+    assert second.handle is None

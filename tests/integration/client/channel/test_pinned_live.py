@@ -15,7 +15,7 @@ import psutil
 import pytest
 
 from etcd_pinwheel import TimedOut
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember
 from tests.support.faults.staging import settle
 from tests.support.real_etcds import ETCD
@@ -65,7 +65,7 @@ def member_at(cluster: LocalCluster, url: str) -> AnyMember:
 
 
 def ready(client: Any) -> set[str]:
-    return {url for url, view in client.endpoints.items() if view.state is LinkState.READY}
+    return {url for url, view in client.endpoints.items() if view.state is ConnectivityState.READY}
 
 
 def eventually(true: Callable[[], bool]) -> bool:

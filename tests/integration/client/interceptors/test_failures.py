@@ -25,7 +25,7 @@ from etcd_pinwheel import (
     TimedOut,
     Tls,
 )
-from etcd_pinwheel.client.error_handler.classification import Cause, diagnose
+from etcd_pinwheel.client.error_handler.classification import Cause, classify
 from etcd_pinwheel.client.transport.grpcio.channels import call_failed
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import Signed, sign
@@ -221,10 +221,12 @@ def test_a_write_whose_member_is_killed_under_it_is_sent_once(
 ) -> None:
     client = connect([own_server.endpoint])
     client.put("k", "v")
-    link = getattr(client, "_inner", client)._call.connections.link(f"http://{own_server.endpoint}")
+    link = getattr(client, "_inner", client)._call.channel.subchannel(
+        f"http://{own_server.endpoint}"
+    )
 
     def kill_during_the_call() -> None:
-        wait_until(lambda: link.under_way > 0)
+        wait_until(lambda: link.in_flight > 0)
         time.sleep(0.3)  # a call counts as in flight just before it is written
         own_server.kill()
 
@@ -259,7 +261,7 @@ def test_a_connection_failure_is_known_by_its_text(nobody: str) -> None:
             with pytest.raises(grpc.RpcError) as caught:
                 channel.unary_unary("/a/b")(b"", timeout=5)
             failed = call_failed(caught.value)
-            assert diagnose(failed, time_left=True).cause is Cause.NOT_SENT
+            assert classify(failed, time_left=True).cause is Cause.NOT_SENT
 
 
 # TLS

@@ -118,7 +118,7 @@ def test_a_refusal_before_the_first_byte_is_retried(
     forge: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The last attempt may start just before the deadline, and still has to get its response
-    monkeypatch.setattr(snapshot_source, "LEAST_BEGIN_SECONDS", SOON)
+    monkeypatch.setattr(snapshot_source, "MIN_BEGIN_SECONDS", SOON)
     good = signed(b"d" * 1024)
     forge(good, refusals=3, timeout=SOON).maintenance.snapshot(tmp_path / "s.db")
     with pytest.raises(CallError, match="no leader"):

@@ -143,8 +143,8 @@ def test_a_lost_lease_is_forgotten(server: LocalMember, direct: Client) -> None:
         with pytest.raises(LeaseNotFound):
             client.leases.keep_alive_once(lease)
         assert lease.lost.is_set()
-        _, pump = client._streams.for_leases()
-        assert wait_until(lambda: (client._streams.leases, pump._callbacks) == (set(), {}))
+        _, pump = client._core.for_leases()
+        assert wait_until(lambda: (client._core.leases, pump._callbacks) == (set(), {}))
 
 
 @pytest.mark.process
@@ -166,7 +166,7 @@ def test_no_lease_is_granted_while_the_client_closes(
     client = connect([server.endpoint])
     client.lease(ttl=60).open()
     before = set(direct.leases.list())
-    client._streams.close(ClientClosed("..."))  # as closing does, before it revokes the leases
+    client._core.close(ClientClosed("..."))  # as closing does, before it revokes the leases
     with pytest.raises(ClientClosed):
         client.lease(ttl=60).open()
     with pytest.raises(ClientClosed):

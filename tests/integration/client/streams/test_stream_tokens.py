@@ -15,7 +15,7 @@ import grpc
 import pytest
 
 from etcd_pinwheel import NotSent, Unauthenticated
-from etcd_pinwheel.client.error_handler.backoff import Pauses
+from etcd_pinwheel.client.error_handler.backoff import BackoffSequence
 from etcd_pinwheel.client.runtime.flow import CallFailed
 from etcd_pinwheel.client.streams import stream
 from etcd_pinwheel.client.transport.grpcio.async_driver import GrpcioStream
@@ -154,7 +154,7 @@ def test_a_keep_alive_whose_tokens_are_all_refused_retries_with_pauses(
 ) -> None:
     last_attempt_by = time.monotonic() + 1.0
 
-    class EndingEarly(Pauses):
+    class EndingEarly(BackoffSequence):
         """Keeps attempts away from the deadline, where one in flight would mean TimedOut."""
 
         def next_seconds(self) -> float:

@@ -125,13 +125,13 @@ def test_a_drained_stream_moves_to_another_endpoint(
         client.watch("w") as watch,
     ):
         got, expected = [], []
-        connections = client._call.connections
+        channel = client._call.channel
         places = set()
         for round_ in range(4):
             (taken,) = [url for url, view in client.endpoints.items() if view.streams]
             places.add(taken)
             expected += written(direct, range(round_ * 10, round_ * 10 + 5))
-            for registration in list(connections.link(taken).registrations):
+            for registration in list(channel.subchannel(taken).registrations):
                 registration.on_drain()
             expected += written(direct, range(round_ * 10 + 5, round_ * 10 + 10))
             got += values(watch, 10)

@@ -113,10 +113,10 @@ def test_nested_calls_never_share_connections() -> None:
 
     def nest(depth: int) -> None:
         depths.append(depth)
-        reentrancy.call_beside(nest)
+        reentrancy.call_reentrantly(nest)
 
     with pytest.raises(InvalidArgument, match="do it on another thread"):
-        reentrancy.call_beside(nest)
+        reentrancy.call_reentrantly(nest)
     assert depths == [1, 2, 3]
 
 
@@ -125,12 +125,12 @@ def test_a_call_avoids_connections_that_another_thread_has_suspended() -> None:
 
     def interrupt_its_thread(depth: int) -> None:
         depths.append(depth)
-        finalizer = partial(reentrancy.call_beside, depths.append)
+        finalizer = partial(reentrancy.call_reentrantly, depths.append)
         thread = threading.Thread(target=reentrancy.serve, args=(finalizer, depth))
         thread.start()
         thread.join()
 
-    reentrancy.serve(partial(reentrancy.call_beside, interrupt_its_thread), 2)
+    reentrancy.serve(partial(reentrancy.call_reentrantly, interrupt_its_thread), 2)
     assert depths == [1, 3]
 
 

@@ -7,7 +7,7 @@ import threading
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.runtime.threads import OwnThread
+from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.client.runtime.timers import Timers
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.waiting import wait_until
@@ -36,13 +36,13 @@ def test_a_watch_outlasts_a_time_without_threads(
     """Its stream breaks, and the threads that would open the next one cannot be started."""
     refused: list[str] = []
 
-    def refuse(thread: OwnThread) -> None:
+    def refuse(thread: ClientThread) -> None:
         refused.append(thread.name)
         raise RuntimeError("can't start new thread")
 
     with Client([own_server.endpoint]) as client, client.watch("k") as watch:
         with monkeypatch.context() as patched:
-            patched.setattr(OwnThread, "start", refuse)
+            patched.setattr(ClientThread, "start", refuse)
             own_server.restart()
             assert wait_until(lambda: len(refused) > 3, SOON)
         client.put("k", "v")

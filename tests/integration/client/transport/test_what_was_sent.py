@@ -19,7 +19,12 @@ import pytest
 
 from etcd_pinwheel import CallError, Client, NotSent, OutcomeUnknown, Refused, TimedOut
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.error_handler.classification import Cause, Trouble, diagnose, error_class
+from etcd_pinwheel.client.error_handler.classification import (
+    AttemptError,
+    Cause,
+    classify,
+    error_class,
+)
 from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT
@@ -48,7 +53,7 @@ Causes = frozenset[Cause]
 
 NOT_SENT = frozenset({Cause.NOT_SENT})
 BROKEN = frozenset({Cause.BROKEN})
-UNKNOWN = frozenset({Cause.BROKEN, Cause.FOREIGN, Cause.CUT_SHORT})
+UNKNOWN = frozenset({Cause.BROKEN, Cause.UNKNOWN_ERROR, Cause.SERVER_CANCELLED})
 SOON = 20.0
 AT_ONCE = {"connect_timeout": 0.4, "reconnect_backoff_max": 0.1}
 """Settings for a connection that must fail."""
@@ -116,25 +121,25 @@ def serve() -> Iterator[Callable[[Script], ScriptedServer]]:
         yield lambda script: stack.enter_context(scripted(script))
 
 
-def send_once(client: Any, endpoint: str, timeout: float) -> Trouble | None:
+def send_once(client: Any, endpoint: str, timeout: float) -> AttemptError | None:
     """Hand a write to the endpoint's connection, as it is; diagnose what became of it."""
     call = client._call if isinstance(client, Client) else client._inner._call
 
     def flow() -> Flow[None]:
-        link = call.connections.reach(f"http://{endpoint}")
+        link = call.channel.reach(f"http://{endpoint}")
         yield Send(link, KV_PUT, PutRequest(key=b"k"), timeout, None)
 
     try:
         client._run(flow())
     except CallFailed as failed:
         print(failed.code, failed.text)
-        return diagnose(failed, time_left=True)
+        return classify(failed, time_left=True)
     return None
 
 
 def sent_once(
     endpoint: str, connect: Connect, timeout: float = SOON, settings: dict[str, float] = PATIENT
-) -> Trouble:
+) -> AttemptError:
     trouble = send_once(connect([endpoint], **settings), endpoint, timeout)
     assert trouble is not None
     return trouble
@@ -178,7 +183,7 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
     client = connect([server.endpoint], **PATIENT)
     assert send_once(client, server.endpoint, SOON) is None
     call = client._call if isinstance(client, Client) else client._inner._call
-    link = call.connections.link(f"http://{server.endpoint}")
+    link = call.channel.subchannel(f"http://{server.endpoint}")
     put = link.callable(KV_PUT)
     close_connection(client, link)
 
@@ -188,7 +193,7 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
 
     with pytest.raises(CallFailed) as caught:
         client._run(flow())
-    assert diagnose(caught.value, time_left=True).cause is Cause.NOT_SENT
+    assert classify(caught.value, time_left=True).cause is Cause.NOT_SENT
     assert server.received[KV_PUT.path] == 1
 
 
@@ -198,7 +203,7 @@ def close_connection(client: Any, link: Any) -> None:
     A channel of grpcio's that is watched is not closed before that has ended: grpc's thread would
     die loudly.
     """
-    connection = link.channel
+    connection = link.handle
     is_grpcio = client.endpoints[link.url].transport == "grpcio"
     if isinstance(client, Client):
         if is_grpcio:
@@ -239,25 +244,25 @@ def test_a_request_that_was_received(case: str, serve: Any, connect: Connect) ->
 def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
     server = serve(Script())
     client = connect([server.endpoint], **PATIENT)
-    troubles: list[Trouble | None] = []
+    troubles: list[AttemptError | None] = []
     thread = threading.Thread(
         target=lambda: troubles.append(send_once(client, server.endpoint, SOON))
     )
     thread.start()
     assert server.arrived.wait(SOON)
     call = client._call if isinstance(client, Client) else client._inner._call
-    close_connection(client, call.connections.link(f"http://{server.endpoint}"))
+    close_connection(client, call.channel.subchannel(f"http://{server.endpoint}"))
     thread.join(SOON)
     (trouble,) = troubles
     assert trouble is not None
-    assert trouble.cause in (Cause.CUT_SHORT, Cause.BROKEN)
+    assert trouble.cause in (Cause.SERVER_CANCELLED, Cause.BROKEN)
     assert trouble.may_have_been_applied
 
 
 def test_a_deadline_after_sending(serve: Any, connect: Connect) -> None:
     server = serve(Script())
     trouble = sent_once(server.endpoint, connect, timeout=TIME_TO_SEND)
-    assert trouble.cause is Cause.CUT_SHORT  # NO_ANSWER, once the caller's own time is up
+    assert trouble.cause is Cause.SERVER_CANCELLED  # NO_ANSWER, once the caller's own time is up
     assert trouble.may_have_been_applied
 
 

@@ -57,7 +57,7 @@ def test_a_key_that_cannot_be_deleted_is_deleted_in_the_background() -> None:
     assert one.work(OUTAGE, LOST, OUTAGE) == 4
     assert list(store.keys) == [AHEAD]
     assert one.claim._key.is_gone
-    assert one.streams.claims == {}
+    assert one.core.claims == {}
 
 
 @pytest.mark.parametrize("lost_answer", [True, False])
@@ -74,7 +74,7 @@ def test_a_key_that_may_not_exist_is_deleted_in_the_background(lost_answer: bool
     assert (KEY in store.keys) is lost_answer
     one.work()
     assert store.keys == {}
-    assert one.streams.claims == {}
+    assert one.core.claims == {}
 
 
 def test_a_key_created_while_the_client_closes_is_deleted() -> None:
@@ -87,8 +87,8 @@ def test_a_key_created_while_the_client_closes_is_deleted() -> None:
     one.loop.create_task(one.given.close())
     one.loop.create_task(one.claim._key._end_on_close(1.0))
     one.loop.settle()
-    [leaving] = [each for each in one.streams.runtime.requests if each is not creating]
-    one.streams.answer(leaving)
+    [leaving] = [each for each in one.core.runtime.requests if each is not creating]
+    one.core.answer(leaving)
     one.advance()
     settle([one])
     assert one.ended_by is not None
@@ -132,7 +132,7 @@ def test_releasing_again_does_not_wait_for_the_background() -> None:
     settle([one])
     assert store.keys == {}
     assert one.work() <= 1, "it is deleted already"
-    assert one.streams.claims == {}
+    assert one.core.claims == {}
 
 
 def test_the_next_claim_on_the_lease_deletes_the_key_of_the_last_one() -> None:
@@ -147,15 +147,15 @@ def test_the_next_claim_on_the_lease_deletes_the_key_of_the_last_one() -> None:
     one.work()
     assert KEY in store.keys, "the background goes by the fence of the last claim"
     assert other.busy, "it joins the queue behind later clients"
-    assert one.streams.claims == {KEY: other.claim._key}
+    assert one.core.claims == {KEY: other.claim._key}
     store.delete(AHEAD)
     store.delete(b"job/behind")
     settle([other])
     assert other.is_leading
 
 
-@pytest.mark.parametrize("under_way", [True, False])
-def test_the_next_claim_waits_while_a_key_that_may_not_exist_is_deleted(under_way: bool) -> None:
+@pytest.mark.parametrize("in_flight", [True, False])
+def test_the_next_claim_waits_while_a_key_that_may_not_exist_is_deleted(in_flight: bool) -> None:
     """The deletion goes by the lease alone, and would delete the next claim's key."""
     store = Store()
     one, other = on_one_lease(store, 2)
@@ -165,8 +165,8 @@ def test_the_next_claim_waits_while_a_key_that_may_not_exist_is_deleted(under_wa
         one.fail(OUTAGE if one.is_leaving else LOST)
         one.loop.skip_pause()
     [leaving] = one.background
-    if not under_way:  # it failed, and is sent again after a pause
-        one.streams.fail(leaving, OUTAGE)
+    if not in_flight:  # it failed, and is sent again after a pause
+        one.core.fail(leaving, OUTAGE)
     other.start()
     for _ in range(5):
         other.advance()
@@ -188,7 +188,7 @@ def test_a_key_that_was_never_created_is_not_deleted(error: EtcdError) -> None:
         one.loop.skip_pause()
     assert isinstance(one.ended_by, type(error))
     assert one.work() == 0
-    assert one.streams.claims == {}
+    assert one.core.claims == {}
 
 
 def test_the_next_claim_fails_while_the_old_key_cannot_be_deleted() -> None:
@@ -199,10 +199,10 @@ def test_the_next_claim_fails_while_the_old_key_cannot_be_deleted() -> None:
     while other.busy:
         other.fail(DENIED)
     assert other.ended_by is DENIED
-    assert one.streams.claims == {KEY: one.claim._key}
+    assert one.core.claims == {KEY: one.claim._key}
     one.work()
     assert list(store.keys) == [AHEAD]
-    assert one.streams.claims == {}
+    assert one.core.claims == {}
 
 
 def test_a_key_in_use_is_not_deleted_for_the_next_claim() -> None:
@@ -221,17 +221,17 @@ def test_a_refused_deletion_is_not_repeated() -> None:
     assert one.work(LOST, DENIED) == 2
     assert KEY in store.keys
     assert not one.claim._key.is_gone
-    assert one.streams.claims == {}, "the next claim finds the old key"
+    assert one.core.claims == {}, "the next claim finds the old key"
 
 
 @pytest.mark.parametrize("closed", [ClientClosed("..."), RuntimeError("no running event loop")])
 def test_nothing_runs_in_the_background_of_a_closed_client(closed: Exception) -> None:
     store = Store()
     one, _ = queued(store)
-    one.streams.runtime.closed = closed
+    one.core.runtime.closed = closed
     time_out(one)
-    assert not one.streams.runtime.is_at_work
-    assert one.streams.claims == {}
+    assert not one.core.runtime.is_at_work
+    assert one.core.claims == {}
 
 
 def test_an_own_lease_is_revoked_in_the_background() -> None:
@@ -242,7 +242,7 @@ def test_an_own_lease_is_revoked_in_the_background() -> None:
     one.start()
     settle([one])
     time_out(one)
-    assert one.streams.claims == {}
+    assert one.core.claims == {}
     one.work()
     assert 1 in store.gone
     assert list(store.keys) == [AHEAD]

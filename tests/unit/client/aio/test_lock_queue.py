@@ -23,7 +23,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.aio.claim_key import ClaimKey
 from etcd_pinwheel.client.aio.key_deletion import KeyDeletion
 from etcd_pinwheel.client.aio.lock import read_holder
-from etcd_pinwheel.client.error_handler.decision import Kind
+from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.error_handler.retry_modes import is_temporary
 from etcd_pinwheel.client.operations.txn import Txn
 from etcd_pinwheel.client.recipes.lock_queue import (
@@ -110,7 +110,7 @@ def test_the_holder_is_the_oldest_claim() -> None:
     candidate = Candidate(store, 1, own_lease=True)
 
     async def read() -> None:
-        found.append(await read_holder(candidate.streams, JOB, None))
+        found.append(await read_holder(candidate.core, JOB, None))
 
     for lease in (2, 1):
         candidate.run(read())
@@ -171,8 +171,8 @@ def test_all_writes_are_sent_as_repeatable() -> None:
     settle([candidate])
     candidate.release()
     settle([candidate])
-    call: Any = candidate.streams.call
-    assert call.kinds[-3:] == [Kind.REPEATABLE] * 3
+    call: Any = candidate.core.call
+    assert call.kinds[-3:] == [Idempotency.IDEMPOTENT] * 3
 
 
 def repeatedly(candidate: Candidate, counts: list[int], late: list[Any]) -> None:
@@ -196,7 +196,7 @@ def test_each_value_is_written_once_whatever_is_repeated(
 ) -> None:
     store = Store()
     candidate, late = Candidate(store, 1, own_lease=False), []
-    key = ClaimKey(candidate.streams, QUEUE, candidate.given)  # type: ignore[arg-type]
+    key = ClaimKey(candidate.core, QUEUE, candidate.given)  # type: ignore[arg-type]
     candidate.run(key.reserve())
     candidate.run(key.create(b"first"))
     repeatedly(candidate, counts, late)
@@ -228,13 +228,13 @@ def test_a_key_that_cannot_be_watched_is_reported(how: str) -> None:
     candidate, told = Candidate(store, 1, own_lease=False), []
     candidate.waits = True
     own = join(store, 1).own
-    deletion = KeyDeletion(candidate.streams, own, told.append)
+    deletion = KeyDeletion(candidate.core, own, told.append)
     candidate.loop.call_soon(deletion.start, store.revision)
     candidate.loop.settle()
     if how == "gone":
         store.delete(own.key)
     elif how == "closed":
-        candidate.streams.runtime.closed = ClientClosed("...")
+        candidate.core.runtime.closed = ClientClosed("...")
     candidate.compact()
     if how == "stopped":
         candidate.loop.call_soon(deletion.stop)

@@ -125,7 +125,7 @@ def test_a_candidate_waits_only_for_the_one_just_ahead() -> None:
     settle(candidates)
     assert isinstance(candidates[2].ended_by, asyncio.CancelledError)
     assert [watch.start for watch in candidates[3].watches_ahead] == [candidates[1].key_name]
-    watched = [set(each.streams.watches.created) - {each.key_name} for each in candidates]
+    watched = [set(each.core.watches.created) - {each.key_name} for each in candidates]
     assert [len(keys) for keys in watched] == [0, 1, 1, 2, 1]
 
 
@@ -142,7 +142,7 @@ def test_an_interrupt_at_any_step_leaves_no_key(steps: int, own_lease: bool) -> 
     settle([candidate])
     assert isinstance(candidate.ended_by, asyncio.CancelledError)
     assert list(store.keys) == [b"job/ahead"]
-    assert candidate.streams.watches.watches == {}
+    assert candidate.core.watches.watches == {}
     assert (1 in store.gone) is (own_lease and steps > 0)
 
 
@@ -192,7 +192,7 @@ def test_an_outage_does_not_change_the_position_in_the_queue() -> None:
     settle([candidate])
     for _ in range(5):  # what it waits for was compacted meanwhile
         (watch,) = candidate.watches_ahead
-        candidate.streams.watches.end(watch, compacted=store.revision)
+        candidate.core.watches.end(watch, compacted=store.revision)
         candidate.loop.settle()
         assert candidate.request, "it looks at the queue again"
         candidate.fail(outage)
@@ -310,7 +310,7 @@ def test_a_key_deleted_before_a_compaction_is_detected() -> None:
 def test_closing_the_client_reports_the_loss_at_once() -> None:
     """The watch ends first, and the key is not read again."""
     candidate = leader_of(Store())
-    watches = candidate.streams.watches
+    watches = candidate.core.watches
     candidate.loop.call_soon(watches.close, ClientClosed("the client is closed"))
     candidate.loop.settle()
     assert candidate.claim.lost.reason is LossReason.CLOSED
@@ -350,9 +350,9 @@ def test_proclaiming_without_the_key_raises_claim_lost() -> None:
 def test_wrong_arguments_raise_invalid_argument(
     ttl: Any, lease: Any, timeout: Any, text: str
 ) -> None:
-    streams = StoreStreams(Store(), fresh_loop())
+    core = StoreStreams(Store(), fresh_loop())
     with pytest.raises(InvalidArgument, match=text):
-        AsyncLeadership(streams, QUEUE, "v", ttl, lease, timeout)
+        AsyncLeadership(core, QUEUE, "v", ttl, lease, timeout)
 
 
 def test_properties_need_a_held_claim() -> None:

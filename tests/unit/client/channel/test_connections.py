@@ -12,6 +12,7 @@ from etcd_pinwheel import ClientClosed
 from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
+    Consistency,
     Disconnect,
     Disconnected,
     Drain,
@@ -19,14 +20,13 @@ from etcd_pinwheel.balancers.api import (
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    WakeAt,
-    Woken,
+    SetBalancerTimer,
+    TimerFired,
 )
-from etcd_pinwheel.client.channel.channel import Connections, Link
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Channel, Subchannel
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.flow import CallFailed
 from etcd_pinwheel.protos.rpcs import KV_RANGE
@@ -44,35 +44,35 @@ def runtime() -> Runtime:
 
 
 @pytest.fixture
-def connections(balancer: Scripted, runtime: Runtime) -> Connections:
+def channel(balancer: Scripted, runtime: Runtime) -> Channel:
     balancer.actions[EndpointsChanged] = [Connect(A), Connect(B)]
-    made = Connections(balancer, runtime, lambda: 50.0)
+    made = Channel(balancer, runtime, lambda: 50.0)
     made.set_endpoints([Endpoint("a"), Endpoint("b")])
     return made
 
 
-def test_the_endpoints_are_the_first_event(balancer: Scripted, connections: Connections) -> None:
+def test_the_endpoints_are_the_first_event(balancer: Scripted, channel: Channel) -> None:
     assert balancer.told == [EndpointsChanged((A, B))]
 
 
-def test_connect_opens_once(balancer: Scripted, runtime: Runtime, connections: Connections) -> None:
+def test_connect_opens_once(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
     balancer.actions[Connected] = [Connect(A), Connect(B)]
-    connections.link_changed(connections.link(A), LinkState.READY, "")
+    channel.subchannel_changed(channel.subchannel(A), ConnectivityState.READY, "")
     assert runtime.did == [("open", A), ("open", B)]
 
 
-def test_states_become_events(balancer: Scripted, connections: Connections) -> None:
-    link = connections.link(A)
+def test_states_become_events(balancer: Scripted, channel: Channel) -> None:
+    subchannel = channel.subchannel(A)
     for state, reason in [
-        (LinkState.CONNECTING, ""),
-        (LinkState.READY, ""),
-        (LinkState.READY, ""),
-        (LinkState.CONNECTING, ""),
-        (LinkState.FAILING, ""),
-        (LinkState.FAILING, "refused"),
-        (LinkState.FAILING, "refused"),
+        (ConnectivityState.CONNECTING, ""),
+        (ConnectivityState.READY, ""),
+        (ConnectivityState.READY, ""),
+        (ConnectivityState.CONNECTING, ""),
+        (ConnectivityState.FAILING, ""),
+        (ConnectivityState.FAILING, "refused"),
+        (ConnectivityState.FAILING, "refused"),
     ]:
-        connections.link_changed(link, state, reason)
+        channel.subchannel_changed(subchannel, state, reason)
     assert balancer.told[1:] == [
         Connected(A),
         Disconnected(A),
@@ -82,254 +82,250 @@ def test_states_become_events(balancer: Scripted, connections: Connections) -> N
 
 
 def test_disconnect_closes_and_tells_streams_and_balancer(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    link = connections.link(A)
+    subchannel = channel.subchannel(A)
     moved: list[str] = []
-    connections.register_stream(link, lambda: moved.append(A))
+    channel.register_stream(subchannel, lambda: moved.append(A))
     balancer.actions[FailedOver] = [Disconnect(A)]
-    connections.failed_over(link, Failure.BROKEN)
+    channel.failed_over(subchannel, Failure.BROKEN)
     assert runtime.did[2:] == [("close", A)]
     assert moved == [A]
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
-    connections.link_changed(link, LinkState.READY, "")  # late news of the old connection
+    channel.subchannel_changed(
+        subchannel, ConnectivityState.READY, ""
+    )  # late news of the old connection
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
     balancer.actions[FailedOver] = [Connect(A)]
-    connections.failed_over(link, Failure.BROKEN)
+    channel.failed_over(subchannel, Failure.BROKEN)
     assert runtime.did[3:] == [("open", A)]
 
 
 def test_a_graceful_disconnect_lets_calls_and_streams_end_first(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    first, second = (connections.pick(Need.QUORUM, 50.0) for _ in range(2))
+    first, second = (channel.pick(Consistency.QUORUM, 50.0) for _ in range(2))
     assert first is not None
     assert second is first
     moved: list[str] = []
-    registration = connections.register_stream(first, lambda: moved.append(A))
+    registration = channel.register_stream(first, lambda: moved.append(A))
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True), Connect(A)]
-    connections.failed_over(first, Failure.TIMED_OUT)
+    channel.failed_over(first, Failure.TIMED_OUT)
     assert runtime.did[2:] == [("open", A)]  # beside the old connection
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
-    later = connections.pick(Need.QUORUM, 50.0)
+    later = channel.pick(Consistency.QUORUM, 50.0)
     assert later is not first
-    connections.link_changed(first, LinkState.READY, "")  # its state no longer matters
+    channel.subchannel_changed(first, ConnectivityState.READY, "")  # its state no longer matters
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
-    connections.done(first, None, 0.1, 50.0)
+    channel.done(first, None, 0.1, 50.0)
     registration.leave()
     assert ("close", A) not in runtime.did
-    connections.done(first, None, 0.1, 50.0)
+    channel.done(first, None, 0.1, 50.0)
     assert runtime.did[3:] == [("close", A)]
     assert moved == []
 
 
 def test_a_stream_keeps_a_connection_open_that_was_closed_gracefully(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     """As clientv3 does (etcd#9212)."""
-    link = connections.link(A)
-    registration = connections.register_stream(link, lambda: None)
+    subchannel = channel.subchannel(A)
+    registration = channel.register_stream(subchannel, lambda: None)
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True)]
-    connections.failed_over(link, Failure.TIMED_OUT)
+    channel.failed_over(subchannel, Failure.TIMED_OUT)
     assert ("close", A) not in runtime.did
-    assert connections.view()[A].streams == 1
+    assert channel.view()[A].streams == 1
     registration.leave()
-    assert connections.view()[A].streams == 0
+    assert channel.view()[A].streams == 0
     assert runtime.did[2:] == [("close", A)]
 
 
 def test_a_graceful_disconnect_of_an_idle_connection_closes_it_at_once(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True)]
-    connections.failed_over(connections.link(A), Failure.TIMED_OUT)
+    channel.failed_over(channel.subchannel(A), Failure.TIMED_OUT)
     assert runtime.did[2:] == [("close", A)]
 
 
-def test_counts_outlive_a_connection(balancer: Scripted, connections: Connections) -> None:
-    link = connections.pick(Need.QUORUM, 50.0)
-    assert link is not None
-    connections.done(link, Failure.BROKEN, 0.1, 50.0)
+def test_counts_outlive_a_connection(balancer: Scripted, channel: Channel) -> None:
+    subchannel = channel.pick(Consistency.QUORUM, 50.0)
+    assert subchannel is not None
+    channel.done(subchannel, Failure.BROKEN, 0.1, 50.0)
     balancer.actions[FailedOver] = [Disconnect(A)]
-    connections.failed_over(link, Failure.BROKEN)
-    view = connections.view()[A]
+    channel.failed_over(subchannel, Failure.BROKEN)
+    view = channel.view()[A]
     assert (view.calls, view.failures) == (1, 1)
 
 
 def test_closing_ends_what_is_left_on_connections_that_were_closed_gracefully(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    link = connections.link(A)
+    subchannel = channel.subchannel(A)
     ended: list[str] = []
-    registration = connections.register_stream(link, lambda: ended.append(A))
+    registration = channel.register_stream(subchannel, lambda: ended.append(A))
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True)]
-    connections.failed_over(link, Failure.TIMED_OUT)
-    assert link in connections.close()
+    channel.failed_over(subchannel, Failure.TIMED_OUT)
+    assert subchannel in channel.close()
     assert ended == [A]
     registration.leave()
     assert ("close", A) not in runtime.did  # that is its closer's to do
 
 
 def test_a_connection_that_is_made_while_the_client_closes_is_closed(
-    balancer: Scripted, runtime: Runtime, connections: Connections, monkeypatch: pytest.MonkeyPatch
+    balancer: Scripted, runtime: Runtime, channel: Channel, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opening = runtime.open
 
-    def open_while_closing(link: Link, changed: weakref.WeakMethod[Any]) -> None:
-        connections.close()
-        opening(link, changed)
+    def open_while_closing(subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
+        channel.close()
+        opening(subchannel, changed)
 
     balancer.actions[FailedOver] = [Disconnect(A), Connect(A)]
     monkeypatch.setattr(runtime, "open", open_while_closing)
-    connections.failed_over(connections.link(A), Failure.BROKEN)
+    channel.failed_over(channel.subchannel(A), Failure.BROKEN)
     assert runtime.did[2:] == [("close", A), ("open", A), ("close", A)]
 
 
 def test_where_the_balancer_keeps_no_connection_one_is_opened_for_the_time_being(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    assert connections.reach(A) is connections.link(A)
+    assert channel.reach(A) is channel.subchannel(A)
     balancer.actions[FailedOver] = [Disconnect(A)]
-    connections.failed_over(connections.link(A), Failure.BROKEN)
-    link = connections.reach(A)
-    registration = connections.register_stream(link, lambda: None)
+    channel.failed_over(channel.subchannel(A), Failure.BROKEN)
+    subchannel = channel.reach(A)
+    registration = channel.register_stream(subchannel, lambda: None)
     assert runtime.did[3:] == [("open", A)]
-    assert link is not connections.link(A)
+    assert subchannel is not channel.subchannel(A)
     told = len(balancer.told)
-    connections.link_changed(link, LinkState.READY, "")
+    channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
     assert len(balancer.told) == told
     registration.leave()
     assert runtime.did[4:] == [("close", A)]
     with pytest.raises(KeyError):
-        connections.reach("http://c:2379")
+        channel.reach("http://c:2379")
 
 
 def test_callers_are_woken_before_connections_are_made_and_closed(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    connections.when_changed(connections.version, lambda: runtime.did.append(("woken", "")))
+    channel.when_changed(channel.version, lambda: runtime.did.append(("woken", "")))
     balancer.actions[FailedOver] = [Disconnect(B)]
-    connections.failed_over(connections.link(A), Failure.BROKEN)
+    channel.failed_over(channel.subchannel(A), Failure.BROKEN)
     assert runtime.did[2:] == [("woken", ""), ("close", B)]
 
 
-def test_a_link_just_closed_was_sent_nothing(runtime: Runtime, connections: Connections) -> None:
-    link = connections.link(A)
-    runtime.close(link)
+def test_a_link_just_closed_was_sent_nothing(runtime: Runtime, channel: Channel) -> None:
+    subchannel = channel.subchannel(A)
+    runtime.close(subchannel)
     with pytest.raises(CallFailed, match="before the call was sent"):
-        link.callable(KV_RANGE)
+        subchannel.callable(KV_RANGE)
 
 
-def test_drain_tells_the_streams_of_that_link_only(
-    balancer: Scripted, connections: Connections
-) -> None:
+def test_drain_tells_the_streams_of_that_link_only(balancer: Scripted, channel: Channel) -> None:
     moved: list[str] = []
-    registration = connections.register_stream(connections.link(A), lambda: moved.append(A))
-    connections.register_stream(connections.link(B), lambda: moved.append(B))
+    registration = channel.register_stream(channel.subchannel(A), lambda: moved.append(A))
+    channel.register_stream(channel.subchannel(B), lambda: moved.append(B))
     balancer.actions_when_done = [Drain(A)]
-    connections.done(connections.link(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), None, 0.1, 50.0)
     assert moved == [A]
     registration.leave()
-    assert connections.view()[A].streams == 0
-    assert connections.view()[B].streams == 1
+    assert channel.view()[A].streams == 0
+    assert channel.view()[B].streams == 1
 
 
-def test_probes_are_answered(
-    balancer: Scripted, runtime: Runtime, connections: Connections
-) -> None:
+def test_probes_are_answered(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0)]
-    connections.done(connections.link(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), None, 0.1, 50.0)
     assert ("probe", B) in runtime.did
     health = Health(serving=True, has_leader=False, learner=True, raft_term=4, leads=False)
     assert balancer.told[-1] == Probed(B, health)
 
 
 def test_a_brief_probe_asks_one_question(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0, linearizable=True, brief=True)]
-    connections.done(connections.link(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), None, 0.1, 50.0)
     assert ("brief probe", B) in runtime.did
     assert balancer.told[-1] == Probed(B, Health(serving=True))
 
 
 def test_a_probe_over_a_connection_of_its_own(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0, fresh_connection=True)]
-    connections.done(connections.link(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), None, 0.1, 50.0)
     assert runtime.did[2:] == [("open", B), ("probe", B), ("close", B)]
     assert isinstance(balancer.told[-1], Probed)
 
 
-def test_the_balancer_is_woken(
-    balancer: Scripted, runtime: Runtime, connections: Connections
-) -> None:
-    balancer.actions_when_done = [WakeAt(60.0)]
-    connections.done(connections.link(A), None, 0.1, 50.0)
+def test_the_balancer_is_woken(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
+    balancer.actions_when_done = [SetBalancerTimer(60.0)]
+    channel.done(channel.subchannel(A), None, 0.1, 50.0)
     assert runtime.did[-1] == ("wake_at", "60.0")
     assert runtime.wake is not None
     runtime.wake()
-    assert balancer.told[-1] == Woken()
+    assert balancer.told[-1] == TimerFired()
 
 
 def test_wishes_are_carried_out_in_order_even_when_they_make_new_ones(
-    balancer: Scripted, runtime: Runtime, connections: Connections
+    balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions[FailedOver] = [Disconnect(A), Disconnect(B)]
     balancer.actions[Disconnected] = [Connect(A)]  # returned while B is still to be closed
-    connections.failed_over(connections.link(A), Failure.BROKEN)
+    channel.failed_over(channel.subchannel(A), Failure.BROKEN)
     assert runtime.did[2:] == [("close", A), ("close", B), ("open", A)]
 
 
-def test_picks_are_counted_when_paid_back(balancer: Scripted, connections: Connections) -> None:
-    link = connections.pick(Need.QUORUM, 50.0)
-    assert link is not None
-    connections.done(link, Failure.BROKEN, 0.5, 50.0)
+def test_picks_are_counted_when_paid_back(balancer: Scripted, channel: Channel) -> None:
+    subchannel = channel.pick(Consistency.QUORUM, 50.0)
+    assert subchannel is not None
+    channel.done(subchannel, Failure.BROKEN, 0.5, 50.0)
     assert balancer.paid == [(A, Failure.BROKEN)]
-    view = connections.view()[A]
+    view = channel.view()[A]
     assert (view.calls, view.failures) == (1, 1)
 
 
-def test_closing_ends_streams_refuses_calls_and_wakes_waiters(connections: Connections) -> None:
+def test_closing_ends_streams_refuses_calls_and_wakes_waiters(channel: Channel) -> None:
     ended: list[str] = []
-    connections.register_stream(connections.link(A), lambda: ended.append("stream"))
-    connections.when_changed(connections.version, lambda: ended.append("waiter"))
-    assert len(connections.close()) == 2
+    channel.register_stream(channel.subchannel(A), lambda: ended.append("stream"))
+    channel.when_changed(channel.version, lambda: ended.append("waiter"))
+    assert len(channel.close()) == 2
     assert ended == ["stream", "waiter"]
-    assert connections.close() == []
+    assert channel.close() == []
     with pytest.raises(ClientClosed):
-        connections.pick(Need.QUORUM, 0.0)
+        channel.pick(Consistency.QUORUM, 0.0)
     with pytest.raises(ClientClosed):
-        connections.link(A)
+        channel.subchannel(A)
 
 
 def test_a_fork_leaves_a_used_client_useless_even_if_its_lock_was_held(
-    connections: Connections,
+    channel: Channel,
 ) -> None:
-    connections._lock.acquire()
-    connections.forked()
+    channel._lock.acquire()
+    channel.forked()
     with pytest.raises(ClientClosed, match="forked"):
-        connections.pick(Need.QUORUM, 0.0)
+        channel.pick(Consistency.QUORUM, 0.0)
 
 
 def test_a_fork_leaves_an_unused_client_alone(balancer: Scripted, runtime: Runtime) -> None:
-    unused = Connections(balancer, runtime)
+    unused = Channel(balancer, runtime)
     unused.forked()
     unused.set_endpoints([Endpoint("a")])
-    assert unused.pick(Need.QUORUM, 0.0) is not None
+    assert unused.pick(Consistency.QUORUM, 0.0) is not None
 
 
-def test_many_threads_may_pick_and_pay(balancer: Scripted, connections: Connections) -> None:
+def test_many_threads_may_pick_and_pay(balancer: Scripted, channel: Channel) -> None:
     def work() -> None:
         for _ in range(500):
-            link = connections.pick(Need.QUORUM, 0.0)
-            assert link is not None
-            connections.done(link, None, 0.0, 0.0)
+            subchannel = channel.pick(Consistency.QUORUM, 0.0)
+            assert subchannel is not None
+            channel.done(subchannel, None, 0.0, 0.0)
 
     threads = [threading.Thread(target=work) for _ in range(8)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    assert connections.view()[A].calls == 4000
+    assert channel.view()[A].calls == 4000

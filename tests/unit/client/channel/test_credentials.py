@@ -11,8 +11,8 @@ from etcd_pinwheel.client.channel.credentials import (
     Await,
     Credentials,
     Fetch,
-    Refusals,
     Token,
+    TokenRejections,
 )
 from etcd_pinwheel.protos.errors import Code
 
@@ -103,7 +103,7 @@ def test_a_new_token_may_be_news_to_who_has_not_accepted_it() -> None:
 
 
 def test_a_refused_call_is_sent_again_with_growing_pauses_until_it_is_hopeless() -> None:
-    refusals, now, pauses = Refusals(), NOW, []
+    refusals, now, pauses = TokenRejections(), NOW, []
     while refusals.add(now):
         pauses.append(refusals.pause_seconds)
         now += refusals.pause_seconds + 0.001
@@ -114,7 +114,7 @@ def test_a_refused_call_is_sent_again_with_growing_pauses_until_it_is_hopeless()
 
 
 def test_what_happens_in_between_begins_a_new_row() -> None:
-    refusals = Refusals()
+    refusals = TokenRejections()
     for now in (0.0, PATIENCE_SECONDS, 2 * PATIENCE_SECONDS):
         assert refusals.add(now)
         assert refusals.pause_seconds == 0.0
@@ -124,7 +124,7 @@ def test_what_happens_in_between_begins_a_new_row() -> None:
 def test_no_repr_tells_the_password_or_the_token() -> None:
     credentials = made()
     token = logged_in(credentials)
-    things: list[Any] = [credentials, token, Refusals(), Fetch(1), Await(1)]
+    things: list[Any] = [credentials, token, TokenRejections(), Fetch(1), Await(1)]
     told = " ".join(map(repr, things))
     assert "alice" in told
     assert "secret" not in told

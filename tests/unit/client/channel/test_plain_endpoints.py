@@ -19,7 +19,7 @@ from etcd_pinwheel import (
     InsecurePasswordWarning,
     Tls,
 )
-from etcd_pinwheel.client.config import settle
+from etcd_pinwheel.client.config import resolve_config
 from etcd_pinwheel.client.endpoints import find_url
 
 BARE, PLAIN, SECURE = "10.0.0.1:2379", "http://10.0.0.1:2379", "https://10.0.0.1:2379"
@@ -38,15 +38,15 @@ def test_with_tls_settings_it_speaks_tls(tmp_path: Path) -> None:
     settings: Mapping[str, Any] = {"endpoints": BARE, **NAME}
     variables = {"ETCD_PINWHEEL_ENDPOINTS": BARE, "ETCD_PINWHEEL_SERVER_NAME": "etcd.example"}
     for config in [
-        settle(arguments=settings),
-        settle(settings),
-        settle(environ=variables),
-        settle(file=file),
-        settle(arguments={"endpoints": BARE}, environ={"ETCD_PINWHEEL_CA": "ca.pem"}),
-        settle(Config(endpoints=(Endpoint(BARE),)), arguments=NAME),
-        settle(Config(endpoints=(copy.copy(Endpoint(BARE)),)), arguments=NAME),
-        settle({"endpoints": [{"url": BARE, **NAME}]}),
-        settle({"endpoints": [Endpoint(BARE, Tls(**NAME))]}),
+        resolve_config(arguments=settings),
+        resolve_config(settings),
+        resolve_config(environ=variables),
+        resolve_config(file=file),
+        resolve_config(arguments={"endpoints": BARE}, environ={"ETCD_PINWHEEL_CA": "ca.pem"}),
+        resolve_config(Config(endpoints=(Endpoint(BARE),)), arguments=NAME),
+        resolve_config(Config(endpoints=(copy.copy(Endpoint(BARE)),)), arguments=NAME),
+        resolve_config({"endpoints": [{"url": BARE, **NAME}]}),
+        resolve_config({"endpoints": [Endpoint(BARE, Tls(**NAME))]}),
     ]:
         assert urls(config) == [SECURE]
         assert config.tls_of(config.endpoints[0])
@@ -54,12 +54,15 @@ def test_with_tls_settings_it_speaks_tls(tmp_path: Path) -> None:
 
 
 def test_without_them_it_does_not() -> None:
-    for config in [settle({"endpoints": BARE}), settle({"endpoints": BARE, "ca": ""})]:
+    for config in [
+        resolve_config({"endpoints": BARE}),
+        resolve_config({"endpoints": BARE, "ca": ""}),
+    ]:
         assert urls(config) == [PLAIN]
 
 
 def test_a_unix_socket_may_do_without() -> None:
-    config = settle({"endpoints": "unix:///run/etcd.sock", **NAME})
+    config = resolve_config({"endpoints": "unix:///run/etcd.sock", **NAME})
     assert config.tls_of(config.endpoints[0]) is None
 
 

@@ -11,21 +11,21 @@ import pytest
 
 from etcd_pinwheel import AsyncClient, Client, ClientClosed, NotSent, Unauthenticated
 from etcd_pinwheel.client.channel.credentials import PATIENCE_SECONDS, Fetch, Token
-from etcd_pinwheel.client.channel.preissued_token import TOLD_SECONDS, ReadyToken
+from etcd_pinwheel.client.channel.preissued_token import TOLD_SECONDS, PreissuedToken
 from etcd_pinwheel.protos.errors import Code
 
 NOW = 1000.0
 SIMPLE = "abcdefghijklmnop.12"
 
 
-def received(ready: ReadyToken, now: float = NOW) -> Token:
+def received(ready: PreissuedToken, now: float = NOW) -> Token:
     """Have a call ask the source."""
     assert isinstance(ready.ask(), Fetch)
     return ready.received(ready.source(), now)
 
 
 def test_the_same_token_is_tried_once_more_and_then_refused_until_the_next_call() -> None:
-    ready = ReadyToken("a.b.c")
+    ready = PreissuedToken("a.b.c")
     for start in (NOW, NOW + 1):
         for _ in range(2 if start == NOW else 1):
             token = received(ready, start)
@@ -37,18 +37,18 @@ def test_the_same_token_is_tried_once_more_and_then_refused_until_the_next_call(
 
 
 def test_a_token_that_has_served_since_is_tried_again() -> None:
-    ready = ReadyToken("a.b.c")
+    ready = PreissuedToken("a.b.c")
     for _ in range(5):
         token = received(ready)
         token.known_to.add("a")
         ready.reject(token)
-    ready = ReadyToken("a.b.c")
+    ready = PreissuedToken("a.b.c")
     for later in range(5):  # streams do not say that they were served
         ready.reject(received(ready, NOW + later * (PATIENCE_SECONDS + 1)))
 
 
 def test_a_late_refusal_does_not_count_against_the_second_attempt() -> None:
-    ready = ReadyToken("a.b.c")
+    ready = PreissuedToken("a.b.c")
     first = received(ready)
     ready.reject(first)
     second = received(ready)
@@ -58,7 +58,7 @@ def test_a_late_refusal_does_not_count_against_the_second_attempt() -> None:
 
 def test_a_function_is_asked_for_each_token() -> None:
     tokens = iter(["a.b.1", " a.b.2\n", "a.b.3"])
-    ready = ReadyToken(lambda: next(tokens))
+    ready = PreissuedToken(lambda: next(tokens))
     for number in (1, 2, 3):
         token = received(ready)
         assert token.metadata == (("token", f"a.b.{number}"),)
@@ -66,10 +66,10 @@ def test_a_function_is_asked_for_each_token() -> None:
 
 
 def test_only_a_simple_token_may_be_news_to_a_member() -> None:
-    simple = received(ReadyToken(SIMPLE))
+    simple = received(PreissuedToken(SIMPLE))
     assert simple.may_be_news_to("a", NOW)
     assert not simple.may_be_news_to("a", NOW + TOLD_SECONDS)
-    assert not received(ReadyToken("a.b.c")).may_be_news_to("a", NOW)
+    assert not received(PreissuedToken("a.b.c")).may_be_news_to("a", NOW)
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_only_a_simple_token_may_be_news_to_a_member() -> None:
 )
 def test_a_function_that_returns_no_token(value: Any, told: str) -> None:
     with pytest.raises(NotSent, match=f"the function 'token' returned {told}") as caught:
-        received(ReadyToken(lambda: value))
+        received(PreissuedToken(lambda: value))
     assert "secret" not in str(caught.value)
 
 

@@ -10,24 +10,28 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.balancers.api import Failure, Need
+from etcd_pinwheel.balancers.api import Consistency, Failure
 from etcd_pinwheel.balancers.round_robin import RoundRobin
-from etcd_pinwheel.client.channel.channel import CONNECTION_LOST, LOOK_SECONDS, Connections
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import CONNECTION_LOST, LOOK_SECONDS, Channel
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.reconnect_backoff import (
     EAGER_SECONDS,
-    FIRST_PAUSE_SECONDS,
+    FIRST_BACKOFF_SECONDS,
     JITTER,
     STEADY_SECONDS,
-    Attempts,
+    ReconnectBackoff,
 )
-from etcd_pinwheel.client.channel.subchannel import QUIET_SECONDS, Link
+from etcd_pinwheel.client.channel.subchannel import QUIET_SECONDS, Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from etcd_pinwheel.client.runtime.flow import AwaitChange, Flow
 from tests.support.client.scripted import A, B
 
 LONGEST, PATIENCE = 2.0, 4.0
-READY, FAILING, CLOSED = LinkState.READY, LinkState.FAILING, LinkState.CLOSED
+READY, FAILING, CLOSED = (
+    ConnectivityState.READY,
+    ConnectivityState.FAILING,
+    ConnectivityState.CLOSED,
+)
 
 
 class Attempted:
@@ -37,31 +41,31 @@ class Attempted:
         self.now = 1000.0
         self.slept = 0.0
         """How long the machine was suspended, which the other clock does not count."""
-        self.open_links: list[Link] = []
+        self.open_links: list[Subchannel] = []
         self.attempts: list[tuple[float, str]] = []
         self.unanswered: list[str] = []
         self.alarm: tuple[float, Callable[[], None]] | None = None
         self.has_threads = True
-        self.connections = Connections(
+        self.channel = Channel(
             RoundRobin(Random(1)),
             self,
             lambda: self.now,
-            longest_pause_seconds=LONGEST,
+            max_backoff_seconds=LONGEST,
             patience_seconds=PATIENCE,
             quiet_clock=lambda: self.now + self.slept,
         )
-        self.connections.set_endpoints(map(Endpoint, urls))
+        self.channel.set_endpoints(map(Endpoint, urls))
 
-    def open(self, link: Link, changed: weakref.WeakMethod[Any]) -> None:
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
         self.need_thread()
-        link.channel = object()
-        self.open_links.append(link)
-        self.attempts.append((self.now, link.url))
-        self.unanswered.append(link.url)
+        subchannel.handle = object()
+        self.open_links.append(subchannel)
+        self.attempts.append((self.now, subchannel.url))
+        self.unanswered.append(subchannel.url)
 
-    def close(self, link: Link) -> None:
-        link.channel = None
-        self.open_links.remove(link)
+    def close(self, subchannel: Subchannel) -> None:
+        subchannel.handle = None
+        self.open_links.remove(subchannel)
 
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
         self.need_thread()
@@ -74,8 +78,8 @@ class Attempted:
         if not self.has_threads:
             raise RuntimeError("can't start new thread")
 
-    def say(self, url: str, state: LinkState, reason: str = "") -> None:
-        self.connections.link_changed(self.connections.link(url), state, reason)
+    def say(self, url: str, state: ConnectivityState, reason: str = "") -> None:
+        self.channel.subchannel_changed(self.channel.subchannel(url), state, reason)
 
     def pass_time(self, seconds: float, answer: Callable[[str], None] = lambda _: None) -> int:
         """Let time pass, with every alarm in it, and have each attempt answered.
@@ -93,8 +97,8 @@ class Attempted:
         self.now = until
         return len(self.attempts) - before
 
-    def pick(self) -> Link | None:
-        return self.connections.pick(Need.QUORUM, self.now)
+    def pick(self) -> Subchannel | None:
+        return self.channel.pick(Consistency.QUORUM, self.now)
 
 
 @pytest.fixture
@@ -110,7 +114,7 @@ def runtime() -> Attempted:
 # The pauses
 
 
-def pauses(attempts: Attempts, now: float) -> Iterator[float]:
+def pauses(attempts: ReconnectBackoff, now: float) -> Iterator[float]:
     while True:
         attempts.fail(now)
         assert attempts.due is not None
@@ -121,15 +125,18 @@ def pauses(attempts: Attempts, now: float) -> Iterator[float]:
 
 def test_pauses_double_up_to_the_longest_and_no_two_clients_keep_step() -> None:
     for seed in range(100):
-        made = pauses(Attempts(LONGEST, Random(seed)), 0.0)
+        made = pauses(ReconnectBackoff(LONGEST, Random(seed)), 0.0)
         for most in (0.1, 0.2, 0.4, 0.8, 1.6, 2.0, 2.0, 2.0):
             pause = next(made)
             assert most * (1 - JITTER) <= pause <= most + 1e-9, seed
-    assert len({next(pauses(Attempts(LONGEST, Random(seed)), 0.0)) for seed in range(10)}) == 10
+    assert (
+        len({next(pauses(ReconnectBackoff(LONGEST, Random(seed)), 0.0)) for seed in range(10)})
+        == 10
+    )
 
 
 def test_pauses_without_an_end_are_still_ones_that_a_timer_can_wait() -> None:
-    made = pauses(Attempts(), 0.0)
+    made = pauses(ReconnectBackoff(), 0.0)
     assert max(next(made) for _ in range(100)) < 1e9
 
 
@@ -145,7 +152,7 @@ def test_a_member_that_is_down_is_attempted_again_and_again(runtime: Attempted) 
     assert len(runtime.open_links) == 1, "the channels of failed attempts are closed"
     assert runtime.pick() is None
     runtime.pass_time(LONGEST, lambda url: runtime.say(url, READY))
-    assert runtime.pick() is runtime.connections.link(A)
+    assert runtime.pick() is runtime.channel.subchannel(A)
 
 
 def test_an_attempt_that_cannot_begin_is_followed_by_the_next(runtime: Attempted) -> None:
@@ -153,31 +160,31 @@ def test_an_attempt_that_cannot_begin_is_followed_by_the_next(runtime: Attempted
     runtime.has_threads = False
     runtime.say(A, CLOSED)
     assert runtime.alarm is alarm, "nor could a timer be set"
-    assert runtime.connections.reasons() == {A: "can't start new thread"}
+    assert runtime.channel.reasons() == {A: "can't start new thread"}
     assert runtime.pick() is None
-    assert runtime.connections.seconds_to_wait(math.inf) == LOOK_SECONDS
+    assert runtime.channel.seconds_to_wait(math.inf) == LOOK_SECONDS
     runtime.has_threads = True
     runtime.now += LOOK_SECONDS
     assert runtime.pick() is None
     assert runtime.attempts == [(runtime.now, A)]
-    assert runtime.connections.seconds_to_wait(math.inf) is None
+    assert runtime.channel.seconds_to_wait(math.inf) is None
     runtime.say(A, READY)
-    assert runtime.pick() is runtime.connections.link(A)
+    assert runtime.pick() is runtime.channel.subchannel(A)
 
 
 def test_the_latest_reason_is_told_and_an_attempt_under_way_hides_none(runtime: Attempted) -> None:
     runtime.say(A, CLOSED)
-    assert runtime.connections.reasons() == {A: CONNECTION_LOST}
+    assert runtime.channel.reasons() == {A: CONNECTION_LOST}
     runtime.say(A, FAILING, "refused")
-    assert runtime.connections.reasons() == {A: "refused"}
+    assert runtime.channel.reasons() == {A: "refused"}
     runtime.pass_time(LONGEST)  # and the next attempt is under way
-    assert runtime.connections.reasons() == {A: "refused"}
-    assert runtime.connections.view()[A].state is FAILING
+    assert runtime.channel.reasons() == {A: "refused"}
+    assert runtime.channel.view()[A].state is FAILING
     runtime.say(A, FAILING, "certificate expired")
-    assert runtime.connections.reasons() == {A: "certificate expired"}
+    assert runtime.channel.reasons() == {A: "certificate expired"}
     runtime.pass_time(LONGEST, lambda url: runtime.say(url, READY))
-    assert runtime.connections.reasons() == {}
-    assert runtime.connections.view()[A].reason == ""
+    assert runtime.channel.reasons() == {}
+    assert runtime.channel.view()[A].reason == ""
 
 
 def test_a_member_that_drops_each_connection_is_not_connected_to_without_end(
@@ -196,24 +203,24 @@ def test_calls_on_a_connection_that_took_its_leave_end_as_they_would_have(
     runtime: Attempted,
 ) -> None:
     """A server that stops in good order lets the calls end that it has."""
-    under_way = runtime.pick()
-    assert under_way is not None
+    in_flight = runtime.pick()
+    assert in_flight is not None
     runtime.say(A, CLOSED)
-    assert under_way in runtime.open_links
+    assert in_flight in runtime.open_links
     runtime.say(A, READY)
-    assert runtime.pick() is not under_way
-    runtime.connections.done(under_way, None, 0.1, runtime.now)
-    assert under_way not in runtime.open_links
-    assert runtime.connections.view()[A].calls == 1
+    assert runtime.pick() is not in_flight
+    runtime.channel.done(in_flight, None, 0.1, runtime.now)
+    assert in_flight not in runtime.open_links
+    assert runtime.channel.view()[A].calls == 1
 
 
 def test_no_attempt_follows_where_the_endpoint_is_none_any_more(runtime: Attempted) -> None:
     runtime.say(A, FAILING, "refused")
-    runtime.connections.set_endpoints([Endpoint("b")])
+    runtime.channel.set_endpoints([Endpoint("b")])
     runtime.say(B, READY)
     runtime.attempts.clear()
     assert runtime.pass_time(60) == 0
-    assert {link.url for link in runtime.open_links} == {B}
+    assert {subchannel.url for subchannel in runtime.open_links} == {B}
 
 
 def test_an_attempt_of_which_nothing_is_heard_is_given_up(runtime: Attempted) -> None:
@@ -233,7 +240,7 @@ def in_a_pause(runtime: Attempted) -> None:
 
 def test_in_a_pause_too_the_balancer_may_end_the_attempts(runtime: Attempted) -> None:
     in_a_pause(runtime)
-    runtime.connections.set_endpoints([Endpoint("b")])
+    runtime.channel.set_endpoints([Endpoint("b")])
     runtime.say(B, READY)
     runtime.attempts.clear()
     assert runtime.pass_time(60) == 0
@@ -242,11 +249,11 @@ def test_in_a_pause_too_the_balancer_may_end_the_attempts(runtime: Attempted) ->
 def test_in_a_pause_too_other_tls_settings_are_taken_up() -> None:
     first, other = (Endpoint("https://a", Tls(server_name=name)) for name in ("one", "two"))
     runtime = Attempted(first.url)
-    runtime.connections.set_endpoints([first])
+    runtime.channel.set_endpoints([first])
     for state in (READY, CLOSED):
         runtime.say(first.url, state)
-    runtime.connections.set_endpoints([other])
-    assert [link.endpoint for link in runtime.open_links] == [other]
+    runtime.channel.set_endpoints([other])
+    assert [subchannel.endpoint for subchannel in runtime.open_links] == [other]
 
 
 # Calls that need a member that is down
@@ -282,7 +289,7 @@ def test_a_thousand_calls_bring_about_no_more_attempts_than_one(runtime: Attempt
 
 def test_a_call_to_one_endpoint_is_not_told_of_a_failure_from_before_it(runtime: Attempted) -> None:
     down_for_long(runtime)
-    flow = runtime.connections.reached(A, runtime.now + 5)
+    flow = runtime.channel.reached(A, runtime.now + 5)
     step = next(flow)
     assert isinstance(step, AwaitChange)
     assert step.seconds is not None
@@ -290,45 +297,45 @@ def test_a_call_to_one_endpoint_is_not_told_of_a_failure_from_before_it(runtime:
     runtime.pass_time(EAGER_SECONDS)
     with pytest.raises(StopIteration) as reached:
         flow.send(None)
-    assert reached.value.value is runtime.connections.link(A)
-    assert runtime.connections.link(A).attempts.due is None, "the attempt is under way"
+    assert reached.value.value is runtime.channel.subchannel(A)
+    assert runtime.channel.subchannel(A).attempts.due is None, "the attempt is under way"
 
 
 def test_it_waits_no_longer_than_it_may(runtime: Attempted) -> None:
     down_for_long(runtime)
     with pytest.raises(StopIteration) as reached:
-        next(runtime.connections.reached(A, runtime.now))
-    assert reached.value.value is runtime.connections.link(A)
+        next(runtime.channel.reached(A, runtime.now))
+    assert reached.value.value is runtime.channel.subchannel(A)
     with pytest.raises(KeyError):
-        next(runtime.connections.reached(B, runtime.now))
+        next(runtime.channel.reached(B, runtime.now))
 
 
 def test_a_first_pause_is_no_longer_for_those_who_hurry() -> None:
-    attempts = Attempts(LONGEST, Random(1))
+    attempts = ReconnectBackoff(LONGEST, Random(1))
     attempts.fail(100.0)
     attempts.bring_forward(100.0)
     assert attempts.due is not None
-    assert attempts.due <= 100.0 + FIRST_PAUSE_SECONDS
+    assert attempts.due <= 100.0 + FIRST_BACKOFF_SECONDS
 
 
 # Connections that were quiet for long
 
 
 def test_the_first_call_after_a_pause_gets_a_new_connection(runtime: Attempted) -> None:
-    old = runtime.connections.link(A)
+    old = runtime.channel.subchannel(A)
     runtime.pass_time(QUIET_SECONDS)
-    seen = runtime.connections.version
+    seen = runtime.channel.version
     assert runtime.pick() is None
     assert old not in runtime.open_links
     assert runtime.attempts == [(runtime.now, A)]
     assert runtime.pick() is None, "it is not up yet"
     assert len(runtime.attempts) == 1
     woken: list[str] = []
-    runtime.connections.when_changed(runtime.connections.version, lambda: woken.append(A))
+    runtime.channel.when_changed(runtime.channel.version, lambda: woken.append(A))
     runtime.say(A, READY)
     assert woken == [A]
-    assert runtime.connections.version != seen
-    assert runtime.pick() is runtime.connections.link(A)
+    assert runtime.channel.version != seen
+    assert runtime.pick() is runtime.channel.subchannel(A)
 
 
 def test_the_first_call_after_the_machine_slept_gets_a_new_connection(runtime: Attempted) -> None:
@@ -339,21 +346,21 @@ def test_the_first_call_after_the_machine_slept_gets_a_new_connection(runtime: A
 
 
 def test_a_connection_in_use_is_kept(runtime: Attempted) -> None:
-    link = runtime.connections.link(A)
+    subchannel = runtime.channel.subchannel(A)
     for _ in range(10):
         runtime.pass_time(QUIET_SECONDS - 2)
-        assert runtime.pick() is link
-        runtime.connections.done(link, None, 0.01, runtime.now)
-    registration = runtime.connections.register_stream(
-        link, lambda: None
+        assert runtime.pick() is subchannel
+        runtime.channel.done(subchannel, None, 0.01, runtime.now)
+    registration = runtime.channel.register_stream(
+        subchannel, lambda: None
     )  # a stream, on which grpc pings
     runtime.pass_time(QUIET_SECONDS * 10)
-    assert runtime.pick() is link
-    runtime.connections.done(link, None, 0.01, runtime.now)
+    assert runtime.pick() is subchannel
+    runtime.channel.done(subchannel, None, 0.01, runtime.now)
     registration.leave()
-    assert runtime.pick() is link
+    assert runtime.pick() is subchannel
     runtime.pass_time(QUIET_SECONDS * 2)
-    assert runtime.pick() is link, "the call before is under way still"
+    assert runtime.pick() is subchannel, "the call before is under way still"
 
 
 def test_calls_go_where_a_connection_was_in_use_meanwhile() -> None:
@@ -361,8 +368,8 @@ def test_calls_go_where_a_connection_was_in_use_meanwhile() -> None:
     runtime.say(A, READY)
     runtime.say(B, READY)
     runtime.pass_time(QUIET_SECONDS - 1)
-    fresh = runtime.connections.link(B)
-    runtime.connections.register_stream(fresh, lambda: None).leave()
+    fresh = runtime.channel.subchannel(B)
+    runtime.channel.register_stream(fresh, lambda: None).leave()
     runtime.pass_time(2)
     assert [runtime.pick() for _ in range(4)] == [fresh] * 4
     assert [url for _, url in runtime.attempts] == [A, B, A]
@@ -375,19 +382,19 @@ def test_a_member_that_vanished_meanwhile_gets_no_call() -> None:
     runtime.pass_time(QUIET_SECONDS)
     assert runtime.pick() is None
     runtime.say(B, READY)  # and of A nothing is heard
-    alive = runtime.connections.link(B)
+    alive = runtime.channel.subchannel(B)
     assert [runtime.pick() for _ in range(4)] == [alive] * 4
     runtime.say(A, FAILING, "connect() timed out")
-    assert runtime.connections.reasons() == {A: "connect() timed out"}
+    assert runtime.channel.reasons() == {A: "connect() timed out"}
 
 
 def test_a_call_to_one_endpoint_gets_a_new_connection_too(runtime: Attempted) -> None:
-    old = runtime.connections.link(A)
+    old = runtime.channel.subchannel(A)
     runtime.pass_time(QUIET_SECONDS)
-    link = runtime.connections.reach(A)
-    assert link is not old
-    assert link.channel is not None
-    registration = runtime.connections.register_stream(link, lambda: None)
+    subchannel = runtime.channel.reach(A)
+    assert subchannel is not old
+    assert subchannel.handle is not None
+    registration = runtime.channel.register_stream(subchannel, lambda: None)
     assert runtime.pick() is None, "that it is used by one is no sign that it is up"
     registration.leave()
-    runtime.connections.done(link, Failure.NOT_SENT, 0.0, runtime.now)
+    runtime.channel.done(subchannel, Failure.NOT_SENT, 0.0, runtime.now)

@@ -14,30 +14,30 @@ from etcd_pinwheel import Endpoint
 from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
+    Consistency,
     Disconnected,
     EndpointsChanged,
+    EndpointStatus,
     FailedOver,
     Failure,
     Health,
-    Need,
     Probe,
     Probed,
-    Standing,
-    Woken,
+    TimerFired,
 )
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.channel import Connections
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Channel
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, is_news
 from etcd_pinwheel.client.runtime import events
-from etcd_pinwheel.client.runtime.events import MOST_CHANGES, QUIET_SECONDS, Changes
+from etcd_pinwheel.client.runtime.events import MAX_CHANGES, QUIET_SECONDS, Changes
 from etcd_pinwheel.client.runtime.flow import Flow
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 NOW = 50.0
-WELL = Standing(connected=True, eligible=True)
-PINNED = Standing(connected=True, eligible=True, pinned=True)
-OUT = Standing(connected=True, eligible=False, ejected_until=60.0, reason="no leader")
+WELL = EndpointStatus(connected=True, eligible=True)
+PINNED = EndpointStatus(connected=True, eligible=True, pinned=True)
+OUT = EndpointStatus(connected=True, eligible=False, ejected_until=60.0, reason="no leader")
 
 
 def news(logged: list[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -74,16 +74,16 @@ def test_a_newsroom_tells_differences_once(logged: list[dict[str, Any]]) -> None
 def test_the_last_report_tells_how_it_is(logged: list[dict[str, Any]]) -> None:
     """However often it was so before, and whatever another client has told."""
     for room in (StateChanges(lambda: NOW), StateChanges(lambda: NOW)):
-        for number in range(MOST_CHANGES // 2):
+        for number in range(MAX_CHANGES // 2):
             room.compare({A: PINNED, B: WELL}, f"there {number}")
             room.compare({A: WELL, B: OUT}, f"back {number}")
         room.publish()
         told = news(logged)
         assert [each["to"] for each in told if each["event"] == "pin_changed"] == (
-            [A, None] * (MOST_CHANGES // 2)
+            [A, None] * (MAX_CHANGES // 2)
         )
         of_b = [each["event"] for each in told if each.get("endpoint") == B]
-        assert of_b == (["endpoint_ejected", "endpoint_came_back"] * (MOST_CHANGES // 2))[:-1]
+        assert of_b == (["endpoint_ejected", "endpoint_came_back"] * (MAX_CHANGES // 2))[:-1]
 
 
 def test_reports_keep_their_order_whoever_publishes() -> None:
@@ -113,11 +113,11 @@ def test_reports_keep_their_order_whoever_publishes() -> None:
 def test_changes_that_come_too_fast_are_said_to(logged: list[dict[str, Any]]) -> None:
     now = NOW
     changes = Changes(lambda: now)
-    for _ in range(MOST_CHANGES):
+    for _ in range(MAX_CHANGES):
         changes.link(A, "connecting", "ready", "")
         changes.link(A, "ready", "connecting", "closed")
     told = news(logged)
-    assert len(told) == MOST_CHANGES + 1
+    assert len(told) == MAX_CHANGES + 1
     assert told[-1] == {"event": "changes_kept_back", "endpoint": A, "seconds": QUIET_SECONDS}
     changes.link(B, "connecting", "ready", "")
     now += QUIET_SECONDS
@@ -154,7 +154,7 @@ def test_a_failure_is_said_again_after_a_while_or_another_state(
         (Disconnected(A, "refused"), f"{A} is disconnected: refused"),
         (FailedOver(A, Failure.TIMED_OUT), f"a call on {A} failed: timed out"),
         (Probed(A, Health(serving=False, reason="deaf")), f"{A} was probed: deaf"),
-        (Woken(), "a timer fired"),
+        (TimerFired(), "a timer fired"),
     ],
 )
 def test_what_has_happened_is_said(event: Any, cause: str) -> None:
@@ -183,14 +183,14 @@ class Deaf(Runtime):
         flow.close()
 
 
-def begun(policy: str) -> Connections:
+def begun(policy: str) -> Channel:
     """Connections to a and b, both up, a first."""
-    connections = Connections(BUILT_IN[policy].build(Random(1), {}), Deaf(), lambda: NOW)
-    connections.set_endpoints([Endpoint("a"), Endpoint("b")])
+    channel = Channel(BUILT_IN[policy].build(Random(1), {}), Deaf(), lambda: NOW)
+    channel.set_endpoints([Endpoint("a"), Endpoint("b")])
     for url in (A, B):
-        if connections.link(url).channel is not None:
-            connections.link_changed(connections.link(url), LinkState.READY, "")
-    return connections
+        if channel.subchannel(url).handle is not None:
+            channel.subchannel_changed(channel.subchannel(url), ConnectivityState.READY, "")
+    return channel
 
 
 def of_pins(logged: list[dict[str, Any]]) -> list[tuple[str, str, str]]:
@@ -199,57 +199,57 @@ def of_pins(logged: list[dict[str, Any]]) -> list[tuple[str, str, str]]:
 
 
 def test_a_pin_that_is_lost(logged: list[dict[str, Any]]) -> None:
-    connections = begun("pinned_multi")
+    channel = begun("pinned_multi")
     assert of_pins(logged) == [(None, A, f"{A} is connected")]
-    connections.link_changed(connections.link(A), LinkState.FAILING, "refused")
+    channel.subchannel_changed(channel.subchannel(A), ConnectivityState.FAILING, "refused")
     assert of_pins(logged) == [(A, B, f"{A} is disconnected: refused")]
-    connections.set_endpoints([Endpoint("a")])
+    channel.set_endpoints([Endpoint("a")])
     assert of_pins(logged) == [(B, None, "the endpoints have changed")]
 
 
 def test_a_pin_that_is_left_and_is_unhealthy_then(logged: list[dict[str, Any]]) -> None:
-    connections = begun("pinned_single")
+    channel = begun("pinned_single")
     news(logged)
-    connections.failed_over(connections.link(A), Failure.TIMED_OUT)
+    channel.failed_over(channel.subchannel(A), Failure.TIMED_OUT)
     why = f"a call on {A} failed: timed out"
     assert news(logged)[:2] == [
         {"event": "pin_changed", "from": A, "to": None, "why": why},
         {"event": "endpoint_ejected", "endpoint": A, "why": f"unhealthy: {why}"},
     ]
-    assert connections.view()[A].standing.ejections == 1
-    connections.set_endpoints([Endpoint("a"), Endpoint("c")])
+    assert channel.view()[A].standing.ejections == 1
+    channel.set_endpoints([Endpoint("a"), Endpoint("c")])
     assert {"endpoint_came_back"} & {each["event"] for each in news(logged)}
-    assert connections.view()[A].standing.ejections == 1
+    assert channel.view()[A].standing.ejections == 1
 
 
 def test_calls_that_fail_eject(logged: list[dict[str, Any]]) -> None:
-    connections = begun("health_aware")
+    channel = begun("health_aware")
     news(logged)
     for _ in range(2):
-        link = connections.pick(Need.QUORUM, NOW, [B])
-        assert link is connections.link(A)
-        connections.done(link, Failure.UNAVAILABLE, 0.001, NOW)
+        link = channel.pick(Consistency.QUORUM, NOW, [B])
+        assert link is channel.subchannel(A)
+        channel.done(link, Failure.UNAVAILABLE, 0.001, NOW)
     (told,) = [each for each in news(logged) if each["event"] == "endpoint_ejected"]
     assert told["endpoint"] == A
     assert told["why"].endswith(f": a call on {A} ended: unavailable")
     assert "in a row failed" in told["why"]
-    view = connections.view()
+    view = channel.view()
     assert (view[A].standing.ejections, view[B].standing.ejections) == (1, 0)
 
 
 def test_health_that_a_probe_finds_is_kept_and_told(logged: list[dict[str, Any]]) -> None:
     balancer = Scripted()
     balancer.actions[EndpointsChanged] = [Connect(A), Connect(B)]
-    connections = Connections(balancer, Runtime(), lambda: NOW)
-    connections.set_endpoints([Endpoint("a"), Endpoint("b")])
-    assert connections.view()[A].health is None
+    channel = Channel(balancer, Runtime(), lambda: NOW)
+    channel.set_endpoints([Endpoint("a"), Endpoint("b")])
+    assert channel.view()[A].health is None
     for _ in range(2):
         balancer.actions[FailedOver] = [Probe(A, 1.0)]
-        connections.failed_over(connections.link(A), Failure.BROKEN)
+        channel.failed_over(channel.subchannel(A), Failure.BROKEN)
     (told,) = news(logged)
     assert told["event"] == "endpoint_health_changed"
     assert (told["endpoint"], told["has_leader"], told["learner"]) == (A, False, True)
-    health = connections.view()[A].health
+    health = channel.view()[A].health
     assert health is not None
     assert (health.raft_term, health.leads) == (4, False)
 
@@ -260,19 +260,19 @@ def test_nobody_is_asked_for_standings_unless_somebody_listens(
     monkeypatch.setattr(events, "wanted", lambda: False)
     balancer = Scripted()
     balancer.standings = None  # type: ignore[method-assign, assignment]
-    Connections(balancer, Runtime(), lambda: NOW).set_endpoints([Endpoint("a")])
+    Channel(balancer, Runtime(), lambda: NOW).set_endpoints([Endpoint("a")])
 
 
 def test_a_listener_may_look_at_the_endpoints(logged: list[dict[str, Any]]) -> None:
     """Nothing is reported with a lock held."""
-    connections = Connections(BUILT_IN["pinned_multi"].build(Random(1), {}), Runtime(), lambda: NOW)
+    channel = Channel(BUILT_IN["pinned_multi"].build(Random(1), {}), Runtime(), lambda: NOW)
     seen: list[int] = []
 
     def look(_: Any, __: str, line: Any) -> Any:
-        seen.append(len(connections.view()))
+        seen.append(len(channel.view()))
         raise structlog.DropEvent
 
     structlog.get_config()["processors"][:] = [look]
-    connections.set_endpoints([Endpoint("a"), Endpoint("b")])
-    connections.link_changed(connections.link(A), LinkState.READY, "")
+    channel.set_endpoints([Endpoint("a"), Endpoint("b")])
+    channel.subchannel_changed(channel.subchannel(A), ConnectivityState.READY, "")
     assert seen == [2, 2]

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel import AsyncClient, Client, Config, ConfigError, Endpoint
 from etcd_pinwheel.client.balancing import BUILT_IN, policy_of
-from etcd_pinwheel.client.config import settle
+from etcd_pinwheel.client.config import resolve_config
 from etcd_pinwheel.client.config_sources.schema import NAMES
 
 POLICIES = """
@@ -104,14 +104,14 @@ def test_any_password_survives_percent_encoding(password):
 
 def test_a_url_ranks_just_below_the_source_that_has_it():
     environ = variables(balancer="pinned_multi", timeout=9, retry="exactly_once")
-    config = settle(arguments={"endpoints": URL, "timeout": 1}, environ=environ)
+    config = resolve_config(arguments={"endpoints": URL, "timeout": 1}, environ=environ)
     assert (config.timeout, config.balancer, config.retry) == (1, "round_robin", "exactly_once")
-    assert settle(environ=variables(endpoints=URL, timeout=9)).timeout == 9
+    assert resolve_config(environ=variables(endpoints=URL, timeout=9)).timeout == 9
 
 
 def test_an_overridden_url_does_not_lend_its_password_to_another_cluster():
     environ = variables(endpoints="etcd://root:secret@prod?timeout=9")
-    assert settle(arguments={"endpoints": "staging"}, environ=environ) == Config(
+    assert resolve_config(arguments={"endpoints": "staging"}, environ=environ) == Config(
         endpoints="staging"
     )
 
@@ -336,7 +336,7 @@ FLAT = "[balancer_options]\neject_after = 3"
     ],
 )
 def test_the_selected_policy_gets_its_own_options(toml, text, environ, options):
-    config = settle(file=toml(text), environ=variables(**environ))
+    config = resolve_config(file=toml(text), environ=variables(**environ))
     assert Client(config=config).config.balancer_options == options
 
 
@@ -368,7 +368,7 @@ def test_an_argument_replaces_the_options_and_may_switch_the_policy(toml):
 )
 def test_a_mistake_in_the_options_is_still_an_error(toml, text, environ, message):
     with pytest.raises(ConfigError) as caught:
-        Client(config=settle(file=toml(text), environ=variables(**environ)))
+        Client(config=resolve_config(file=toml(text), environ=variables(**environ)))
     assert message in str(caught.value)
 
 

@@ -190,9 +190,9 @@ def test_versions():
 
 
 def test_a_downgrade_explains_different_versions():
-    under_way = DowngradeInfo(enabled=True, target_version="3.5.0")
+    in_flight = DowngradeInfo(enabled=True, target_version="3.5.0")
     versions = [(1, "3.6.1"), (2, "3.6.1"), (3, "3.5.21")]
-    ends = [endpoint(number, version=version, downgrade=under_way) for number, version in versions]
+    ends = [endpoint(number, version=version, downgrade=in_flight) for number, version in versions]
     severity, text = only(seen(*ends))
     assert severity is Severity.NOTE
     assert text.startswith("The cluster is being downgraded to 3.5.0.")

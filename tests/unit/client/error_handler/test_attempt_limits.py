@@ -11,7 +11,7 @@ import pytest
 from etcd_pinwheel import CallError, Config, NotSent, TimedOut
 from etcd_pinwheel import get as get_op
 from etcd_pinwheel import put as put_op
-from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptLimits
+from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.operations.txn import Txn
@@ -51,7 +51,7 @@ def test_the_limits_do_not_depend_on_the_timeout(
     rpc: Any, request_: Any, asked: bool, limits: list[float], left: float
 ) -> None:
     given = [
-        AttemptLimits(0.4).seconds(rpc, request_, left, unanswered, asked=asked)
+        AttemptTimeouts(0.4).seconds(rpc, request_, left, unanswered, asked=asked)
         for unanswered in range(len(limits))
     ]
     assert given == limits
@@ -60,7 +60,7 @@ def test_the_limits_do_not_depend_on_the_timeout(
 @pytest.mark.parametrize(("left", "first"), [(5.0, 2.0), (30.0, 5.0), (math.inf, 5.0)])
 def test_a_login_is_given_up_once(left: float, first: float) -> None:
     """Also when the budget is used up: it may have been forwarded to a dead leader."""
-    limits = AttemptLimits(0.4)
+    limits = AttemptTimeouts(0.4)
     for _ in range(2):
         assert limits.seconds(rpcs.AUTH_AUTHENTICATE, LOGIN, left) == first
         assert limits.seconds(rpcs.AUTH_AUTHENTICATE, LOGIN, left, 1) == left
@@ -69,7 +69,7 @@ def test_a_login_is_given_up_once(left: float, first: float) -> None:
 
 @pytest.mark.parametrize("left", [0.5, 1.0, 2.0])
 def test_a_short_call_leaves_time_for_a_second_attempt(left: float) -> None:
-    limits = AttemptLimits(0.4)
+    limits = AttemptTimeouts(0.4)
     assert limits.seconds(rpcs.KV_RANGE, KEY, left) == pytest.approx(0.4 * left)
     assert limits.seconds(rpcs.KV_RANGE, KEY, 0.6 * left, 1) == min(1.0, 0.6 * left)
 
@@ -86,7 +86,7 @@ def test_a_short_call_leaves_time_for_a_second_attempt(left: float) -> None:
 def test_a_read_that_may_be_large_is_given_up_once_and_late(
     rpc: Any, request_: Any, asked: bool
 ) -> None:
-    limits = AttemptLimits(0.4)
+    limits = AttemptTimeouts(0.4)
     assert limits.seconds(rpc, request_, 100.0, asked=asked) == 40.0
     assert limits.seconds(rpc, request_, 60.0, 1, asked=asked) == 60.0
     assert limits.seconds(rpc, request_, math.inf, asked=asked) == math.inf
@@ -97,7 +97,7 @@ def test_a_read_that_may_be_large_is_given_up_once_and_late(
     [(rpcs.KV_RANGE, KEY), (rpcs.KV_PUT, PutRequest()), (rpcs.KV_TXN, WRITE)],
 )
 def test_nothing_is_given_up_while_answers_take_nearly_as_long(rpc: Any, request_: Any) -> None:
-    limits = AttemptLimits(0.4)
+    limits = AttemptTimeouts(0.4)
     given = []
     for seconds in (0.0, 0.1, 0.6, 1.0, 10.0):
         limits.answered(rpc, request_, seconds)
@@ -106,13 +106,13 @@ def test_nothing_is_given_up_while_answers_take_nearly_as_long(rpc: Any, request
 
 
 def test_a_large_answer_says_nothing_about_small_ones() -> None:
-    limits = AttemptLimits(0.4)
+    limits = AttemptTimeouts(0.4)
     limits.answered(rpcs.KV_RANGE, RANGE, 10.0)
     assert limits.seconds(rpcs.KV_RANGE, KEY, 30.0) == 1.0
 
 
 def test_a_policy_without_limits() -> None:
-    assert AttemptLimits(1.0).seconds(rpcs.KV_PUT, PutRequest(), 30.0, asked=True) == 30.0
+    assert AttemptTimeouts(1.0).seconds(rpcs.KV_PUT, PutRequest(), 30.0, asked=True) == 30.0
 
 
 # In calls

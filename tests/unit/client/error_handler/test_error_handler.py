@@ -24,10 +24,15 @@ from etcd_pinwheel import (
     Unavailable,
 )
 from etcd_pinwheel.balancers.api import Failure
-from etcd_pinwheel.client.error_handler.classification import Cause, diagnose, error_class
-from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE, Kind, Verdict, kind_of
+from etcd_pinwheel.client.error_handler.classification import Cause, classify, error_class
+from etcd_pinwheel.client.error_handler.decision import (
+    ROUND_ROBIN_TABLE,
+    Idempotency,
+    RetryDecision,
+    kind_of,
+)
 from etcd_pinwheel.client.errors import CallError, NoSpaceOutcomeUnknown
-from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, CallFailed
+from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed
 from etcd_pinwheel.http2.delivery import Delivery
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
@@ -45,7 +50,7 @@ DIAGNOSES = [
     (Code.UNAVAILABLE, "connections to all backends failing; ...", Cause.NOT_SENT, NotSent),
     (Code.UNAVAILABLE, "errors resolving nowhere:1: [...]", Cause.NOT_SENT, NotSent),
     (Code.UNAVAILABLE, "DNS resolution failed for nowhere", Cause.NOT_SENT, NotSent),
-    (Code.UNAVAILABLE, LINK_CLOSED, Cause.NOT_SENT, NotSent),
+    (Code.UNAVAILABLE, CLOSED_BEFORE_SEND, Cause.NOT_SENT, NotSent),
     (Code.UNAVAILABLE, CLOSED_UNDER_STREAM, Cause.BROKEN, ConnectionLost),
     (Code.UNAVAILABLE, "Stream removed (Socket closed)", Cause.BROKEN, ConnectionLost),
     (Code.UNAVAILABLE, "Socket closed", Cause.BROKEN, ConnectionLost),
@@ -56,18 +61,18 @@ DIAGNOSES = [
     (Code.UNAVAILABLE, f"{RESET}7", Cause.NOT_SENT, NotSent),
     (Code.UNAVAILABLE, f"Stream removed (RST_STREAM ({RESET}7))", Cause.NOT_SENT, NotSent),
     (Code.UNAVAILABLE, f"{RESET}77", Cause.BROKEN, ConnectionLost),
-    (Code.INTERNAL, f"{RESET}2", Cause.FOREIGN, OutcomeUnknown),
-    (Code.CANCELLED, f"{RESET}8", Cause.CUT_SHORT, OutcomeUnknown),
-    (Code.RESOURCE_EXHAUSTED, f"{RESET}11", Cause.FOREIGN, OutcomeUnknown),
-    (Code.PERMISSION_DENIED, f"{RESET}12", Cause.FOREIGN, OutcomeUnknown),
+    (Code.INTERNAL, f"{RESET}2", Cause.UNKNOWN_ERROR, OutcomeUnknown),
+    (Code.CANCELLED, f"{RESET}8", Cause.SERVER_CANCELLED, OutcomeUnknown),
+    (Code.RESOURCE_EXHAUSTED, f"{RESET}11", Cause.UNKNOWN_ERROR, OutcomeUnknown),
+    (Code.PERMISSION_DENIED, f"{RESET}12", Cause.UNKNOWN_ERROR, OutcomeUnknown),
     (Code.UNAVAILABLE, "anything else", Cause.BROKEN, ConnectionLost),
-    (Code.DEADLINE_EXCEEDED, "context deadline exceeded", Cause.CUT_SHORT, TimedOut),
-    (Code.UNKNOWN, "context deadline exceeded", Cause.FOREIGN, OutcomeUnknown),
-    (Code.CANCELLED, "context canceled", Cause.CUT_SHORT, OutcomeUnknown),
-    (Code.UNAVAILABLE, table.TIMEOUT.text, Cause.GAVE_UP, Unavailable),
-    (Code.UNAVAILABLE, table.LEADER_CHANGED.text, Cause.GAVE_UP, Unavailable),
-    (Code.UNAVAILABLE, table.STOPPED.text, Cause.GAVE_UP, Unavailable),
-    (Code.UNKNOWN, table.RAFT_STOPPED.text, Cause.GAVE_UP, Unavailable),
+    (Code.DEADLINE_EXCEEDED, "context deadline exceeded", Cause.SERVER_CANCELLED, TimedOut),
+    (Code.UNKNOWN, "context deadline exceeded", Cause.UNKNOWN_ERROR, OutcomeUnknown),
+    (Code.CANCELLED, "context canceled", Cause.SERVER_CANCELLED, OutcomeUnknown),
+    (Code.UNAVAILABLE, table.TIMEOUT.text, Cause.SERVER_ABORTED, Unavailable),
+    (Code.UNAVAILABLE, table.LEADER_CHANGED.text, Cause.SERVER_ABORTED, Unavailable),
+    (Code.UNAVAILABLE, table.STOPPED.text, Cause.SERVER_ABORTED, Unavailable),
+    (Code.UNKNOWN, table.RAFT_STOPPED.text, Cause.SERVER_ABORTED, Unavailable),
     (Code.UNKNOWN, table.PROPOSAL_DROPPED.text, Cause.NO_LEADER, NoLeader),
     (Code.UNAVAILABLE, table.NO_LEADER.text, Cause.NO_LEADER, NoLeader),
     (Code.UNAVAILABLE, table.UNHEALTHY.text, Cause.REFUSED, Refused),
@@ -86,8 +91,8 @@ DIAGNOSES = [
     (Code.UNKNOWN, "received http2 header with status: 404", Cause.REFUSED, NotEtcd),
     (Code.UNIMPLEMENTED, "Received http2 header with status: 404", Cause.REFUSED, NotEtcd),
     (Code.UNAVAILABLE, "Received http2 header with status: 503", Cause.BROKEN, OutcomeUnknown),
-    (Code.INTERNAL, "Received http2 header with status: 400", Cause.FOREIGN, OutcomeUnknown),
-    (Code.INTERNAL, "a foreign server's panic", Cause.FOREIGN, OutcomeUnknown),
+    (Code.INTERNAL, "Received http2 header with status: 400", Cause.UNKNOWN_ERROR, OutcomeUnknown),
+    (Code.INTERNAL, "a foreign server's panic", Cause.UNKNOWN_ERROR, OutcomeUnknown),
     (
         Code.RESOURCE_EXHAUSTED,
         "CLIENT: Received message larger than max (9 vs. 4)",
@@ -105,28 +110,28 @@ DIAGNOSES = [
 
 @pytest.mark.parametrize(("code", "text", "cause", "error"), DIAGNOSES)
 def test_diagnosis(code: Code, text: str, cause: Cause, error: type[CallError]) -> None:
-    trouble = diagnose(CallFailed(code, text), time_left=True)
+    trouble = classify(CallFailed(code, text), time_left=True)
     assert trouble.cause is cause
     assert error_class(trouble) is error
 
 
 # What an unknown text means, by its code; an unknown code arrives as UNKNOWN
 DEFAULTS = {
-    Code.CANCELLED: Cause.CUT_SHORT,
-    Code.UNKNOWN: Cause.FOREIGN,
+    Code.CANCELLED: Cause.SERVER_CANCELLED,
+    Code.UNKNOWN: Cause.UNKNOWN_ERROR,
     Code.INVALID_ARGUMENT: Cause.REFUSED,
-    Code.DEADLINE_EXCEEDED: Cause.CUT_SHORT,
+    Code.DEADLINE_EXCEEDED: Cause.SERVER_CANCELLED,
     Code.NOT_FOUND: Cause.REFUSED,
     Code.ALREADY_EXISTS: Cause.REFUSED,
     Code.PERMISSION_DENIED: Cause.REFUSED,
     Code.RESOURCE_EXHAUSTED: Cause.REFUSED,
     Code.FAILED_PRECONDITION: Cause.REFUSED,
-    Code.ABORTED: Cause.FOREIGN,
+    Code.ABORTED: Cause.UNKNOWN_ERROR,
     Code.OUT_OF_RANGE: Cause.REFUSED,
     Code.UNIMPLEMENTED: Cause.REFUSED,
-    Code.INTERNAL: Cause.FOREIGN,
+    Code.INTERNAL: Cause.UNKNOWN_ERROR,
     Code.UNAVAILABLE: Cause.BROKEN,
-    Code.DATA_LOSS: Cause.FOREIGN,
+    Code.DATA_LOSS: Cause.UNKNOWN_ERROR,
     Code.UNAUTHENTICATED: Cause.REFUSED,
 }
 
@@ -134,7 +139,7 @@ DEFAULTS = {
 @pytest.mark.parametrize("text", ["an unknown text", ""])
 @pytest.mark.parametrize("code", [code for code in Code if code.name != "OK"])
 def test_the_default_of_a_text_that_nobody_knows(code: Code, text: str) -> None:
-    trouble = diagnose(CallFailed(code, text), time_left=True)
+    trouble = classify(CallFailed(code, text), time_left=True)
     assert trouble.cause is DEFAULTS[code]
     assert issubclass(error_class(trouble), OutcomeUnknown) == trouble.may_have_been_applied
 
@@ -143,7 +148,7 @@ def test_the_default_of_a_text_that_nobody_knows(code: Code, text: str) -> None:
 def test_the_error_says_what_the_diagnosis_does(
     code: Code, text: str, cause: Cause, error: type[CallError]
 ) -> None:
-    trouble = diagnose(CallFailed(code, text), time_left=True)
+    trouble = classify(CallFailed(code, text), time_left=True)
     assert issubclass(error, OutcomeUnknown) == trouble.may_have_been_applied
 
 
@@ -163,10 +168,10 @@ RESET = "Stream removed (RST_STREAM (Received RST_STREAM with error code 8))"
     ],
 )
 def test_a_passed_deadline_gives_one_error_whichever_side_notices_it(failed):
-    trouble = diagnose(failed, time_left=False)
-    assert (trouble.cause, trouble.text) == (Cause.NO_ANSWER, "Deadline Exceeded")
+    trouble = classify(failed, time_left=False)
+    assert (trouble.cause, trouble.text) == (Cause.DEADLINE_EXCEEDED, "Deadline Exceeded")
     assert error_class(trouble) is TimedOut
-    assert diagnose(failed, time_left=True).cause is not Cause.NO_ANSWER
+    assert classify(failed, time_left=True).cause is not Cause.DEADLINE_EXCEEDED
 
 
 @pytest.mark.parametrize(
@@ -181,25 +186,25 @@ def test_a_passed_deadline_gives_one_error_whichever_side_notices_it(failed):
     ],
 )
 def test_other_failures_at_the_deadline_keep_their_cause(failed, cause):
-    assert diagnose(failed, time_left=False).cause is cause
+    assert classify(failed, time_left=False).cause is cause
 
 
 def test_the_code_is_the_tables_where_the_wire_has_another() -> None:
     failed = CallFailed(Code.UNKNOWN, table.TOO_MANY_REQUESTS.text)
-    assert diagnose(failed, time_left=True).code is Code.RESOURCE_EXHAUSTED
+    assert classify(failed, time_left=True).code is Code.RESOURCE_EXHAUSTED
 
 
 def test_a_member_that_ran_out_of_time_counts_as_timed_out_for_balancers() -> None:
     failed = CallFailed(Code.UNAVAILABLE, table.TIMEOUT_CONNECTION_LOST.text)
-    assert diagnose(failed, time_left=True).failure is Failure.TIMED_OUT
+    assert classify(failed, time_left=True).failure is Failure.TIMED_OUT
 
 
 @pytest.mark.parametrize("row", table.BY_TEXT.values(), ids=lambda row: row.text)
 def test_every_row_of_the_table_of_refusals_is_diagnosed(row: table.Refusal) -> None:
     failed = CallFailed(row.wire_code, row.text)
-    trouble = diagnose(failed, time_left=True)
+    trouble = classify(failed, time_left=True)
     assert trouble.code is row.code
-    assert trouble.cause not in {Cause.NOT_SENT, Cause.BROKEN, Cause.FOREIGN}
+    assert trouble.cause not in {Cause.NOT_SENT, Cause.BROKEN, Cause.UNKNOWN_ERROR}
     assert trouble.may_have_been_applied == (row in PERHAPS_CARRIED_OUT)
     error = error_class(trouble)
     assert issubclass(error, OutcomeUnknown) == trouble.may_have_been_applied
@@ -210,7 +215,7 @@ def test_every_row_of_the_table_of_refusals_is_diagnosed(row: table.Refusal) -> 
 def test_a_refusal_is_none_for_the_rpc_that_may_have_been_carried_out(
     rpc: Rpc[Any, Any], row: table.Refusal
 ) -> None:
-    trouble = diagnose(CallFailed(row.wire_code, row.text), time_left=True, rpc=rpc)
+    trouble = classify(CallFailed(row.wire_code, row.text), time_left=True, rpc=rpc)
     assert trouble.may_have_been_applied
     assert issubclass(error_class(trouble), OutcomeUnknown)
 
@@ -220,39 +225,39 @@ def test_the_table_has_a_row_for_every_cause() -> None:
 
 
 def test_rule_1_a_write_that_may_have_been_applied_is_never_sent_again() -> None:
-    again = {Verdict.RETRY, Verdict.RETRY_ELSEWHERE, Verdict.FAIL_OVER}
+    again = {RetryDecision.RETRY, RetryDecision.RETRY_ELSEWHERE, RetryDecision.FAIL_OVER}
     for cause in (
         Cause.BROKEN,
-        Cause.NO_ANSWER,
-        Cause.CUT_SHORT,
-        Cause.GAVE_UP,
-        Cause.FOREIGN,
+        Cause.DEADLINE_EXCEEDED,
+        Cause.SERVER_CANCELLED,
+        Cause.SERVER_ABORTED,
+        Cause.UNKNOWN_ERROR,
     ):
-        assert ROUND_ROBIN_TABLE.verdict(cause, Kind.NON_REPEATABLE) not in again
+        assert ROUND_ROBIN_TABLE.verdict(cause, Idempotency.NON_IDEMPOTENT) not in again
 
 
 def test_what_never_left_is_sent_again_whatever_it_is() -> None:
-    for kind in Kind:
-        assert ROUND_ROBIN_TABLE.verdict(Cause.NOT_SENT, kind) is Verdict.RETRY
+    for kind in Idempotency:
+        assert ROUND_ROBIN_TABLE.verdict(Cause.NOT_SENT, kind) is RetryDecision.RETRY
 
 
 def test_reads_are_repeated_where_clientv3_repeats_them() -> None:
     repeated = {
         cause
         for cause in Cause
-        if ROUND_ROBIN_TABLE.verdict(cause, Kind.REPEATABLE) is Verdict.RETRY
+        if ROUND_ROBIN_TABLE.verdict(cause, Idempotency.IDEMPOTENT) is RetryDecision.RETRY
     }
     assert repeated == {
         Cause.NOT_SENT,
         Cause.BROKEN,
-        Cause.CUT_SHORT,
-        Cause.GAVE_UP,
+        Cause.SERVER_CANCELLED,
+        Cause.SERVER_ABORTED,
         Cause.NO_LEADER,
     }
 
 
 def test_writes_are_not_repeatable() -> None:
     writes = (rpcs.KV_PUT, rpcs.KV_DELETE_RANGE, rpcs.KV_TXN, rpcs.KV_COMPACT)
-    assert {kind_of(rpc) for rpc in writes} == {Kind.NON_REPEATABLE}
-    assert kind_of(rpcs.KV_RANGE) is Kind.REPEATABLE
-    assert kind_of(rpcs.MAINTENANCE_DEFRAGMENT) is Kind.NON_REPEATABLE
+    assert {kind_of(rpc) for rpc in writes} == {Idempotency.NON_IDEMPOTENT}
+    assert kind_of(rpcs.KV_RANGE) is Idempotency.IDEMPOTENT
+    assert kind_of(rpcs.MAINTENANCE_DEFRAGMENT) is Idempotency.NON_IDEMPOTENT

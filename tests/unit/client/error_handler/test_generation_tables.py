@@ -14,23 +14,23 @@ import pytest
 from etcd_pinwheel import ConfigError
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.error_handler.backoff import Backoff, NoBackoff, QuorumBackoff
-from etcd_pinwheel.client.error_handler.classification import Cause, diagnose
-from etcd_pinwheel.client.error_handler.decision import Kind, Verdict
-from etcd_pinwheel.client.runtime.flow import LINK_CLOSED, CallFailed
+from etcd_pinwheel.client.error_handler.classification import Cause, classify
+from etcd_pinwheel.client.error_handler.decision import Idempotency, RetryDecision
+from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, CallFailed
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.rpc import Rpc
 
-RETURN, RETRY = Verdict.RETURN, Verdict.RETRY
-ELSEWHERE, REFRESH = Verdict.RETRY_ELSEWHERE, Verdict.REFRESH_TOKEN
-SWITCH_RETRY, SWITCH_RETURN = Verdict.FAIL_OVER, Verdict.FAIL_OVER_AND_RETURN
+RETURN, RETRY = RetryDecision.RAISE, RetryDecision.RETRY
+ELSEWHERE, REFRESH = RetryDecision.RETRY_ELSEWHERE, RetryDecision.REFRESH_TOKEN
+SWITCH_RETRY, SWITCH_RETURN = RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE
 
 MODELS = ("pinned_multi", "pinned_single", "round_robin")
 POLICIES = (*MODELS, "health_aware")
 UNCONNECTED = "failed to connect to all addresses; last error: UNKNOWN: Connection refused"
 
-Row = tuple[Verdict, Verdict]
+Row = tuple[RetryDecision, RetryDecision]
 Rows = tuple[Row, Row, Row, Row]
 
 FINAL: Rows = ((RETURN, RETURN),) * 4
@@ -61,7 +61,7 @@ FAILURES: dict[tuple[Code, str], Rows] = {
     # grpc's own: nothing was sent
     (Code.UNAVAILABLE, UNCONNECTED): UNSENT,
     (Code.UNAVAILABLE, "connections to all backends failing; last error: x"): UNSENT,
-    (Code.UNAVAILABLE, LINK_CLOSED): UNSENT,
+    (Code.UNAVAILABLE, CLOSED_BEFORE_SEND): UNSENT,
     # grpc's own: the connection was lost (Internal in grpc-go 1.0)
     (Code.UNAVAILABLE, "Stream removed (Socket closed)"): BROKEN,
     (Code.UNAVAILABLE, "Stream removed (ping timeout)"): BROKEN,
@@ -135,8 +135,8 @@ FAILURES: dict[tuple[Code, str], Rows] = {
 def judged(policy: str, failed: CallFailed, rpc: Rpc[Any, Any], *, time_left: bool = True) -> Row:
     """The verdicts on an RPC's failure, were it repeatable and were it not."""
     errors = BUILT_IN[policy].table
-    trouble = diagnose(failed, time_left=time_left)
-    repeatable, other = (errors.judge(trouble, rpc, kind) for kind in Kind)
+    trouble = classify(failed, time_left=time_left)
+    repeatable, other = (errors.judge(trouble, rpc, kind) for kind in Idempotency)
     return repeatable, other
 
 
@@ -223,9 +223,9 @@ def test_every_verdict_on_whatever_may_come_is_one(policy: str) -> None:
     """The stated default of all: there is a verdict, and it is to tell the caller about a write."""
     for code in Code:
         for text in ("", "nobody has ever said this", "etcdserver: nor this"):
-            trouble = diagnose(CallFailed(code, text), time_left=True)
+            trouble = classify(CallFailed(code, text), time_left=True)
             for rpc in UNARY:
-                assert BUILT_IN[policy].table.judge(trouble, rpc, Kind.NON_REPEATABLE) in {
+                assert BUILT_IN[policy].table.judge(trouble, rpc, Idempotency.NON_IDEMPOTENT) in {
                     RETURN,
                     SWITCH_RETURN,
                 }
@@ -261,8 +261,8 @@ def test_rule_1_no_generation_repeats_a_write_that_may_have_been_applied(
     failure: tuple[Code, str], policy: str
 ) -> None:
     for time_left in (True, False):
-        trouble = diagnose(CallFailed(*failure), time_left=time_left)
-        verdict = BUILT_IN[policy].table.judge(trouble, rpcs.KV_PUT, Kind.NON_REPEATABLE)
+        trouble = classify(CallFailed(*failure), time_left=time_left)
+        verdict = BUILT_IN[policy].table.judge(trouble, rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT)
         if trouble.may_have_been_applied:
             assert verdict in {RETURN, SWITCH_RETURN}
 
@@ -302,29 +302,32 @@ SINCE_3_2_10 = {
 def test_classes(policy: str, repeatable: set[Rpc[Any, Any]]) -> None:
     """Except for Authenticate, which none of them repeats: an extra token does no harm."""
     kind_of = BUILT_IN[policy].table.kind_of
-    classified = {rpc for rpc in UNARY if kind_of(rpc) is Kind.REPEATABLE}
+    classified = {rpc for rpc in UNARY if kind_of(rpc) is Idempotency.IDEMPOTENT}
     assert classified == repeatable | {rpcs.AUTH_AUTHENTICATE}
 
 
 @pytest.mark.parametrize(
     ("policy", "kind"),
     [
-        ("pinned_multi", Kind.REPEATABLE),
-        ("pinned_single", Kind.NON_REPEATABLE),
-        ("round_robin", Kind.NON_REPEATABLE),
-        ("health_aware", Kind.REPEATABLE),
+        ("pinned_multi", Idempotency.IDEMPOTENT),
+        ("pinned_single", Idempotency.NON_IDEMPOTENT),
+        ("round_robin", Idempotency.NON_IDEMPOTENT),
+        ("health_aware", Idempotency.IDEMPOTENT),
     ],
 )
-def test_a_transaction_that_only_reads(policy: str, kind: Kind) -> None:
-    assert BUILT_IN[policy].table.kind_of(rpcs.KV_TXN, Kind.REPEATABLE) is kind
-    assert BUILT_IN[policy].table.kind_of(rpcs.KV_TXN, Kind.NON_REPEATABLE) is Kind.NON_REPEATABLE
+def test_a_transaction_that_only_reads(policy: str, kind: Idempotency) -> None:
+    assert BUILT_IN[policy].table.kind_of(rpcs.KV_TXN, Idempotency.IDEMPOTENT) is kind
+    assert (
+        BUILT_IN[policy].table.kind_of(rpcs.KV_TXN, Idempotency.NON_IDEMPOTENT)
+        is Idempotency.NON_IDEMPOTENT
+    )
 
 
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_grant_of_an_id_of_the_callers_own_is_a_write_to_all(policy: str) -> None:
     """Which is not as clientv3 has it: see rule 1."""
     kind_of = BUILT_IN[policy].table.kind_of
-    assert kind_of(rpcs.LEASE_LEASE_GRANT, Kind.NON_REPEATABLE) is Kind.NON_REPEATABLE
+    assert kind_of(rpcs.LEASE_LEASE_GRANT, Idempotency.NON_IDEMPOTENT) is Idempotency.NON_IDEMPOTENT
 
 
 @pytest.mark.parametrize(
@@ -336,7 +339,7 @@ def test_a_grant_of_an_id_of_the_callers_own_is_a_write_to_all(policy: str) -> N
         ("health_aware", REFRESH),
     ],
 )
-def test_whose_token_is_refreshed(policy: str, others: Verdict) -> None:
+def test_whose_token_is_refreshed(policy: str, others: RetryDecision) -> None:
     """The first two generations do so for KV and Lease only."""
     failed = CallFailed(Code.UNAUTHENTICATED, table.INVALID_AUTH_TOKEN.text)
     for rpc in UNARY:

@@ -13,7 +13,7 @@ from etcd_pinwheel import ConnectionLost, OutcomeUnknown, TimedOut
 from etcd_pinwheel.client.error_handler.retry_limiter import (
     FIRST_LOOK_SECONDS,
     LAST_LOOK_SECONDS,
-    RetryTurns,
+    RetryLimiter,
 )
 from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send, Sleep
@@ -26,7 +26,7 @@ MOST = 5
 
 
 def test_so_many_turns_and_no_more() -> None:
-    turns = RetryTurns(2, Random(0))
+    turns = RetryLimiter(2, Random(0))
     assert [turns.take() for _ in range(3)] == [True, True, False]
     turns.give_back()
     assert [turns.take() for _ in range(2)] == [True, False]
@@ -34,11 +34,11 @@ def test_so_many_turns_and_no_more() -> None:
 
 def test_a_turn_that_nobody_took_is_not_given_back() -> None:
     with pytest.raises(AssertionError):
-        RetryTurns(2, Random(0)).give_back()
+        RetryLimiter(2, Random(0)).give_back()
 
 
 def test_the_pauses_between_looks_grow_and_are_spread() -> None:
-    turns = RetryTurns(2, Random(0))
+    turns = RetryLimiter(2, Random(0))
     first = {turns.seconds_before_look(1) for _ in range(50)}
     last = {turns.seconds_before_look(looks) for looks in (20, 50, 10_000) for _ in range(50)}
     assert FIRST_LOOK_SECONDS / 2 <= min(first) < max(first) <= FIRST_LOOK_SECONDS
@@ -102,7 +102,7 @@ class Crowd:
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 def test_those_beyond_wait_for_their_turn_and_do_not_fail_for_it(policy: str) -> None:
-    scene = Scene(policy, A, B, C, retry_turns=RetryTurns(MOST, Random(1)))
+    scene = Scene(policy, A, B, C, retry_limiter=RetryLimiter(MOST, Random(1)))
     crowd = Crowd(scene, attempt_seconds=0.01, failures=2)
     for _ in range(200):
         crowd.add(kv.get(scene.call, "k"))
@@ -112,8 +112,8 @@ def test_those_beyond_wait_for_their_turn_and_do_not_fail_for_it(policy: str) ->
 
 
 def test_who_gets_no_turn_in_time_says_how_its_last_attempt_ended() -> None:
-    turns = RetryTurns(MOST, Random(1))
-    scene = Scene("round_robin", A, B, C, retry_turns=turns)
+    turns = RetryLimiter(MOST, Random(1))
+    scene = Scene("round_robin", A, B, C, retry_limiter=turns)
     crowd = Crowd(scene, attempt_seconds=0.6, failures=1)
     started = scene.now
     for _ in range(20):
@@ -127,16 +127,16 @@ def test_who_gets_no_turn_in_time_says_how_its_last_attempt_ended() -> None:
 
 
 def test_first_attempts_need_no_turn() -> None:
-    turns = RetryTurns(1, Random(0))
+    turns = RetryLimiter(1, Random(0))
     assert turns.take()
-    scene = Scene("round_robin", A, retry_turns=turns)
+    scene = Scene("round_robin", A, retry_limiter=turns)
     assert scene.play(kv.get(scene.call, "k"), lambda _: RangeResponse()) is None
 
 
 @pytest.mark.parametrize("end", ["close", "interrupt"])
 def test_a_turn_is_given_back_however_the_call_ends(end: str) -> None:
-    turns = RetryTurns(1, Random(0))
-    scene = Scene("round_robin", A, B, retry_turns=turns)
+    turns = RetryLimiter(1, Random(0))
+    scene = Scene("round_robin", A, B, retry_limiter=turns)
     flow = kv.get(scene.call, "k")
     assert isinstance(next(flow), Send)
     assert isinstance(flow.throw(BROKEN), Send)

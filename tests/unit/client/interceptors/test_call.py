@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import ClientClosed, ConnectionLost, NotSent, TimedOut, Unavailable
-from etcd_pinwheel.balancers.api import Need
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.balancers.api import Consistency
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
@@ -146,7 +146,7 @@ def test_out_of_time_tells_the_last_failure() -> None:
 
 def test_nobody_connected_waits_until_the_deadline_and_says_why() -> None:
     stage = Stage(A, B, ready=[])
-    stage.say(A, LinkState.FAILING, "Connection refused")
+    stage.say(A, ConnectivityState.FAILING, "Connection refused")
     started = stage.now
     with pytest.raises(NotSent) as caught:
         stage.play(stage.put(timeout=2.0), lambda *_: DONE)
@@ -163,7 +163,7 @@ def test_not_sent_is_raised_only_if_nothing_was_ever_sent() -> None:
     stage = Stage(A)
 
     def outcome(count: int, _: Send) -> Any:
-        stage.say(A, LinkState.FAILING, "gone")
+        stage.say(A, ConnectivityState.FAILING, "gone")
         return BROKEN
 
     with pytest.raises(ConnectionLost):
@@ -176,8 +176,8 @@ def test_a_waiting_call_goes_on_when_somebody_connects() -> None:
     step = next(flow)
     assert isinstance(step, AwaitChange)
     woken: list[bool] = []
-    stage.connections.when_changed(step.seen_version, lambda: woken.append(True))
-    stage.say(A, LinkState.READY)
+    stage.channel.when_changed(step.seen_version, lambda: woken.append(True))
+    stage.say(A, ConnectivityState.READY)
     assert woken
     step = flow.send(None)
     assert isinstance(step, Send)
@@ -187,9 +187,9 @@ def test_a_change_between_looking_and_waiting_is_not_lost() -> None:
     stage = Stage(A, ready=[])
     step = next(stage.get())
     assert isinstance(step, AwaitChange)
-    stage.say(A, LinkState.READY)
+    stage.say(A, ConnectivityState.READY)
     woken: list[bool] = []
-    stage.connections.when_changed(step.seen_version, lambda: woken.append(True))
+    stage.channel.when_changed(step.seen_version, lambda: woken.append(True))
     assert woken
 
 
@@ -216,7 +216,7 @@ def test_a_closed_client_says_so_to_later_and_to_waiting_calls() -> None:
     stage = Stage(A, ready=[])
     waiting = stage.get()
     next(waiting)
-    stage.connections.close()
+    stage.channel.close()
     with pytest.raises(ClientClosed):
         waiting.send(None)
     with pytest.raises(ClientClosed):
@@ -233,9 +233,9 @@ def test_a_directed_call_goes_once_and_only_there() -> None:
 
 def test_a_place_for_a_stream_is_waited_for() -> None:
     stage = Stage(A, ready=[])
-    flow = stage.call.place(KV_RANGE, need=Need.QUORUM)
+    flow = stage.call.place(KV_RANGE, need=Consistency.QUORUM)
     assert isinstance(next(flow), AwaitChange)
-    stage.say(A, LinkState.READY)
+    stage.say(A, ConnectivityState.READY)
     with pytest.raises(StopIteration) as stop:
         flow.send(None)
     assert stop.value.value.endpoint.url == A

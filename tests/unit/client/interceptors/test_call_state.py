@@ -15,10 +15,10 @@ from etcd_pinwheel import (
     NotSent,
     Refused,
 )
-from etcd_pinwheel.client.channel.subchannel import Link
+from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.error_handler.classification import diagnose
-from etcd_pinwheel.client.error_handler.decision import Kind
+from etcd_pinwheel.client.error_handler.classification import classify
+from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.interceptors.attempts import CallState
 from etcd_pinwheel.client.operations import maintenance
 from etcd_pinwheel.client.runtime.flow import CallFailed
@@ -39,23 +39,23 @@ GONE = CallFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
 @pytest.mark.parametrize(
     ("rpc", "kind", "failures", "raised"),
     [
-        (rpcs.KV_PUT, Kind.NON_REPEATABLE, [TOO_LARGE], Refused),
-        (rpcs.KV_PUT, Kind.NON_REPEATABLE, [UNSENT, TOO_LARGE], Refused),
+        (rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT, [TOO_LARGE], Refused),
+        (rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT, [UNSENT, TOO_LARGE], Refused),
         # A policy of the user's own may send a write again whose outcome is unknown
-        (rpcs.KV_PUT, Kind.NON_REPEATABLE, [BROKEN, TOO_LARGE], ConnectionLost),
-        (rpcs.KV_PUT, Kind.NON_REPEATABLE, [BROKEN, UNSENT], ConnectionLost),
-        (rpcs.LEASE_LEASE_REVOKE, Kind.NON_REPEATABLE, [BROKEN, GONE], LeaseNotFound),
+        (rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT, [BROKEN, TOO_LARGE], ConnectionLost),
+        (rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT, [BROKEN, UNSENT], ConnectionLost),
+        (rpcs.LEASE_LEASE_REVOKE, Idempotency.NON_IDEMPOTENT, [BROKEN, GONE], LeaseNotFound),
         # A read changes nothing, so its last answer is the best one
-        (rpcs.KV_RANGE, Kind.REPEATABLE, [BROKEN, COMPACTED], Compacted),
-        (rpcs.KV_RANGE, Kind.REPEATABLE, [UNSENT], NotSent),
+        (rpcs.KV_RANGE, Idempotency.IDEMPOTENT, [BROKEN, COMPACTED], Compacted),
+        (rpcs.KV_RANGE, Idempotency.IDEMPOTENT, [UNSENT], NotSent),
     ],
 )
 def test_no_refusal_hides_that_an_earlier_attempt_may_have_been_carried_out(
-    rpc: Rpc[Any, Any], kind: Kind, failures: list[CallFailed], raised: type[Exception]
+    rpc: Rpc[Any, Any], kind: Idempotency, failures: list[CallFailed], raised: type[Exception]
 ) -> None:
     state = CallState(rpc, kind, started=0.0, deadline=5.0)
     for failed in failures:
-        state.add(Link(Endpoint("http://a:2379")), diagnose(failed, time_left=True, rpc=rpc))
+        state.add(Subchannel(Endpoint("http://a:2379")), classify(failed, time_left=True, rpc=rpc))
     error = state.error(1.0, {})
     assert isinstance(error, raised)
     assert error.attempts == len(failures)

@@ -32,7 +32,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.config import EXACTLY_ONCE_PREFIX
 from etcd_pinwheel.client.error_handler.attempt_timeouts import EARLY_SECONDS
 from etcd_pinwheel.client.errors import NoSpaceOutcomeUnknown, NoSpaceRefused
-from etcd_pinwheel.client.interceptors.idempotency_keys import Slots
+from etcd_pinwheel.client.interceptors.idempotency_keys import IdempotencyKeys
 from etcd_pinwheel.client.operations import kv, txn
 from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
 from etcd_pinwheel.protos import rpcs
@@ -55,7 +55,7 @@ class Site:
     """A client of the store; each attempt has the next fate that was said, and then answers."""
 
     def __init__(self, policy: str = "health_aware", seed: int = 0) -> None:
-        slots = Slots(SLOTS, Random(seed), clock=lambda: self.scene.now)
+        slots = IdempotencyKeys(SLOTS, Random(seed), clock=lambda: self.scene.now)
         self.scene = Scene(policy, A, B, C, seed=seed, slots=slots)
         self.store = UnreliableStore()
         self.fates: list[Fate | Callable[[], Fate]] = []

@@ -20,11 +20,11 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.balancers.api import Failure
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.channel import Connections, Link
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.channel import Channel, Subchannel
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
-from etcd_pinwheel.client.error_handler.decision import Kind
+from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos import errors as table
@@ -49,15 +49,15 @@ class Runtime:
     """Opens and closes nothing, and says so."""
 
     def __init__(self) -> None:
-        self.open_links: list[Link] = []
+        self.open_links: list[Subchannel] = []
 
-    def open(self, link: Link, changed: weakref.WeakMethod[Any]) -> None:
-        self.open_links.append(link)
-        link.channel = object()
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
+        self.open_links.append(subchannel)
+        subchannel.handle = object()
 
-    def close(self, link: Link) -> None:
-        self.open_links.remove(link)
-        link.channel = None
+    def close(self, subchannel: Subchannel) -> None:
+        self.open_links.remove(subchannel)
+        subchannel.handle = None
 
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
 
@@ -65,7 +65,7 @@ class Runtime:
         raise NotImplementedError
 
     def urls(self) -> list[str]:
-        return [link.endpoint.url for link in self.open_links]
+        return [subchannel.endpoint.url for subchannel in self.open_links]
 
 
 class Stage:
@@ -76,19 +76,19 @@ class Stage:
         chosen = BUILT_IN[policy]
         self.runtime = Runtime()
         clock = lambda: self.now  # noqa: E731
-        self.connections = Connections(chosen.balancer(Random(0), {}), self.runtime, clock)
-        self.connections.set_endpoints(map(Endpoint, urls))
+        self.channel = Channel(chosen.balancer(Random(0), {}), self.runtime, clock)
+        self.channel.set_endpoints(map(Endpoint, urls))
         rule = chosen.retry_rule(Backoff(Random(0)))
-        self.call = Caller(self.connections, chosen.table, rule, timeout_seconds=5.0, clock=clock)
+        self.call = Caller(self.channel, chosen.table, rule, timeout_seconds=5.0, clock=clock)
         self.sent: list[str] = []
         self.pauses: list[float] = []
         self.attempt_seconds = 0.01
 
     def bring_up(self) -> None:
         """Connect whatever is wished to be, one after the other."""
-        for link in list(self.runtime.open_links):
-            if link in self.runtime.open_links:
-                self.connections.link_changed(link, LinkState.READY, "")
+        for subchannel in list(self.runtime.open_links):
+            if subchannel in self.runtime.open_links:
+                self.channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
 
     def play(self, flow: Flow[Any], *outcomes: Any) -> Any:
         """Run a flow; each Send gets the next outcome, and the last one again and again."""
@@ -111,7 +111,7 @@ class Stage:
             case AwaitChange():
                 self.bring_up()
             case Send():
-                self.sent.append(step.link.endpoint.url)
+                self.sent.append(step.subchannel.endpoint.url)
                 self.now += self.attempt_seconds
                 outcome = left.pop(0) if len(left) > 1 else left[0]
                 if isinstance(outcome, CallFailed):
@@ -127,7 +127,7 @@ class Stage:
 
     @property
     def pin(self) -> str | None:
-        view = self.connections.view()
+        view = self.channel.view()
         return next((url for url, each in view.items() if each.standing.pinned), None)
 
 
@@ -169,10 +169,12 @@ def test_multi_a_read_goes_on_where_the_next_pin_is() -> None:
     stage = pinned("pinned_multi", A, B)
     flow = stage.get()
     assert isinstance(next(flow), Send)
-    stage.connections.link_changed(stage.connections.link(A), LinkState.FAILING, "reset")
+    stage.channel.subchannel_changed(
+        stage.channel.subchannel(A), ConnectivityState.FAILING, "reset"
+    )
     step = flow.throw(BROKEN)
     assert isinstance(step, Send)
-    assert step.link.endpoint.url == B
+    assert step.subchannel.endpoint.url == B
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER, CANCELLED, LATE])
@@ -214,7 +216,7 @@ def test_single_a_read_whose_own_deadline_passes_switches_all_the_same() -> None
     with pytest.raises(TimedOut):
         stage.play(stage.get(timeout=0.1), LATE)
     assert stage.pin is None
-    assert stage.connections.view()[A].standing.reason == "unhealthy"
+    assert stage.channel.view()[A].standing.reason == "unhealthy"
 
 
 @pytest.mark.parametrize("kind", ["get", "put"])
@@ -257,11 +259,11 @@ def test_single_of_calls_under_way_one_switches_and_the_others_go_on() -> None:
     assert isinstance(step, Send)
     with pytest.raises(ConnectionLost):
         stage.play(stage.put(), BROKEN)
-    assert step.link.channel is not None  # what is on it may end
+    assert step.subchannel.handle is not None  # what is on it may end
     assert stage.runtime.urls() == [A, B]
     with pytest.raises(StopIteration):
         other.send(OK)
-    assert step.link.channel is None
+    assert step.subchannel.handle is None
     assert stage.runtime.urls() == [B]
 
 
@@ -273,9 +275,9 @@ def test_a_stream_that_breaks_switches_nothing(policy: str) -> None:
     stage = Stage(policy, A, B)
     stage.bring_up()
     pin = stage.pin
-    link = stage.connections.link(A)
+    subchannel = stage.channel.subchannel(A)
     for failed in (BROKEN, NO_LEADER, LATE):
-        failure, _ = stage.call.judge_stream(rpcs.WATCH_WATCH, link, failed, stage.now)
+        failure, _ = stage.call.judge_stream(rpcs.WATCH_WATCH, subchannel, failed, stage.now)
         assert failure in Failure
     assert stage.pin == pin
 
@@ -285,7 +287,7 @@ def test_a_call_to_an_endpoint_that_is_not_connected_has_a_connection_of_its_own
     flow = stage.call.at("b", rpcs.KV_RANGE, RangeRequest(key=b"k"))
     step = next(flow)
     assert isinstance(step, Send)
-    assert step.link.endpoint.url == B
+    assert step.subchannel.endpoint.url == B
     assert stage.runtime.urls() == [A, B]
     with pytest.raises(StopIteration):
         flow.send(OK)
@@ -307,7 +309,7 @@ def test_an_old_token_is_told_since_there_is_no_password_to_get_another(policy: 
 def test_a_transaction_that_only_reads(policy: str, attempts: int) -> None:
     """clientv3 stopped repeating it in 3.2.10 (etcd#8735)."""
     stage = Stage(policy, A, B)
-    flow = stage.call(rpcs.KV_TXN, TxnRequest(), kind=Kind.REPEATABLE)
+    flow = stage.call(rpcs.KV_TXN, TxnRequest(), kind=Idempotency.IDEMPOTENT)
     try:
         assert stage.play(flow, BROKEN, OK) is OK
     except ConnectionLost:

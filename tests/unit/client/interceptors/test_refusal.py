@@ -21,14 +21,14 @@ def check(request: Any) -> None:
         raise TooLarge
 
 
-def operation(link: Any, keys: list[bytes]) -> Flow[str]:
+def operation(subchannel: Any, keys: list[bytes]) -> Flow[str]:
     """Put keys; after an error, put "undo"."""
     try:
         for key in keys:
-            yield Send(link, KV_PUT, PutRequest(key=key), None, None)
+            yield Send(subchannel, KV_PUT, PutRequest(key=key), None, None)
             yield Sleep(1)
     except Exception:
-        yield Send(link, KV_PUT, PutRequest(key=b"undo"), None, None)
+        yield Send(subchannel, KV_PUT, PutRequest(key=b"undo"), None, None)
         raise
     return "done"
 

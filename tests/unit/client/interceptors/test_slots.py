@@ -7,11 +7,11 @@ from random import Random
 
 import pytest
 
-from etcd_pinwheel.client.interceptors.idempotency_keys import Slot, Slots
+from etcd_pinwheel.client.interceptors.idempotency_keys import IdempotencyKeys, Slot
 from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep
 
 
-def made(slots: Slots, now: float = 0.0, seconds: float = 5.0, revision: int = 7) -> Slot:
+def made(slots: IdempotencyKeys, now: float = 0.0, seconds: float = 5.0, revision: int = 7) -> Slot:
     """Take a slot as a call does that makes it."""
     slot = slots.take(now, seconds)
     slot.session.is_granted = True
@@ -20,7 +20,7 @@ def made(slots: Slots, now: float = 0.0, seconds: float = 5.0, revision: int = 7
 
 
 def test_every_slot_is_somebody_elses_until_it_is_given_back() -> None:
-    slots = Slots(b"once/", Random(1))
+    slots = IdempotencyKeys(b"once/", Random(1))
     first, second = made(slots), made(slots)
     assert first.key != second.key
     assert first.key.startswith(b"once/")
@@ -30,19 +30,19 @@ def test_every_slot_is_somebody_elses_until_it_is_given_back() -> None:
 
 
 def test_all_slots_of_a_time_share_a_lease() -> None:
-    slots = Slots(b"once/", Random(1))
+    slots = IdempotencyKeys(b"once/", Random(1))
     assert slots.take(0.0, 5.0).session is slots.take(1.0, 5.0).session
 
 
 def test_one_that_could_not_be_made_is_not_handed_out_again() -> None:
-    slots = Slots(b"once/", Random(1))
+    slots = IdempotencyKeys(b"once/", Random(1))
     slot = slots.take(0.0, 5.0)
     slots.give_back(slot)
     assert slots.take(0.0, 5.0) is not slot
 
 
 def test_past_half_of_its_time_a_lease_is_followed_by_another() -> None:
-    slots = Slots(b"once/", Random(1))
+    slots = IdempotencyKeys(b"once/", Random(1))
     old, kept = made(slots, now=100.0), made(slots, now=100.0)
     half = old.session.ttl_seconds / 2
     slots.give_back(old)
@@ -59,12 +59,12 @@ def test_past_half_of_its_time_a_lease_is_followed_by_another() -> None:
     ("timeout", "ttl"), [(1.0, 60), (16.1, 65), (100.0, 400), (1e6, 3600), (math.inf, 3600)]
 )
 def test_a_lease_outlives_the_calls_of_a_client(timeout: float, ttl: int) -> None:
-    slots = Slots(b"once/", Random(1), timeout_seconds=timeout)
+    slots = IdempotencyKeys(b"once/", Random(1), timeout_seconds=timeout)
     assert slots.take(0.0, timeout).session.ttl_seconds == ttl
 
 
 def test_a_longer_call_than_others_gets_a_longer_lease() -> None:
-    slots = Slots(b"once/", Random(1))
+    slots = IdempotencyKeys(b"once/", Random(1))
     usual = made(slots)
     long = made(slots, seconds=1000.0)
     assert long.session.ttl_seconds >= 2000
@@ -73,12 +73,12 @@ def test_a_longer_call_than_others_gets_a_longer_lease() -> None:
 
 
 def test_a_call_without_end_takes_what_there_is() -> None:
-    slots = Slots(b"once/", Random(1))
+    slots = IdempotencyKeys(b"once/", Random(1))
     assert made(slots).session is slots.take(0.0, math.inf).session
 
 
 def test_slots_of_a_lease_that_is_gone_are_not_used_any_more() -> None:
-    slots = Slots(b"once/", Random(1))
+    slots = IdempotencyKeys(b"once/", Random(1))
     first, other = made(slots), made(slots)
     slots.give_back(first)
     slots.end(first.session)
@@ -91,11 +91,11 @@ def test_slots_of_a_lease_that_is_gone_are_not_used_any_more() -> None:
 
 def test_ids_differ_between_clients_and_operations() -> None:
     """By default from the system: a fork must not make two clients alike."""
-    ids = {Slots().operation_id() for _ in range(10)}
+    ids = {IdempotencyKeys().operation_id() for _ in range(10)}
     assert len(ids) == 10
-    assert len({made(Slots()).key for _ in range(10)}) == 10
-    assert len({made(Slots()).session.lease_id for _ in range(10)}) == 10
+    assert len({made(IdempotencyKeys()).key for _ in range(10)}) == 10
+    assert len({made(IdempotencyKeys()).session.lease_id for _ in range(10)}) == 10
 
 
 def test_a_lease_runs_out_while_the_machine_sleeps() -> None:
-    assert Slots().clock is clock_that_counts_sleep
+    assert IdempotencyKeys().clock is clock_that_counts_sleep

@@ -59,7 +59,7 @@ def hanging(scene: Scene, answers: dict[str, Any]) -> Callable[[Send], Any]:
     """Have some endpoints answer, and calls to the others take all the time they may."""
 
     def answer(step: Send) -> Any:
-        if (known := answers.get(step.link.url)) is not None:
+        if (known := answers.get(step.subchannel.url)) is not None:
             return known[step.rpc]
         assert step.timeout_seconds is not None
         scene.now += step.timeout_seconds
@@ -74,7 +74,7 @@ def test_looking_for_the_leader_takes_no_longer_than_handing_over_may() -> None:
     with pytest.raises(TimedOut):
         scene.play(maintenance.move_leader(scene.call, 5, timeout=3.0), hanging(scene, {}))
     assert scene.now == pytest.approx(1003.0, abs=0.01)
-    assert [step.link.url for step in scene.sent] == [A, B, C]
+    assert [step.subchannel.url for step in scene.sent] == [A, B, C]
 
 
 def test_a_member_that_hangs_leaves_time_to_find_the_leader_behind_it() -> None:
@@ -85,7 +85,7 @@ def test_a_member_that_hangs_leaves_time_to_find_the_leader_behind_it() -> None:
     }
     flow = maintenance.move_leader(scene.call, 5, timeout=3.0)
     scene.play(flow, hanging(scene, {B: leader}))
-    assert [step.link.url for step in scene.sent] == [A, B, B]
+    assert [step.subchannel.url for step in scene.sent] == [A, B, B]
     assert scene.now < 1002.0
 
 

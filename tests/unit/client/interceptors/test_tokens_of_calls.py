@@ -20,9 +20,9 @@ from etcd_pinwheel import (
     Unauthenticated,
 )
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.channel import Connections, Link
+from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.credentials import NEW_SECONDS, PATIENCE_SECONDS, Credentials
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.interceptors.caller import Caller
@@ -62,11 +62,11 @@ LEARNER = CallFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text)
 class NoWorld:
     """Opens nothing, and says so."""
 
-    def open(self, link: Link, changed: weakref.WeakMethod[Any]) -> None:
-        link.channel = object()
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
+        subchannel.handle = object()
 
-    def close(self, link: Link) -> None:
-        link.channel = None
+    def close(self, subchannel: Subchannel) -> None:
+        subchannel.handle = None
 
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
 
@@ -85,12 +85,14 @@ class Stage:
         chosen = BUILT_IN[policy]
         clock = lambda: self.now  # noqa: E731
         self.credentials = Credentials("alice", "secret")
-        self.connections = Connections(chosen.balancer(Random(seed), {}), NoWorld(), clock)
-        self.connections.set_endpoints(map(Endpoint, urls or (A, B)))
+        self.channel = Channel(chosen.balancer(Random(seed), {}), NoWorld(), clock)
+        self.channel.set_endpoints(map(Endpoint, urls or (A, B)))
         for url in urls or (A, B):
-            self.connections.link_changed(self.connections.link(url), LinkState.READY, "")
+            self.channel.subchannel_changed(
+                self.channel.subchannel(url), ConnectivityState.READY, ""
+            )
         self.call = Caller(
-            self.connections,
+            self.channel,
             chosen.table,
             chosen.retry_rule(Backoff(Random(1))),
             timeout_seconds=5.0,
@@ -116,7 +118,7 @@ class Stage:
     def answer(self, step: Send) -> Any:
         """Answer a Send, or raise its CallFailed."""
         self.now += 0.01
-        self.at.append(step.link.endpoint.url)
+        self.at.append(step.subchannel.endpoint.url)
         is_login = step.rpc is rpcs.AUTH_AUTHENTICATE
         if is_login:
             assert step.request == AuthenticateRequest(name="alice", password="secret")
@@ -403,14 +405,16 @@ def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: CallFai
         flow = stage.put()
         step = next(flow)
         assert isinstance(step, Send)
-        first = step.link.endpoint.url
+        first = step.subchannel.endpoint.url
         step = flow.throw(CallFailed(trouble.code, trouble.text))
         while not isinstance(step, Send):
             for url in (A, B):
-                stage.connections.link_changed(stage.connections.link(url), LinkState.READY, "")
+                stage.channel.subchannel_changed(
+                    stage.channel.subchannel(url), ConnectivityState.READY, ""
+                )
             step = flow.send(None)
         assert step.rpc is rpcs.AUTH_AUTHENTICATE
-        assert step.link.endpoint.url != first
+        assert step.subchannel.endpoint.url != first
         return
     stage.logins.append(trouble)
     assert stage.play(stage.put()) is OK
@@ -536,7 +540,7 @@ def test_closing_the_client_ends_those_who_wait_for_a_token() -> None:
     stage = Stage()
     crowd = Crowd(stage, [stage.put(), stage.put()])
     (waiting,) = crowd.at(AwaitChange)
-    stage.connections.close()
+    stage.channel.close()
     crowd.go(waiting)
     (error,) = crowd.ends
     assert isinstance(error, ClientClosed)

@@ -20,9 +20,9 @@ from etcd_pinwheel import (
     Member,
     SrvRecord,
 )
-from etcd_pinwheel.client.channel.channel import Connections
+from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_set import EndpointSet
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.config_sources.srv import endpoints_of, srv_names
 from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Tls
@@ -174,9 +174,9 @@ class Stage:
         self.runtime: Any = Runtime()
         self.runtime.endpoint_set = self.endpoint_set = EndpointSet(config, lambda *_: None)
         call = assemble(config, self.runtime)
-        self.connections: Connections = self.runtime.connections
+        self.channel: Channel = self.runtime.channel
         self.discovery = Discovery(config, self.endpoint_set, call, Random(3), lambda: self.now)
-        self.endpoint_set.begin(self.connections)
+        self.endpoint_set.begin(self.channel)
 
 
 ONE, TWO = SrvRecord("one.example", 1), SrvRecord("two.example", 2)
@@ -185,14 +185,14 @@ ONE_URL, TWO_URL = "https://one.example:1", "http://two.example:2"
 
 def test_dns_is_asked_until_it_has_records_and_then_at_intervals() -> None:
     stage = Stage(discovery_srv="example.com", sync_interval=60, reconnect_backoff_max=1.0)
-    assert "found yet" in stage.connections.reasons()["discovery_srv"]
+    assert "found yet" in stage.channel.reasons()["discovery_srv"]
     flow = stage.discovery.in_background()
     step = next(flow)
     rests = []
     for _ in range(4):
         assert isinstance(step, LookUp)
         step = flow.throw(OSError("no network"))
-        assert "no network" in stage.connections.reasons()["discovery_srv"]
+        assert "no network" in stage.channel.reasons()["discovery_srv"]
         assert isinstance(step, AwaitChange)
         assert step.seconds is not None
         rests.append(step.seconds)
@@ -206,8 +206,8 @@ def test_dns_is_asked_until_it_has_records_and_then_at_intervals() -> None:
     step = flow.send([TWO])
     assert isinstance(step, AwaitChange)
     assert step.seconds == pytest.approx(60, rel=0.1)
-    assert list(stage.connections.view()) == [ONE_URL, TWO_URL]
-    stage.connections.close()
+    assert list(stage.channel.view()) == [ONE_URL, TWO_URL]
+    stage.channel.close()
     with pytest.raises(StopIteration):
         flow.send(None)
 
@@ -247,7 +247,7 @@ def test_a_wrong_record_fails_discovery_and_dns_is_asked_again(oddly: Any) -> No
     flow = stage.discovery.in_background()
     next(flow)
     step = flow.send([oddly])
-    assert "is no SrvRecord" in stage.connections.reasons()["discovery_srv"]
+    assert "is no SrvRecord" in stage.channel.reasons()["discovery_srv"]
     assert isinstance(step, AwaitChange)
     stage.now += 1
     assert isinstance(flow.send(None), LookUp)
@@ -267,19 +267,21 @@ def test_a_bug_in_the_background_is_reported_and_does_not_end_it(
     with monkeypatch.context() as patch:
         patch.setattr(stage.endpoint_set, "change", no_thread)
         assert isinstance(flow.send([TWO]), AwaitChange)
-    assert "can't start new thread" in stage.connections.reasons()["discovery_srv"]
+    assert "can't start new thread" in stage.channel.reasons()["discovery_srv"]
     stage.now += 1
     assert isinstance(flow.send(None), LookUp)
     flow.send([])
     with pytest.raises(StopIteration):
         flow.send([TWO])
-    assert list(stage.connections.view()) == [TWO_URL]
+    assert list(stage.channel.view()) == [TWO_URL]
 
 
 def asking(stage: Stage) -> tuple[Any, Send]:
     """A client connected to one address, which checks the first of those from DNS."""
     stage.endpoint_set.change("a:1", "set")
-    stage.connections.link_changed(stage.connections.link("http://a:1"), LinkState.READY, "")
+    stage.channel.subchannel_changed(
+        stage.channel.subchannel("http://a:1"), ConnectivityState.READY, ""
+    )
     stage.runtime.did.clear()
     flow = stage.discovery.once(timeout=2)
     next(flow)
@@ -296,8 +298,8 @@ NOBODY = CallFailed(Code.UNAVAILABLE, "connection refused")
 def test_a_connected_client_moves_only_to_endpoints_that_answer() -> None:
     stage = Stage(discovery_srv="example.com")
     flow, step = asking(stage)
-    assert step.link.url == ONE_URL
-    assert flow.throw(NOBODY).link.url == TWO_URL
+    assert step.subchannel.url == ONE_URL
+    assert flow.throw(NOBODY).subchannel.url == TWO_URL
     with pytest.raises(DiscoveryFailed) as caught:
         flow.throw(CallFailed(Code.DEADLINE_EXCEEDED, ""))
     assert str(caught.value).endswith(
@@ -322,7 +324,7 @@ def test_one_endpoint_that_answers_is_enough(outcome: Any) -> None:
 def test_closing_the_client_ends_discovery() -> None:
     stage = Stage(discovery_srv="example.com")
     flow, _ = asking(stage)
-    stage.connections.close()
+    stage.channel.close()
     with pytest.raises(ClientClosed):
         flow.throw(NOBODY)
 

@@ -19,8 +19,8 @@ from etcd_pinwheel import (
     value,
     version,
 )
-from etcd_pinwheel.balancers.api import Need
-from etcd_pinwheel.client.error_handler.decision import Kind
+from etcd_pinwheel.balancers.api import Consistency
+from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.operations import txn as txn_module
 from etcd_pinwheel.protos import etcdserverpb as pb
 
@@ -92,21 +92,31 @@ def test_a_clients_txn_keeps_its_client() -> None:
 @pytest.mark.parametrize(
     ("txn", "kind", "need"),
     [
-        (Txn().then(get("k")), Kind.REPEATABLE, Need.QUORUM),
-        (Txn().then(get("k", serializable=True)), Kind.REPEATABLE, Need.ANY_MEMBER),
-        (Txn().when(version("k") == 0), Kind.REPEATABLE, Need.QUORUM),
+        (Txn().then(get("k")), Idempotency.IDEMPOTENT, Consistency.QUORUM),
+        (Txn().then(get("k", serializable=True)), Idempotency.IDEMPOTENT, Consistency.ANY_MEMBER),
+        (Txn().when(version("k") == 0), Idempotency.IDEMPOTENT, Consistency.QUORUM),
         (
             Txn().when(version("k") == 0).then(get("k", serializable=True)),
-            Kind.REPEATABLE,
-            Need.ANY_MEMBER,
+            Idempotency.IDEMPOTENT,
+            Consistency.ANY_MEMBER,
         ),
-        (Txn().then(Txn().then(get("k"))), Kind.REPEATABLE, Need.QUORUM),
-        (Txn().then(Txn().then(get("k", serializable=True))), Kind.REPEATABLE, Need.QUORUM),
-        (Txn().then(Txn().otherwise(put("k"))), Kind.NON_REPEATABLE, Need.QUORUM),
-        (Txn().then(get("k")).otherwise(delete("k")), Kind.NON_REPEATABLE, Need.QUORUM),
+        (Txn().then(Txn().then(get("k"))), Idempotency.IDEMPOTENT, Consistency.QUORUM),
+        (
+            Txn().then(Txn().then(get("k", serializable=True))),
+            Idempotency.IDEMPOTENT,
+            Consistency.QUORUM,
+        ),
+        (Txn().then(Txn().otherwise(put("k"))), Idempotency.NON_IDEMPOTENT, Consistency.QUORUM),
+        (
+            Txn().then(get("k")).otherwise(delete("k")),
+            Idempotency.NON_IDEMPOTENT,
+            Consistency.QUORUM,
+        ),
     ],
 )
-def test_a_txn_that_only_reads_may_be_repeated(txn: Txn, kind: Kind, need: Need) -> None:
+def test_a_txn_that_only_reads_may_be_repeated(
+    txn: Txn, kind: Idempotency, need: Consistency
+) -> None:
     call = Call(pb.TxnResponse())
     call.commit(txn)
     assert call.seen == {"kind": kind, "need": need, "repeat": False}

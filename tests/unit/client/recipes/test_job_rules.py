@@ -12,7 +12,7 @@ import pytest
 from etcd_pinwheel import InvalidArgument
 from etcd_pinwheel.client.recipes.job_keys import JobKeys, Note
 from etcd_pinwheel.client.recipes.job_rules import (
-    MOST_ERROR_LETTERS,
+    MAX_ERROR_LETTERS,
     RetryRules,
     due_time,
     error_text,
@@ -124,7 +124,7 @@ def test_rules_that_are_refused(limit: Any, delay: Any, field: str) -> None:
 
 def test_the_text_of_an_error() -> None:
     assert error_text(KeyError("user")) == "KeyError: 'user'"
-    assert len(error_text("x" * 10**6)) == MOST_ERROR_LETTERS
+    assert len(error_text("x" * 10**6)) == MAX_ERROR_LETTERS
     note = Note(1, 2, error_text(OSError("\udc80")))
     assert Note.from_json(note.to_json().encode()) == note
     assert Note.from_json(b"[") == Note()

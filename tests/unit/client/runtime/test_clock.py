@@ -13,7 +13,7 @@ from etcd_pinwheel import AsyncClient, Client
 from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep, sleepless_clock
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.client.streams.keep_alive import Renewal
-from etcd_pinwheel.client.sync.drivers.streams import SyncStreams
+from etcd_pinwheel.client.sync.drivers.streams import SyncCore
 from etcd_pinwheel.client.sync.lease import LeaseLoss
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse
 from tests.support.client.scene import A, Scene
@@ -50,11 +50,11 @@ def test_it_is_the_clock_of_linux_that_counts_sleep() -> None:
 
 @pytest.mark.parametrize("face", [Client, AsyncClient])
 def test_all_that_counts_leases_down_goes_by_it(face: type[Client | AsyncClient]) -> None:
-    streams = face()._streams
+    streams = face()._core
     _, pump = streams.for_leases()
     assert pump._clock is clock_that_counts_sleep
     assert LeaseLoss(Renewal(1, None), lambda: None)._clock is clock_that_counts_sleep
-    if isinstance(streams, SyncStreams):
+    if isinstance(streams, SyncCore):
         assert streams._timers._clock is clock_that_counts_sleep
 
 

@@ -1,6 +1,6 @@
 """``keep_alive()`` takes over a lease that was granted earlier."""
 
-from etcd_pinwheel.client.operations import lease
+from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.protos.etcdserverpb import LeaseTimeToLiveResponse
 from tests.support.client.scene import A, Scene
 

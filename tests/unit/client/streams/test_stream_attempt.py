@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.balancers.api import Failure, Health, Need
+from etcd_pinwheel.balancers.api import Consistency, Failure, Health
 from etcd_pinwheel.balancers.health_aware import HealthAware
-from etcd_pinwheel.client.channel.channel import Connections
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
-from etcd_pinwheel.client.channel.subchannel import Link
+from etcd_pinwheel.client.channel.channel import Channel
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM, LINK_CLOSED, Flow
+from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, Flow
 from etcd_pinwheel.client.streams.attempt import StreamAttempt
 from etcd_pinwheel.client.streams.stream import CancelStream
 from etcd_pinwheel.client.telemetry.observer import Observer
@@ -28,15 +28,13 @@ class Attempt(StreamAttempt):
 
     now = 0.0
 
-    def __init__(self, connections: Connections) -> None:
-        call: Any = SimpleNamespace(
-            connections=connections, judge_stream=self._judge, observer=Observer()
-        )
+    def __init__(self, channel: Channel) -> None:
+        call: Any = SimpleNamespace(channel=channel, judge_stream=self._judge, observer=Observer())
         super().__init__(call, WATCH_WATCH, lambda: self.now)
-        link = connections.pick(Need.QUORUM, 0.0)
-        assert link is not None
-        self.link: Link = link
-        self.attach(link, self.move)
+        subchannel = channel.pick(Consistency.QUORUM, 0.0)
+        assert subchannel is not None
+        self.subchannel: Subchannel = subchannel
+        self.attach(subchannel, self.move)
 
     def cancel(self) -> None:
         pass
@@ -54,12 +52,12 @@ class Probing(Runtime):
         self.probed = then
 
 
-def connected_to(balancer: Any, runtime: Runtime | None = None) -> Connections:
-    connections = Connections(balancer, runtime or Runtime(), lambda: 0.0)
-    connections.set_endpoints([Endpoint("a"), Endpoint("b")])
+def connected_to(balancer: Any, runtime: Runtime | None = None) -> Channel:
+    channel = Channel(balancer, runtime or Runtime(), lambda: 0.0)
+    channel.set_endpoints([Endpoint("a"), Endpoint("b")])
     for url in (A, B):
-        connections.link_changed(connections.link(url), LinkState.READY, "")
-    return connections
+        channel.subchannel_changed(channel.subchannel(url), ConnectivityState.READY, "")
+    return channel
 
 
 @pytest.fixture
@@ -106,11 +104,11 @@ def test_moving_the_stream_of_a_hanging_member_is_no_success() -> None:
     """Its stream, unanswered for 1.3 seconds, moves when the probe fails."""
     balancer = HealthAware(Random(1))
     runtime = Probing()
-    connections = connected_to(balancer, runtime)
-    attempt = Attempt(connections)
-    url = attempt.link.url
+    channel = connected_to(balancer, runtime)
+    attempt = Attempt(channel)
+    url = attempt.subchannel.url
     attempt.now = 1.3
-    connections.failed_over(attempt.link, Failure.TIMED_OUT)
+    channel.failed_over(attempt.subchannel, Failure.TIMED_OUT)
     assert not attempt.moved
     runtime.probed(Health(serving=False, answered=False, reason="no answer"))
     assert attempt.moved
@@ -122,6 +120,6 @@ def test_moving_the_stream_of_a_hanging_member_is_no_success() -> None:
 
 def test_the_failure_says_whether_the_stream_was_open() -> None:
     attempt = Attempt(connected_to(Scripted()))
-    assert attempt.closed_failure.text == LINK_CLOSED
+    assert attempt.closed_failure.text == CLOSED_BEFORE_SEND
     attempt.stream = object()
     assert attempt.closed_failure.text == CLOSED_UNDER_STREAM

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.client.core.core import Streams
+from etcd_pinwheel.client.core.core import ClientCore
 from etcd_pinwheel.client.errors import (
     CallError,
     ConnectionLost,
@@ -35,7 +35,7 @@ NOT_WRITTEN = OutcomeUnknown("Internal error from Core", code=Code.INTERNAL)
 def error_of(machine: StreamMachine[Any, Any], asked: Renewal | Watcher) -> CallError:
     """Return the error after 2.5 seconds of waiting."""
     nobody: Any = None
-    streams = Streams[Any](nobody, Scene("round_robin", A).call)
+    streams = ClientCore[Any](nobody, Scene("round_robin", A).call)
     return streams.unanswered_error(machine, LEASE_LEASE_KEEP_ALIVE, 2.5, asked.attempts)
 
 

@@ -12,7 +12,7 @@ from prometheus_client import CollectorRegistry, Counter
 from etcd_pinwheel import Client, Config, ConfigError
 from etcd_pinwheel.client.telemetry.metrics import METRICS
 from etcd_pinwheel.client.telemetry.prometheus import metrics_in
-from etcd_pinwheel.client.telemetry.record import Attempt, CallRecord
+from etcd_pinwheel.client.telemetry.record import AttemptRecord, CallRecord
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.rpcs import KV_PUT
 from tests.support.markdown import rows_under
@@ -31,7 +31,8 @@ def put(*attempts: tuple[str, Code]) -> CallRecord:
     """A put of so many attempts, each of 0.2 s."""
     record = CallRecord(KV_PUT, 10.0)
     record.steps = [
-        Attempt(10.0 + at, 0.2, endpoint, code) for at, (endpoint, code) in enumerate(attempts)
+        AttemptRecord(10.0 + at, 0.2, endpoint, code)
+        for at, (endpoint, code) in enumerate(attempts)
     ]
     record.ended = 10.0 + len(attempts)
     return record
@@ -89,11 +90,11 @@ def test_a_forked_child_does_not_report_what_its_parent_has(registry: CollectorR
         def view(self) -> dict[str, Any]:
             return {}
 
-    metrics, connections = metrics_in(registry), Connections()
-    metrics.follow(connections)
+    metrics, channel = metrics_in(registry), Connections()
+    metrics.follow(channel)
     metrics.lease_kept(object())
     assert registry.get_sample_value("etcd_client_leases") == 1
-    connections.is_forked = True
+    channel.is_forked = True
     assert registry.get_sample_value("etcd_client_leases") is None
 
 

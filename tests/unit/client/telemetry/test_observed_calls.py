@@ -9,12 +9,12 @@ from prometheus_client import CollectorRegistry
 
 from etcd_pinwheel import Client, ClientClosed, NotSent, TimedOut
 from etcd_pinwheel.client.channel.credentials import Credentials
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.interceptors.telemetry import ObservedCall
 from etcd_pinwheel.client.runtime.flow import CallFailed, Send
 from etcd_pinwheel.client.telemetry.observer import Observer
-from etcd_pinwheel.client.telemetry.record import Attempt, CallRecord, Pause, code_of
+from etcd_pinwheel.client.telemetry.record import AttemptRecord, CallRecord, WaitRecord, code_of
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateResponse, RangeRequest, RangeResponse
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE
@@ -25,7 +25,7 @@ from tests.support.client.observed_stage import ObservedStage
 def told(record: CallRecord) -> list[tuple[Any, ...]]:
     """The steps of a call, without their times."""
     return [
-        (step.endpoint, step.code.name) if isinstance(step, Attempt) else (step.reason,)
+        (step.endpoint, step.code.name) if isinstance(step, AttemptRecord) else (step.reason,)
         for step in record.steps
     ]
 
@@ -36,7 +36,7 @@ def test_an_answer_at_once_is_one_attempt() -> None:
     ((record, code),) = stage.records.calls
     assert code is Code.OK
     assert record.rpc is KV_RANGE
-    assert record.steps == [Attempt(1000.0, 1.0, A, Code.OK)]
+    assert record.steps == [AttemptRecord(1000.0, 1.0, A, Code.OK)]
     assert (record.started, record.ended) == (1000.0, 1001.0)
 
 
@@ -62,13 +62,13 @@ def test_one_wait_is_one_pause_however_often_the_call_looks_up() -> None:
     next(flow)
     stage.now += 0.5
     flow.send(None)
-    stage.say(A, LinkState.READY)
+    stage.say(A, ConnectivityState.READY)
     stage.now += 0.25
     assert type(flow.send(None)) is Send
     with pytest.raises(StopIteration):
         flow.send(OK)
     ((record, _),) = stage.records.calls
-    assert record.steps[0] == Pause(1000.0, 0.75, "wait for a member")
+    assert record.steps[0] == WaitRecord(1000.0, 0.75, "wait for a member")
     assert len(record.steps) == 2
 
 

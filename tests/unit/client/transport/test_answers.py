@@ -29,7 +29,7 @@ from tests.support.faults.scripted_server import (
     reset,
 )
 
-MOST_BYTES = 100_000
+MAX_BYTES = 100_000
 ANSWERED, UNKNOWN, NOT_PROCESSED = Delivery.ANSWERED, Delivery.UNKNOWN, Delivery.NOT_PROCESSED
 
 
@@ -47,7 +47,7 @@ def connected() -> ClientSide[Any]:
 def called(*says: Frames, pieces: int = 0) -> Unary:
     """Send a request that is answered with these frames; ``pieces``: of so many bytes."""
     http2 = connected()
-    call = Unary(http2, b"\x83", MOST_BYTES, b"request")
+    call = Unary(http2, b"\x83", MAX_BYTES, b"request")
     http2.start(call)
     data = b"".join(each(call.id) for each in says)
     for start in range(0, len(data), pieces or len(data)):
@@ -126,12 +126,12 @@ BAD: dict[str, tuple[tuple[Frames, ...], Code, Delivery]] = {
     "not what gzip makes": ((GZIPPED, data(message(b"x", 1)), END), Code.INTERNAL, UNKNOWN),
     "an unknown flag": ((HEAD, data(message(b"x", 7)), END), Code.INTERNAL, UNKNOWN),
     "too large a message": (
-        (HEAD, data(message(b"")[:1] + (MOST_BYTES + 1).to_bytes(4, "big"))),
+        (HEAD, data(message(b"")[:1] + (MAX_BYTES + 1).to_bytes(4, "big"))),
         Code.RESOURCE_EXHAUSTED,
         UNKNOWN,
     ),
     "too large when unpacked": (
-        (GZIPPED, data(message(gzip.compress(bytes(MOST_BYTES + 1)), 1))),
+        (GZIPPED, data(message(gzip.compress(bytes(MAX_BYTES + 1)), 1))),
         Code.RESOURCE_EXHAUSTED,
         UNKNOWN,
     ),
@@ -229,7 +229,7 @@ def test_a_long_token_takes_several_frames() -> None:
     http2 = connected()
     heads = RequestHeads("/a/b", "c", secure=False)
     block = heads.block(None, (("token", "x" * 40_000),))
-    http2.start(Unary(http2, block, MOST_BYTES, b""))
+    http2.start(Unary(http2, block, MAX_BYTES, b""))
     sent, kinds, whole = http2.take(), [], b""
     while sent:
         word, flags, _ = frames.unpack_header(sent)

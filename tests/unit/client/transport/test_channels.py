@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 from etcd_pinwheel import Config
-from etcd_pinwheel.client.channel.endpoint_view import LinkState
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from etcd_pinwheel.client.transport.grpcio.channels import (
     ConnectivityTracker,
@@ -16,7 +16,11 @@ from etcd_pinwheel.client.transport.grpcio.channels import (
 
 IDLE, CONNECTING = grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.CONNECTING
 UP, FAILURE = grpc.ChannelConnectivity.READY, grpc.ChannelConnectivity.TRANSIENT_FAILURE
-READY, FAILING, CLOSED = LinkState.READY, LinkState.FAILING, LinkState.CLOSED
+READY, FAILING, CLOSED = (
+    ConnectivityState.READY,
+    ConnectivityState.FAILING,
+    ConnectivityState.CLOSED,
+)
 
 
 @pytest.mark.parametrize(
@@ -33,7 +37,7 @@ READY, FAILING, CLOSED = LinkState.READY, LinkState.FAILING, LinkState.CLOSED
     ],
 )
 def test_what_becomes_of_a_connection(
-    told: list[grpc.ChannelConnectivity], reported: list[LinkState | None]
+    told: list[grpc.ChannelConnectivity], reported: list[ConnectivityState | None]
 ) -> None:
     tracker = ConnectivityTracker()
     assert [tracker.update(state) for state in told] == reported

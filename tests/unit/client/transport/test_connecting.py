@@ -14,7 +14,7 @@ from etcd_pinwheel import Config, ConfigError, Endpoint, NotSent
 from etcd_pinwheel.client.transport.http2.addresses import interleaved
 from etcd_pinwheel.client.transport.http2.keep_alive import KeepAlive, PingPace, Pulse
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
-from etcd_pinwheel.client.transport.selection import chosen_transport
+from etcd_pinwheel.client.transport.selection import select_transport
 from etcd_pinwheel.http2.client import GoAway
 from etcd_pinwheel.http2.frames import ErrorCode
 
@@ -95,9 +95,9 @@ def test_auto_is_our_own_unless_grpcio_is_needed(connect: Connect, transport: st
 def test_where_sockets_cannot_be_polled_grpcio_is_used(monkeypatch: pytest.MonkeyPatch) -> None:
     """Windows has no poll."""
     monkeypatch.delattr(select, "poll")
-    assert chosen_transport(Config()) == "grpcio"
+    assert select_transport(Config()) == "grpcio"
     with pytest.raises(ConfigError, match="only 'grpcio' works"):
-        chosen_transport(Config(transport="http2"))
+        select_transport(Config(transport="http2"))
 
 
 def test_options_of_grpc_need_grpc() -> None:

@@ -16,7 +16,7 @@ from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.transport.http2 import async_dialer
 from etcd_pinwheel.client.transport.http2.calls import UnaryCall
 from etcd_pinwheel.client.transport.http2.response_head import parse
-from etcd_pinwheel.client.transport.http2.session import Session
+from etcd_pinwheel.client.transport.http2.session import Http2Session
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
 from etcd_pinwheel.client.transport.http2.thread_driver import Http2Stream, _Stream
 from etcd_pinwheel.http2 import frames
@@ -51,7 +51,7 @@ def test_a_call_may_be_written_after_its_time_was_up() -> None:
 
 def test_settings_may_come_together_with_the_answer_of_a_proxy() -> None:
     setup = connection_setup(Config(proxy="http://proxy:3128"), Endpoint("etcd:2379"))
-    session = Session(setup, time.monotonic, lambda goaway: None)
+    session = Http2Session(setup, time.monotonic, lambda goaway: None)
     opening = session.opening()
     assert next(opening).startswith(b"CONNECT etcd:2379")
     with pytest.raises(StopIteration):

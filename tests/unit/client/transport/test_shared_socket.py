@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from etcd_pinwheel import Config, Endpoint
-from etcd_pinwheel.client.transport.http2.session import Session
+from etcd_pinwheel.client.transport.http2.session import Http2Session
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
 from etcd_pinwheel.client.transport.http2.shared_socket import SharedSocket
 from etcd_pinwheel.http2 import frames
@@ -24,7 +24,7 @@ class Hears:
 
     wake = None
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Http2Session) -> None:
         self._session = session
         self._heard_at = session.heard_at
 
@@ -40,7 +40,7 @@ def ends() -> Iterator[tuple[SharedSocket, socket.socket]]:
     ours.setblocking(False)
     server.settimeout(30)
     setup = connection_setup(Config(), Endpoint("127.0.0.1:2379"))
-    session = Session(setup, time.monotonic, lambda goaway: None)
+    session = Http2Session(setup, time.monotonic, lambda goaway: None)
     session.receive(frames.settings({}))
     shared = SharedSocket(ours, session, lambda lost: None, lambda goaway: None)
     server.recv(10_000)

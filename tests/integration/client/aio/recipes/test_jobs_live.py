@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, InvalidArgument, WaitTimedOut
-from etcd_pinwheel.client.recipes.job_rules import MOST_SCHEDULED_BYTES, WORKER_LOST
+from etcd_pinwheel.client.recipes.job_rules import MAX_SCHEDULED_BYTES, WORKER_LOST
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 pytestmark = pytest.mark.process
@@ -71,7 +71,7 @@ def test_a_due_job_overtakes_a_backlog(etcd: Any) -> None:
 
 
 def test_the_largest_job_is_moved_everywhere(etcd: Any) -> None:
-    queue, value = etcd.queue("jobs"), b"x" * MOST_SCHEDULED_BYTES
+    queue, value = etcd.queue("jobs"), b"x" * MAX_SCHEDULED_BYTES
     with pytest.raises(InvalidArgument, match="at most 1,500,000 bytes"):
         queue.put(value + b"x", delay=SHORT)
     queue.put(value, delay=SHORT)

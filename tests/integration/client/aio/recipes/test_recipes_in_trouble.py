@@ -161,7 +161,7 @@ async def test_what_ends_at_once_is_not_kept(server: LocalMember) -> None:
         for _ in range(20):
             await etcd.barrier("open").wait()
         await asyncio.sleep(0)
-        assert not etcd._streams._running
+        assert not etcd._core._running
 
 
 async def test_a_cancelled_worker_leaves_no_claim(server: LocalMember, direct: Client) -> None:
@@ -361,7 +361,7 @@ async def test_a_registration_that_is_cancelled_does_not_stay(server: LocalMembe
             (result,) = await asyncio.gather(opening, return_exceptions=True)
             if not isinstance(result, BaseException):
                 await result.close()
-        assert not etcd._streams._running
+        assert not etcd._core._running
         assert await etcd.count("services/", prefix=True) == 0
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, InvalidArgument, KeyValue, RangeResult, TimedOut, WaitTimedOut
-from etcd_pinwheel.client.operations.stm import ISOLATIONS, Attempt
+from etcd_pinwheel.client.operations.stm import ISOLATIONS, StmAttempt
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader
 
 pytestmark = pytest.mark.process
@@ -33,7 +33,7 @@ def read(key: bytes, revision: int, at: int = 9) -> RangeResult:
 )
 def test_what_each_isolation_level_checks(isolation: Any, expected: list[str]) -> None:
     """As clientv3's concurrency.STM does."""
-    attempt = Attempt(isolation)
+    attempt = StmAttempt(isolation)
     assert attempt.read_revision == 0
     attempt.record(b"a", read(b"a", 5))
     attempt.record(b"b", read(b"b", 0))
@@ -48,7 +48,7 @@ def test_what_each_isolation_level_checks(isolation: Any, expected: list[str]) -
 
 
 def test_reads_of_one_revision_need_no_commit() -> None:
-    attempt = Attempt("serializable")
+    attempt = StmAttempt("serializable")
     attempt.record(b"a", read(b"a", 5))
     attempt.record(b"b", read(b"b", 5))
     assert attempt.commit() is None

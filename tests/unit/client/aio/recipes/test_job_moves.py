@@ -18,7 +18,7 @@ from etcd_pinwheel.client.aio import watch
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.recipes import job_claim, job_queue
 from etcd_pinwheel.client.errors import LeaseNotFound, RequestTooLarge, WaitTimedOut
-from etcd_pinwheel.client.recipes.job_keys import MOST_BYTES_MOVED, JobKeys
+from etcd_pinwheel.client.recipes.job_keys import MAX_BYTES_MOVED, JobKeys
 from etcd_pinwheel.client.recipes.job_rules import GIVEN_BACK, WORKER_LOST
 from etcd_pinwheel.client.streams.lease import open_until_known
 from etcd_pinwheel.protos.errors import Code, Refused
@@ -95,13 +95,13 @@ class Scene:
     def __init__(self) -> None:
         self.loop = fresh_loop()
         self.store = RealStore()
-        self.streams = StoreStreams(self.store, self.loop)  # type: ignore[arg-type]
+        self.core = StoreStreams(self.store, self.loop)  # type: ignore[arg-type]
         self.sent: list[Message] = []
-        self.fate: Callable[[Request], None] = self.streams.answer
+        self.fate: Callable[[Request], None] = self.core.answer
         self._ids = 0
 
     def queue(self, max_attempts: int | None = None, retry_delay: Any = 0) -> AsyncJobQueue:
-        return AsyncJobQueue(self.streams, "q", max_attempts, retry_delay)
+        return AsyncJobQueue(self.core, "q", max_attempts, retry_delay)
 
     def put(self, value: str, delay: float | None = None, priority: int = 0) -> str:
         self._ids += 1
@@ -113,7 +113,7 @@ class Scene:
     def flow(self) -> None:
         """Let requests and events arrive until there are none."""
         self.loop.settle()
-        pump, requests = self.streams.watches, self.streams.runtime.requests
+        pump, requests = self.core.watches, self.core.runtime.requests
         while requests or any(pump.deliver(each) for each in list(pump.watches.values())):
             if requests:
                 self.sent.append(requests[0].message)
@@ -137,7 +137,7 @@ class Scene:
         self.flow()
 
     def lease(self) -> AsyncLease:
-        lease = AsyncLease(self.streams, open_until_known(self.streams.call, TTL))
+        lease = AsyncLease(self.core, open_until_known(self.core.call, TTL))
         self.do(lease.open())
         return lease
 
@@ -155,8 +155,8 @@ class Scene:
     def on_next_txn(self, fate: Callable[[Request], None]) -> None:
         def once(request: Request) -> None:
             if not isinstance(request.message, TxnRequest):
-                return self.streams.answer(request)
-            self.fate = self.streams.answer
+                return self.core.answer(request)
+            self.fate = self.core.answer
             return fate(request)
 
         self.fate = once
@@ -243,10 +243,10 @@ def test_priorities_hold_among_all_that_are_due(scene: Scene, backlog: int) -> N
 
 def test_large_jobs_are_moved_one_by_one(scene: Scene) -> None:
     for _ in range(3):
-        scene.put("x" * MOST_BYTES_MOVED, delay=1)
+        scene.put("x" * MAX_BYTES_MOVED, delay=1)
     scene.take(scene.queue())
     assert scene.folders == ["claims", "jobs", "jobs", "jobs"]
-    assert max(each.ByteSize() for each in scene.sent) < MOST_BYTES_MOVED + 1000
+    assert max(each.ByteSize() for each in scene.sent) < MAX_BYTES_MOVED + 1000
 
 
 # Attempts
@@ -314,7 +314,7 @@ def test_a_worker_wakes_if_a_withdrawal_has_made_its_claim_fail(scene: Scene) ->
     def withdraw_another(request: Request) -> None:
         (kv,) = scene.store.keys.values()
         scene.store.answer(KEYS.withdraw(results.KeyValue.of(kv), b"other").to_request())
-        scene.streams.answer(request)
+        scene.core.answer(request)
 
     scene.on_next_txn(withdraw_another)
     assert (scene.take(scene.queue()).attempts, scene.loop.now) == (1, 0)
@@ -346,7 +346,7 @@ def test_leaving_does_nothing_after_a_decision(scene: Scene, end: str, error: An
     scene.put("x")
     job = scene.take(scene.queue(5, HOUR), lease=scene.lease())
     decide, folders = ENDS[end]
-    scene.on_next_txn(lambda request: scene.streams.answer(request, lost=BROKEN))
+    scene.on_next_txn(lambda request: scene.core.answer(request, lost=BROKEN))
     scene.do(decide(job))
     scene.sent.clear()
     scene.leave(job, error)
@@ -375,10 +375,10 @@ def test_giving_back_the_last_attempt_fails_the_job(scene: Scene) -> None:
 def test_a_delay_is_kept_through_an_outage(scene: Scene) -> None:
     scene.put("x")
     job = scene.take(scene.queue(5, HOUR))
-    scene.fate = lambda request: scene.streams.fail(request, BROKEN)
+    scene.fate = lambda request: scene.core.fail(request, BROKEN)
     scene.leave(job, OSError())
     assert scene.folders == ["claims", "jobs"]
-    scene.fate = scene.streams.answer
+    scene.fate = scene.core.answer
     scene.wait(60)
     assert (scene.folders, bool(job.lost)) == (["later", "notes"], True)
 
@@ -397,8 +397,8 @@ def test_a_wrong_function_for_the_delay_keeps_no_job(scene: Scene, delay: Any, e
 def test_a_job_that_cannot_be_moved_stays(scene: Scene, logged: list[dict[str, Any]]) -> None:
     def refuse_large(request: Request) -> None:
         if request.message.ByteSize() < 5000:
-            return scene.streams.answer(request)
-        return scene.streams.fail(request, RequestTooLarge("too large", code=Code.INVALID_ARGUMENT))
+            return scene.core.answer(request)
+        return scene.core.fail(request, RequestTooLarge("too large", code=Code.INVALID_ARGUMENT))
 
     scene.put("x" * 5000)
     scene.fate, queue = refuse_large, scene.queue(1)
@@ -423,11 +423,11 @@ def test_no_job_is_lost_or_doubled_by_lost_and_late_requests(scene: Scene, seed:
         if late and rng.random() < 0.2:
             scene.store.answer(late.pop(rng.randrange(len(late))))
         if not isinstance(request.message, TxnRequest) or rng.random() < 0.7:
-            return scene.streams.answer(request)
+            return scene.core.answer(request)
         late.append(request.message)
         if rng.random() < 0.5:
-            return scene.streams.answer(request, lost=BROKEN)
-        return scene.streams.fail(request, BROKEN)
+            return scene.core.answer(request, lost=BROKEN)
+        return scene.core.fail(request, BROKEN)
 
     async def work(lease: AsyncLease) -> None:
         while True:

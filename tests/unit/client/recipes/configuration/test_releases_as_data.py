@@ -16,13 +16,13 @@ from pydantic import BaseModel, SecretStr
 from typing_extensions import TypedDict
 
 from etcd_pinwheel import InvalidArgument, SettingsError
-from etcd_pinwheel.client.recipes.configuration.cache_file import LocalCopy
+from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile
 from etcd_pinwheel.client.recipes.configuration.model import StoredModel, checker
 from etcd_pinwheel.client.recipes.configuration.release import (
+    Canary,
     Layer,
     Pointer,
     Release,
-    Trial,
     check_trial,
     layers,
     unpublished,
@@ -55,11 +55,11 @@ def test_a_release_is_read_as_it_was_written() -> None:
 
 
 def test_a_release_keeps_the_trials_that_it_has_ended() -> None:
-    trials = Trial(2, {"zone": "a"}, 100), Trial(3, {}, 10)
+    trials = Canary(2, {"zone": "a"}, 100), Canary(3, {}, 10)
     pointer = Pointer(1, 3, trials)
     assert pointer.trials_until(pointer.publish(4)) == trials
     assert pointer.trials_until(pointer.publish(2)) == trials[:1]
-    assert pointer.trials_until(pointer.start_trial(Trial(2, {}, 50))) == ()
+    assert pointer.trials_until(pointer.start_trial(Canary(2, {}, 50))) == ()
     release = Release.new(4, {}, "ann", "hotfix", trials)
     assert Release.from_json(4, release.to_json().encode()) == release
 
@@ -82,7 +82,7 @@ def test_instances_on_trial_are_always_the_same_ones() -> None:
     """apolloconfig/apollo#3288, alibaba/nacos#13057: they flipped between versions."""
 
     def chosen(percent: float, release: int = 7) -> set[str]:
-        trial = Trial(release, {}, percent)
+        trial = Canary(release, {}, percent)
         return {each for each in INSTANCES if trial.includes(each, {})}
 
     assert chosen(10) == chosen(10)
@@ -92,14 +92,14 @@ def test_instances_on_trial_are_always_the_same_ones() -> None:
 
 
 def test_labels_select_instances() -> None:
-    trial = Trial(7, {"zone": "a"}, 100)
+    trial = Canary(7, {"zone": "a"}, 100)
     assert trial.includes("web-1", {"zone": "a", "disk": "ssd"})
     assert not trial.includes("web-1", {"zone": "b"})
     assert not trial.includes("web-1", {})
 
 
 def test_the_life_of_a_trial() -> None:
-    pointer = Pointer().publish(1).start_trial(Trial(2, {"zone": "a"}, 100))
+    pointer = Pointer().publish(1).start_trial(Canary(2, {"zone": "a"}, 100))
     assert pointer.chosen_by("x", {"zone": "a"}) == 2
     assert pointer.chosen_by("x", {}) == 1
     assert (pointer.latest, Pointer.from_json(pointer.to_json().encode())) == (2, pointer)
@@ -108,7 +108,7 @@ def test_the_life_of_a_trial() -> None:
     assert pointer.publish(3).trials == (), "a later release ends it, too"
     assert pointer.publish(1).trials == pointer.trials
     assert Pointer.from_json(None).chosen_by("x", {}) == 0
-    again = pointer.start_trial(Trial(3, {}, 100)).start_trial(Trial(2, {}, 100))
+    again = pointer.start_trial(Canary(3, {}, 100)).start_trial(Canary(2, {}, 100))
     assert again.chosen_by("x", {}) == 3, "the later trial, also if the other one changes"
     for wrong in (b"{}", b"12", b'{"release": 1, "latest": 1, "trials": [1]}'):
         with pytest.raises(SettingsError, match="pointer"):
@@ -243,7 +243,7 @@ BILLING = layers("billing", "prod", ())
 
 
 def test_the_local_copy(tmp_path: Path) -> None:
-    copy = LocalCopy(tmp_path / "new" / "copy.json")
+    copy = ReleaseCacheFile(tmp_path / "new" / "copy.json")
     assert copy.read(BILLING) is None
     releases = {BILLING[1]: (12, {"a": "é"})}
     assert copy.write(BILLING, releases) == ""
@@ -269,7 +269,7 @@ def test_the_local_copy(tmp_path: Path) -> None:
 def test_a_copy_of_other_settings_is_none(
     other: tuple[Layer, ...], problem: str, tmp_path: Path
 ) -> None:
-    copy = LocalCopy(tmp_path / "copy.json")
+    copy = ReleaseCacheFile(tmp_path / "copy.json")
     releases = {each: (1, {"name": str(each)}) for each in other}
     copy.write(other, releases)
     if problem:
@@ -282,15 +282,15 @@ def test_a_copy_of_other_settings_is_none(
 
 def test_a_copy_of_another_namespace_is_none(tmp_path: Path) -> None:
     path = tmp_path / "copy.json"
-    assert LocalCopy(path, "live/").write(BILLING, {}) == ""
-    assert LocalCopy(path, "live/").read(BILLING) == ({}, "")
+    assert ReleaseCacheFile(path, "live/").write(BILLING, {}) == ""
+    assert ReleaseCacheFile(path, "live/").read(BILLING) == ({}, "")
     for other in ("", "test/"):
         with pytest.raises(SettingsError, match="of live/billing/prod"):
-            LocalCopy(path, other).read(BILLING)
+            ReleaseCacheFile(path, other).read(BILLING)
 
 
 def test_a_copy_without_what_is_inherited_now_is_used(tmp_path: Path) -> None:
-    copy = LocalCopy(tmp_path / "copy.json")
+    copy = ReleaseCacheFile(tmp_path / "copy.json")
     releases = {BILLING[1]: (12, {"a": 1})}
     copy.write(BILLING, releases)
     found = copy.read(layers("billing", "prod", ["common"]))
@@ -300,7 +300,7 @@ def test_a_copy_without_what_is_inherited_now_is_used(tmp_path: Path) -> None:
 
 def test_a_copy_of_an_earlier_version(tmp_path: Path) -> None:
     """It does not say whose it is, but the owner's own settings are the last ones in it."""
-    copy = LocalCopy(tmp_path / "copy.json")
+    copy = ReleaseCacheFile(tmp_path / "copy.json")
     shared = {"billing/default": {"release": 3, "values": {"a": 1}}}
     copy.path.write_text(json.dumps(shared))
     found = copy.read(BILLING)

@@ -17,7 +17,7 @@ from etcd_pinwheel import (
     KeyValue,
     OwnLayout,
 )
-from etcd_pinwheel.client.recipes.discovery.cache_file import InstancesCopy, UnusableCopy
+from etcd_pinwheel.client.recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
 from etcd_pinwheel.client.recipes.discovery.live_instances import LiveInstances
 from tests.support.client.service_cache import PREFIX, A, B, C, copied, saved, shown
 
@@ -30,7 +30,7 @@ GRACE = 30.0
 def test_a_copy_keeps_all_of_an_instance(tmp_path: Path) -> None:
     path, odd = tmp_path / "new" / "web.json", Instance("\udc80", "[::1]:80", {"é": [1]}, 0.5)
     assert saved(path, odd, A) == ""
-    assert InstancesCopy(path, PREFIX).read() == [A, odd]
+    assert InstanceCacheFile(path, PREFIX).read() == [A, odd]
     assert [each.name for each in path.parent.iterdir()] == ["web.json"]
 
 
@@ -86,7 +86,7 @@ def of_web(**fields: Any) -> str:
 def test_a_bad_copy_says_why_and_is_replaced(tmp_path: Path, text: str, problem: str) -> None:
     path = tmp_path / "web.json"
     path.write_text(text)
-    with pytest.raises(UnusableCopy, match=f"web.json cannot be used: .*{problem}"):
+    with pytest.raises(UnusableCacheFile, match=f"web.json cannot be used: .*{problem}"):
         copied(path)
     assert problem in saved(path, B)
     assert copied(path) == ["b"]
@@ -102,7 +102,7 @@ def test_writers_that_share_a_copy_never_leave_half_of_one(tmp_path: Path) -> No
 @pytest.mark.parametrize("path", ["", True, b"web.json"])
 def test_a_copy_needs_a_path(path: Any) -> None:
     with pytest.raises(InvalidArgument, match="copy: the path of a file"):
-        InstancesCopy(path, PREFIX)
+        InstanceCacheFile(path, PREFIX)
 
 
 # When etcd is back

@@ -32,8 +32,8 @@ class Observer:
     def __init__(self, store: Store) -> None:
         self.store = store
         self.loop = fresh_loop()
-        self.streams = StoreStreams(store, self.loop)
-        self.leaders = AsyncLeaderWatch(self.streams, JOB)
+        self.core = StoreStreams(store, self.loop)
+        self.leaders = AsyncLeaderWatch(self.core, JOB)
         self.told: list[State] = []
 
     def do(self, work: Any, *failures: EtcdError) -> Any:
@@ -42,11 +42,11 @@ class Observer:
         task = self.loop.create_task(work)
         self.loop.settle()
         while not task.done():
-            if requests := self.streams.runtime.requests:
+            if requests := self.core.runtime.requests:
                 if left:
-                    self.streams.fail(requests[0], left.pop(0))
+                    self.core.fail(requests[0], left.pop(0))
                 else:
-                    self.streams.answer(requests[0])
+                    self.core.answer(requests[0])
             else:
                 assert self.loop.skip_pause(), "it waits for ever"
         return task.result()
@@ -58,12 +58,12 @@ class Observer:
     @property
     def watches(self) -> list[Any]:
         """Its watches that the server has."""
-        return list(self.streams.watches.watches.values())
+        return list(self.core.watches.watches.values())
 
     def deliver(self) -> None:
         """Let the server send the next revision."""
         for watch in self.watches:
-            self.streams.watches.deliver(watch)
+            self.core.watches.deliver(watch)
         self.loop.settle()
 
     def take_all(self) -> None:
@@ -87,7 +87,7 @@ class Observer:
         """End the watch if it needs a revision that was compacted."""
         for watch in self.watches:
             if watch.next_revision <= self.store.revision:
-                self.streams.watches.end(watch, compacted=self.store.revision)
+                self.core.watches.end(watch, compacted=self.store.revision)
         self.loop.settle()
 
     def lose_one(self) -> None:
@@ -150,7 +150,7 @@ def test_every_leader_is_reported_once_and_in_order(before: list[Any], program: 
                 expected.append(leads(store))
     observer.take_all()
     assert observer.told == expected
-    assert len(observer.streams.watches.created) == 1, "nothing was read again"
+    assert len(observer.core.watches.created) == 1, "nothing was read again"
 
 
 steps = st.one_of(
@@ -216,7 +216,7 @@ def test_it_can_be_closed_at_any_time() -> None:
     opening = late.loop.create_task(late.leaders.open())
     late.loop.settle()
     late.do(late.leaders.close())
-    late.streams.answer(late.streams.runtime.requests[0])
+    late.core.answer(late.core.runtime.requests[0])
     assert opening.done()
     assert late.watches == []
 
