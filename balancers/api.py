@@ -32,10 +32,9 @@ and Drain to move streams off a member that left the rotation.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Protocol, TypeAlias
-
-from ..lazy_dataclasses import dataclass
 
 Endpoint: TypeAlias = str
 """A member's client address in its normal form, e.g. ``http://10.0.0.1:2379``."""

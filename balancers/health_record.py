@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import fields
+from dataclasses import dataclass, fields
 from math import inf, isfinite
 from typing import Any, Final
 
-from ..lazy_dataclasses import dataclass
 from .api import Endpoint, Health, Probe
 
 GAIN: Final = 0.2

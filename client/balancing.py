@@ -8,6 +8,7 @@ point in the group ``etcd_pinwheel.balancers``. See docs/load-balancing/custom.m
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias
 
@@ -17,7 +18,6 @@ from ..balancers.health_record import HealthAwareOptions
 from ..balancers.pinned_multi import PinnedMulti
 from ..balancers.pinned_single import PinnedSingle
 from ..balancers.round_robin import RoundRobin
-from ..lazy_dataclasses import dataclass
 from .error_handler.backoff import Backoff, NoBackoff, QuorumBackoff
 from .error_handler.classification import Cause
 from .error_handler.decision import (

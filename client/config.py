@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from numbers import Number
 from typing import TYPE_CHECKING, Any, Final, Literal, SupportsInt, TypeAlias, TypedDict, get_args
 
-from ..lazy_dataclasses import dataclass
 from .arguments import TOKEN_FORMAT, is_text, is_token
 from .config_sources.precedence import collect, merge
 from .config_sources.proxy import parse_proxy

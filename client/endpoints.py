@@ -12,12 +12,11 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Container, Iterable, Mapping
-from dataclasses import field, fields
+from dataclasses import dataclass, field, fields
 from ipaddress import ip_address
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
-from ..lazy_dataclasses import dataclass
 from .arguments import is_text
 from .errors import ConfigError
 

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import field
+from dataclasses import dataclass, field
 from itertools import repeat
 from typing import Any, overload
 
-from ..lazy_dataclasses import dataclass
 from ..protos import etcdserverpb as pb
 from ..protos import mvccpb
 

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
 from starlette.exceptions import HTTPException
@@ -20,7 +21,6 @@ from starlette.requests import Request
 from starlette.routing import BaseRoute, Route
 
 from ..client.errors import InvalidArgument
-from ..lazy_dataclasses import dataclass
 from .answers import answering
 from .event_stream import EventStream
 from .fields import Fields, body_of

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from ..client.aio.client import AsyncClient
@@ -10,7 +11,6 @@ from ..client.errors import EtcdError
 from ..client.operations.compare import mod_revision
 from ..client.operations.txn import Op, Txn, delete, get, put
 from ..client.results import RangeResult
-from ..lazy_dataclasses import dataclass
 from .names import name_of
 
 MOST_OPERATIONS: Final = 100

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from ..client.keys import FROM_KEY, prefix_end
-from ..lazy_dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)

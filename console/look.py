@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 
 from ..client.errors import EtcdError
-from ..lazy_dataclasses import dataclass
 from .sources.present import Present
 from .sources.source import Source, Sources, any_change
 

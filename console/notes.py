@@ -9,11 +9,11 @@ from __future__ import annotations
 import time
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from operator import attrgetter
 from pathlib import Path
 from typing import Final
 
-from ..lazy_dataclasses import dataclass
 from .notes_file import Line, NewRoles, Note, NotesFile, Role
 from .thinning import thinned
 

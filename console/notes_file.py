@@ -14,10 +14,9 @@ import logging
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, TypeAlias, get_args
-
-from ..lazy_dataclasses import dataclass
 
 Role: TypeAlias = Literal[
     "leads", "follows", "behind", "learns", "cut-off", "down", "removed", "unseen"

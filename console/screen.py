@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
 from ..client.aio.client import AsyncClient
-from ..lazy_dataclasses import dataclass
 from .fields import Fields
 from .key_range import KeyRange
 from .look import Look

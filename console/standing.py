@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from ..client.doctor.observations import address_of
 from ..client.operations.maintenance import Status
 from ..client.operations.members import Member
-from ..lazy_dataclasses import dataclass
 from .notes import Notes
 from .notes_file import Role
 

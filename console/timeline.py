@@ -6,10 +6,9 @@ Positions are revisions, or times as :func:`.sentences.when` returns them. The p
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
-from ..lazy_dataclasses import dataclass
 from .sentences import Sentence
 
 Position: TypeAlias = int | Mapping[str, object]

@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from heapq import nlargest
 from typing import Final
 
 from ..client.keys import prefix_end
-from ..lazy_dataclasses import dataclass
 from .key_range import KeyRange
 from .names import folder_name, name_of
 from .reader import Reader

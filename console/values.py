@@ -5,9 +5,8 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias
-
-from ..lazy_dataclasses import dataclass
 
 SHOWN_BYTES: Final = 64 << 10
 """How much of a value is shown; the whole one can be downloaded."""

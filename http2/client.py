@@ -7,9 +7,9 @@ the server says that it has not processed it (an id above GOAWAY's, or REFUSED_S
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import ClassVar, Final, Generic
 
-from ..lazy_dataclasses import dataclass
 from . import frames
 from .connection import ConnectionFailed, Http2, violation
 from .delivery import Delivery

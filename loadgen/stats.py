@@ -5,10 +5,9 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
-
-from ..lazy_dataclasses import dataclass
 
 SLOW_SECONDS: Final = 0.25
 """A successful request that takes longer counts as slow."""

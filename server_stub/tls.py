@@ -7,11 +7,10 @@ import logging
 import re
 import ssl
 from collections.abc import Callable, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Self
 
-from ..lazy_dataclasses import dataclass
 from .caller_certificates import CallerRules, RevocationList
 from .config import PeerTlsSettings, TlsSettings
 from .self_signed import ensure_certificate

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from dataclasses import field
-
-from ...lazy_dataclasses import dataclass
+from dataclasses import dataclass, field
 
 
 @dataclass(slots=True)

@@ -6,10 +6,10 @@ a limit that is missed for that reason is no failure, and the check ends undecid
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from .figures import Figures
 
 LEAST_SHARE: Final = 0.9

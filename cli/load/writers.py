@@ -6,13 +6,13 @@ import asyncio
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from random import SystemRandom
 from typing import Final
 
 from ...client.aio.client import AsyncClient
 from ...client.config import Config
 from ...client.errors import EtcdError
-from ...lazy_dataclasses import dataclass
 from ..exits import in_a_line
 from .figures import Figures
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Any
 
 import click
 
 from ...client.errors import EtcdError, PermissionDenied
-from ...lazy_dataclasses import dataclass
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import ERROR, Failure, in_a_line

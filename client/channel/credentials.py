@@ -15,10 +15,9 @@ Rule 4: neither the password nor the token is in any repr.
 from __future__ import annotations
 
 import threading
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import AuthenticateRequest
 from ..errors import CallError
 from ..runtime.flow import Metadata

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import TypeAlias
 
 from ...balancers.api import EndpointStatus, Health
-from ...lazy_dataclasses import dataclass
 
 
 class ConnectivityState(Enum):

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from urllib.parse import unquote, urlsplit
 
-from ...lazy_dataclasses import dataclass
 from ..arguments import is_text
 from ..errors import ConfigError
 

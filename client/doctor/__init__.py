@@ -7,8 +7,8 @@ endpoints (reaching.py), members (health.py) and settings (client_settings.py).
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
-from ...lazy_dataclasses import dataclass
 from ..config import Config
 from ..sync.client import Client
 from . import client_settings, health, reaching

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, LiteralString
 
-from ...lazy_dataclasses import dataclass
 from .text import Text, Value
 
 ServiceBase = LiteralString | Text

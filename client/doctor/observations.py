@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
-from ...lazy_dataclasses import dataclass
 from ..endpoints import is_local
 from ..operations.maintenance import Alarm, HashKV, Status
 from ..operations.members import Member

@@ -7,12 +7,12 @@ import socket
 import ssl
 import time
 from contextlib import suppress
+from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import TypedDict
 
-from ...lazy_dataclasses import dataclass
 from ..transport.http2.setup import ConnectionSetup
 from .text import Text
 

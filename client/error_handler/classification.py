@@ -7,12 +7,12 @@ server wrote it. It is the same for every policy.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
 from ...balancers.api import Failure
 from ...http2.delivery import Delivery
-from ...lazy_dataclasses import dataclass
 from ...protos import errors as table
 from ...protos.errors import Code
 from ...protos.refusal_effects import PERHAPS_CARRIED_OUT_BY

@@ -10,11 +10,10 @@ Rule 1: a write whose outcome is unknown is never sent again, unless its caller 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
-from ...lazy_dataclasses import dataclass
 from ...protos import errors as table
 from ...protos import rpcs
 from ...protos.errors import Code

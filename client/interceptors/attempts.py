@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import LEASE_NOT_FOUND, Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_REVOKE

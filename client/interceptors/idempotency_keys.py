@@ -11,10 +11,10 @@ from __future__ import annotations
 import math
 import threading
 from collections.abc import Callable
+from dataclasses import dataclass
 from random import Random, SystemRandom
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ..config import EXACTLY_ONCE_PREFIX
 from ..runtime.clock import clock_that_counts_sleep
 

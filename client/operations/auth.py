@@ -5,7 +5,8 @@ A permission belongs to a role, and a role to users. The role ``root`` may do ev
 
 from __future__ import annotations
 
-from ...lazy_dataclasses import dataclass
+from dataclasses import dataclass
+
 from ...protos import authpb, rpcs
 from ...protos import etcdserverpb as pb
 from ..arguments import flag, is_text

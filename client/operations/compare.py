@@ -8,9 +8,9 @@ has to be true for every key.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any, NoReturn, TypeAlias
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import Compare as ComparePb
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range

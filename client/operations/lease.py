@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos import errors as table
 from ...protos.etcdserverpb import (
     LeaseGrantRequest,

@@ -6,13 +6,13 @@ endpoints. Such a call is sent there and nowhere else, whatever the balancer say
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import Any, TypeVar
 
 from google.protobuf.message import Message
 
 from ...balancers.api import Consistency
-from ...lazy_dataclasses import dataclass
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ...protos.rpc import Rpc

@@ -7,10 +7,10 @@ once it has caught up. A member added as a voter raises the quorum at once, befo
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from ...balancers.api import Consistency
-from ...lazy_dataclasses import dataclass
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..arguments import is_text, whole_number

@@ -9,9 +9,9 @@ leaves the digest to the restore; here it is verified before the file gets its n
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import SnapshotResponse
 from ..errors import SnapshotCorrupt
 

@@ -26,11 +26,10 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Iterable
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from random import SystemRandom
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ..arguments import whole_number
 from ..keys import prefix_end
 from ..operations.compare import create_revision, mod_revision, value, version

@@ -8,10 +8,10 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final, TypeAlias
 
-from ...lazy_dataclasses import dataclass
 from ..arguments import required_seconds, whole_number
 from ..errors import InvalidArgument
 from ..keys import KeyLike, to_bytes

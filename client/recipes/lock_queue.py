@@ -18,9 +18,9 @@ policy does with other writes, and find out what the first attempt did.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ..arguments import flag, whole_number
 from ..errors import InvalidArgument
 from ..keys import KeyLike, prefix_end, to_bytes

@@ -6,10 +6,10 @@ finished writes a key for the period under ``<name>.once/done/``, so that no oth
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final, Literal, TypeAlias
 
-from ...lazy_dataclasses import dataclass
 from ..arguments import is_text
 from ..errors import InvalidArgument
 from ..keys import KeyLike

@@ -21,13 +21,12 @@ from __future__ import annotations
 
 import heapq
 from collections import deque
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import count
 from random import Random
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import Code
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE

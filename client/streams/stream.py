@@ -29,11 +29,11 @@ watch or renew again and again do not open a stream each time.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from enum import Enum, auto
 from random import Random
 from typing import Final, Generic, TypeAlias, TypeVar
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import ResponseHeader
 from ..error_handler.backoff import BackoffSequence
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Any, Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import KEY_NOT_PROVIDED
 from ...protos.etcdserverpb import WatchCreateRequest
 from ...protos.mvccpb import Event

@@ -18,11 +18,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from ...protos.mvccpb import Event
 from ..channel.credentials import TokenRejections

@@ -3,9 +3,8 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from ...lazy_dataclasses import dataclass
 from ..core.service_base import ServiceBase
 from ..error_handler.retry_modes import Retry
 from ..methods import blocking, iterating, streaming

@@ -12,12 +12,11 @@ import ssl
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ..endpoints import PathLike, Tls
 from ..errors import ConfigError
 

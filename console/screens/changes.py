@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from itertools import chain
 from time import time
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ..key_range import ALL_KEYS
 from ..look import Look
 from ..names import folder_name, name_of

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import chain
 from typing import Final, Literal, TypeAlias
 
 from ...client.keys import FROM_KEY
 from ...client.operations.auth import Permission
-from ...lazy_dataclasses import dataclass
 from ..key_range import ALL_KEYS, KeyRange, merged
 from ..look import Look
 from ..names import BadName, folder_name, key_of, name_of

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 from ...client.errors import SettingsError
@@ -11,7 +12,6 @@ from ...client.keys import prefix_end
 from ...client.recipes.configuration.release import ROOT, Layer, Pointer, SettingsUser
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType
-from ...lazy_dataclasses import dataclass
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

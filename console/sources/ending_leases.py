@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from time import monotonic
 from typing import Final
 
 from ...client.errors import EtcdError, LeaseNotFound, PermissionDenied
-from ...lazy_dataclasses import dataclass
 from ..notes import Notes
 from ..reader import Reader
 from .source import Source

@@ -6,10 +6,10 @@ import asyncio
 import time
 from collections import deque
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
 from ...client.channel.endpoint_view import ConnectivityState, EndpointView
-from ...lazy_dataclasses import dataclass
 from ..notes import Notes
 from ..reader import Reader
 from .source import Source

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final, Literal, TypeAlias
 
 from ...client.keys import bytes_of, text_of
@@ -13,7 +13,6 @@ from ...client.recipes.discovery.catalog import Registration, read_registration
 from ...client.recipes.discovery.formats import Format, format_of
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType, WatchEvent
-from ...lazy_dataclasses import dataclass
 from ..names import folder_name
 from .versions import Version, Versions
 

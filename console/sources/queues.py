@@ -11,11 +11,11 @@ import math
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from ...client.recipes.lock_queue import SHARED
 from ...client.results import KeyValue
-from ...lazy_dataclasses import dataclass
 from ..names import folder_name
 from ..values import short
 

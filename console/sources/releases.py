@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
 
@@ -10,7 +11,6 @@ from ...client.errors import SettingsError
 from ...client.recipes.configuration.release import Layer, Pointer, Release
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType
-from ...lazy_dataclasses import dataclass
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

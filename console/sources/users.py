@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from ...client.errors import PermissionDenied, Refused, Unauthenticated
 from ...client.operations.auth import Permission
-from ...lazy_dataclasses import dataclass
 from ..notes import Notes
 from ..reader import Reader
 from .source import Source

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from operator import attrgetter
 from typing import Final
 
 from ...client.keys import FROM_KEY
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType, WatchEvent
-from ...lazy_dataclasses import dataclass
 from ..key_range import KeyRange
 
 KEPT_BYTES: Final = 4096

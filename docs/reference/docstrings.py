@@ -2,8 +2,7 @@
 
 griffe, which reads the code for mkdocstrings, does not run it. Where a client's method is made from
 an operation (``get = blocking(kv.get)``), it sees an attribute without a docstring. And docstrings
-refer to other names with roles (``:class:`Client```), which Markdown does not have. griffe also
-knows only the standard library's dataclasses, so those of lazy_dataclasses.py pass for them.
+refer to other names with roles (``:class:`Client```), which Markdown does not have.
 """
 
 from __future__ import annotations
@@ -31,8 +30,6 @@ class Docstrings(griffe.Extension):
     def _complete(self, scope: griffe.Module | griffe.Class, package: griffe.Module) -> None:
         for name, member in list(scope.members.items()):
             if isinstance(member, griffe.Alias):
-                if member.target_path == "etcd_pinwheel.lazy_dataclasses.dataclass":
-                    member.target_path = "dataclasses.dataclass"
                 continue
             if isinstance(member, griffe.Module | griffe.Class):
                 self._complete(member, package)

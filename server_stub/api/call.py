@@ -16,10 +16,9 @@ it runs a :class:`Method` with a :class:`Call`, and sends back the reply or :cla
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..auth.user import ANYBODY, User

@@ -7,10 +7,9 @@ have any name.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final, Literal
 
-from ...lazy_dataclasses import dataclass
 from ..latencies import Latencies, go_number
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"

@@ -8,10 +8,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import aclosing
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final, cast
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import (
     Compare,
     DeleteRangeRequest,

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from google.protobuf.message import Message
 
-from ...lazy_dataclasses import dataclass
 from ...protos import raftpb
 from ...protos.errors import Refused
 from ...protos.etcdserverpb import InternalRaftRequest

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from functools import lru_cache
 from operator import attrgetter
 from typing import Any, Final, Protocol
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import RangeRequest, RangeResponse
 from ...protos.mvccpb import KeyValue
 from ..mvcc.slices import Work, drain_values, run_to_end

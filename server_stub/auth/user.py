@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import InternalRaftRequest
 
 ROOT_NAME: Final = "root"

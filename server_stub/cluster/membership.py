@@ -9,10 +9,9 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
-from ...lazy_dataclasses import dataclass
 from ...protos import etcdserverpb, raftpb
 from ..mvcc.backend import Backend, Bucket, Rows
 

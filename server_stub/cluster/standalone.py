@@ -8,8 +8,8 @@ other members. What the others acknowledged and this member never received is lo
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
-from ...lazy_dataclasses import dataclass
 from ...protos import raftpb
 from .membership import is_demotion, is_promotion, promoting, removing
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import Final, Literal
 
-from ...lazy_dataclasses import dataclass
 from .values import boolean, words
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, Final, Generic, TypeVar, overload
 
-from ...lazy_dataclasses import dataclass
 from .values import boolean, duration
 
 T = TypeVar("T")

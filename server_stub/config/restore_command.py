@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from ...lazy_dataclasses import dataclass
 from .command_line import HelpRequested, split
 from .flag import Flag, FlagError, fields_of, flags_of
 from .flags import FLAGS

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from ...lazy_dataclasses import dataclass
 from . import values as read
 from .ciphers import cipher_suites
 from .flag import SECURITY, Flag, FlagError, fields_of, flags_of

@@ -12,12 +12,11 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Collection, Iterable
-from dataclasses import field
+from dataclasses import dataclass, field
 from itertools import count
 from math import ceil, inf
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos import leasepb
 from ...protos.errors import (
     LEADER_CHANGED,

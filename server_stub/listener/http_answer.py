@@ -6,10 +6,10 @@ import json
 import logging
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 from urllib.parse import parse_qs, unquote, urlsplit
 
-from ...lazy_dataclasses import dataclass
 from ..api.call import HttpRequest, HttpResponse
 from .context import FrontContext
 

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Final
-
-from ...lazy_dataclasses import dataclass
 
 GRPC_OVERHEAD_BYTES: Final = 512 * 1024
 """etcd accepts gRPC messages of ``--max-request-bytes`` plus this."""

@@ -8,9 +8,8 @@ browser asks whether the page may read the answers (CORS).
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
-
-from ...lazy_dataclasses import dataclass
 
 ANY: Final = "*"
 _ALLOWED: Final = (

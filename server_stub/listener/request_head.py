@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Final
 
 from ...http2 import grpc_wire
 from ...http2.header_blocks import Header, Malformed
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import Code, Refusal
 
 _PSEUDO: Final = frozenset({b":method", b":path", b":scheme", b":authority"})

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from google.protobuf.message import Message
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import AuthenticateRequest, StatusRequest, StatusResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS

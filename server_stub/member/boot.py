@@ -10,13 +10,13 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
 from math import ceil
 from pathlib import Path
 from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from ...lazy_dataclasses import dataclass
 from ...protos import raftpb
 from ...protos.etcdserverpb import Metadata
 from ..apply.applier import Applier

@@ -14,10 +14,10 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
 
-from ...lazy_dataclasses import dataclass
 from ..accepting import socket_path
 from ..cluster.membership import Cluster, ClusterMember
 from ..config import Settings

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos.mvccpb import KeyValue
 from .backend import FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY, Backend, Bucket, Rows, pages
 from .index import Index

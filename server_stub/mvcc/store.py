@@ -13,10 +13,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable
+from dataclasses import dataclass
 from types import TracebackType
 from typing import Final, Protocol
 
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import COMPACTED, FUTURE_REVISION, Refused
 from ...protos.mvccpb import KeyValue
 from .backend import SCHEDULED_COMPACT_KEY, Backend, Bucket

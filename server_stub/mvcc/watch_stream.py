@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import COMPACTED, Refused
 from ...protos.mvccpb import Event
 from .index import FROM_KEY

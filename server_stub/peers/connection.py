@@ -6,13 +6,12 @@ import asyncio
 import socket
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Final, Self, cast
 
 import h11
 
-from ...lazy_dataclasses import dataclass
 from .headers import Headers
 from .limits import PeerLimits
 

@@ -6,11 +6,10 @@ import asyncio
 import ssl
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 from urllib.parse import urlsplit
 
-from ...lazy_dataclasses import dataclass
 from ..accepting import socket_path
 from . import former_protocol
 from .connection import Connection, NoAnswer

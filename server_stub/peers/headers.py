@@ -7,10 +7,10 @@ Ids are hexadecimal. Statuses and texts of refusals are etcd's, whose members co
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final, Self
 
-from ...lazy_dataclasses import dataclass
 from ..version import OLDEST_PEER_VERSION, Release, release_of
 
 CLUSTER_ID: Final = "x-etcd-cluster-id"

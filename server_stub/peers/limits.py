@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final, Self
-
-from ...lazy_dataclasses import dataclass
 
 _OVERHEAD_BYTES: Final = 1 << 20
 """More than an entry and a message add to a client's request."""

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from ...lazy_dataclasses import dataclass
 from ...protos.etcdserverpb import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
 from ..cluster.membership import ClusterMember
 from ..mvcc.hashing import KVHash

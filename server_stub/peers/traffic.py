@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ..latencies import PEER_SNAPSHOT_BOUNDS_SECONDS, Latencies
 
 ROUND_TRIP_BUCKETS_SECONDS: Final = tuple(0.0001 * 2**n for n in range(16))

@@ -14,10 +14,9 @@ Source: Raft thesis, chapter 4; etcd's raft library for the meaning of each kind
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import NamedTuple, TypeAlias
 
-from ...lazy_dataclasses import dataclass
 from ...protos import raftpb
 from .quorum import NO_VOTERS, Joint
 

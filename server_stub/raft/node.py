@@ -8,10 +8,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum
 
-from ...lazy_dataclasses import dataclass
 from ...protos import raftpb
 from .confchange import Configuration
 from .config import Config

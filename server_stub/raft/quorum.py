@@ -10,10 +10,8 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final, TypeAlias
-
-from ...lazy_dataclasses import dataclass
 
 Acknowledged: TypeAlias = Callable[[int], int | None]
 """Returns the last log index that a voter has acknowledged as durable; None: none yet."""

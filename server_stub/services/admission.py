@@ -9,9 +9,9 @@ proof. What all members must agree on is checked where the change is applied
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import Final
 
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import LEARNER_NOT_READY, NOT_ENOUGH_STARTED, UNHEALTHY, Refused
 from ..cluster.membership import ClusterMember
 

@@ -20,9 +20,9 @@ decides by the members that there are.
 from __future__ import annotations
 
 from collections.abc import Collection
+from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from ...lazy_dataclasses import dataclass
 from .admission import quorum
 
 LOOK_SECONDS: Final = 0.25

@@ -18,12 +18,12 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass
 from itertools import takewhile
 from typing import Any, Final
 
 from google.protobuf.message import Message
 
-from ...lazy_dataclasses import dataclass
 from ...protos import raftpb
 from ...protos.errors import (
     LEADER_CHANGED,

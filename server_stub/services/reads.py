@@ -29,9 +29,9 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
 
-from ...lazy_dataclasses import dataclass
 from ...protos.errors import (
     LEADER_CHANGED,
     STOPPED,

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from ...lazy_dataclasses import dataclass
 from ...protos.mvccpb import KeyValue
 from ..bbolt.reader import BboltDamaged, BboltReader
 from ..mvcc.backend import Bucket

@@ -15,7 +15,7 @@ import errno
 import os
 import re
 from collections.abc import Callable, Iterator
-from dataclasses import field
+from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -23,7 +23,6 @@ from typing import BinaryIO, Final
 from google.protobuf.message import DecodeError
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from ...lazy_dataclasses import dataclass
 from ...protos import raftpb, walpb
 from ..raft.large_data import LARGE_BYTES
 from .large_entries import LargeEntries

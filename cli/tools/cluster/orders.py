@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Final
 
-from ....lazy_dataclasses import dataclass
 from .view import (
     CUT_OFF,
     DOWN,

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
-
-from ....lazy_dataclasses import dataclass
 
 RUNNING, PAUSED, CUT_OFF, DOWN = "running", "paused", "cut off", "down"
 LEADER, FOLLOWER, LEARNER = "leader", "follower", "learner"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from contextlib import AbstractAsyncContextManager, nullcontext
+from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -13,7 +14,6 @@ import click
 
 from ....client.errors import CallError
 from ....extras import install
-from ....lazy_dataclasses import dataclass
 from ....server_stub.local.errors import LocalMemberError
 from ...exits import BadArguments, Failure
 from ...flags import FILE, Verb, connection_flags_in

@@ -8,6 +8,7 @@ import os
 import socket
 import ssl
 from collections.abc import Collection
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -19,7 +20,6 @@ from ....console.access.sessions import Sessions
 from ....console.api import Place
 from ....console.notes import Notes
 from ....console.standalone import standalone
-from ....lazy_dataclasses import dataclass
 from ...exits import Failure
 
 PORT: Final = 2378

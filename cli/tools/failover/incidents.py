@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final
 from urllib.parse import urlsplit
-
-from ....lazy_dataclasses import dataclass
 
 TOGETHER_SECONDS: Final = 2.0
 """Equal incidents of one client within this time are told as one."""

@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import field
+from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any, Final
 
@@ -17,7 +17,6 @@ from ....client.config import Config
 from ....client.errors import EtcdError
 from ....client.results import PutResult, RangeResult
 from ....client.runtime import events
-from ....lazy_dataclasses import dataclass
 from ....loadgen.open_loop import OpenLoop
 from ....loadgen.stats import Call
 from .incidents import Incident, add, incident

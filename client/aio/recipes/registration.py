@@ -5,11 +5,10 @@ from __future__ import annotations
 import math
 import warnings
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from types import TracebackType
 from typing import Any, Final, Self
 
-from ....lazy_dataclasses import dataclass
 from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from random import Random
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
 
-from ....lazy_dataclasses import dataclass
 from ...arguments import patience
 from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike

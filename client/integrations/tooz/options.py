@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import SplitResult, parse_qs, unquote
 
-from ....lazy_dataclasses import dataclass
 from ...config import Config, resolve_config
 from ...errors import ConfigError
 from ..text_options import endpoints_of, whole_seconds

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Final
 
-from ....lazy_dataclasses import dataclass
 from ...config import Config, resolve_config
 from ..text_options import endpoints_of, whole_seconds
 

@@ -14,13 +14,12 @@ import json
 import math
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from dataclasses import fields as dataclass_fields
 from datetime import UTC, datetime
 from hashlib import sha256
 from typing import Any, Final, TypeAlias
 
-from ....lazy_dataclasses import dataclass
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
 from .values import DEFAULT_ENV, all_values, below, same_names

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
-from ....lazy_dataclasses import dataclass
 from ...errors import InvalidArgument
 
 DEFAULT_ENV: Final = "default"

@@ -5,10 +5,9 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final, Literal, TypeAlias
 
-from ....lazy_dataclasses import dataclass
 from ...keys import text_of
 from ...results import KeyValue
 from .formats import Format

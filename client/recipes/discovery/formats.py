@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
-from ....lazy_dataclasses import dataclass
 from ...errors import InvalidArgument
 from .layouts import (
     GoZeroLayout,

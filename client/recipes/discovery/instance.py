@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
-from ....lazy_dataclasses import dataclass
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument
 

@@ -11,10 +11,10 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Final, Protocol
 from urllib.parse import urlsplit
 
-from ....lazy_dataclasses import dataclass
 from ...errors import InvalidArgument
 from .instance import Instance
 

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Generic, Literal, TypeAlias, TypeVar
-
-from ....lazy_dataclasses import dataclass
 
 V = TypeVar("V")
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from operator import attrgetter
 from typing import Final, NamedTuple
 
-from ....lazy_dataclasses import dataclass
 from ...operations.txn import Op, Txn, delete, put
 from ...results import KeyValue, RangeResult
 from ...streams.watch import EventType, WatchBatch

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, Final, Self
 
-from ....lazy_dataclasses import dataclass
 from ...keys import bytes_of, text_of
 
 OWN_KEYS: Final = b"__etcd_pinwheel/"

@@ -11,11 +11,11 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
+from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
 import grpc
 
-from ....lazy_dataclasses import dataclass
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...channel.endpoint_view import ConnectivityState

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from ....http2.grpc_wire import percent_decode
 from ....http2.header_blocks import Header, Malformed
-from ....lazy_dataclasses import dataclass
 from ....protos.errors import Code
 
 _GRPC: Final = re.compile(rb"application/grpc(\Z|[+;])")

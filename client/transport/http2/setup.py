@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import cached_property
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from ....lazy_dataclasses import dataclass
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...config_sources.proxy import Proxy, parse_proxy

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
-from ....lazy_dataclasses import dataclass
 from ...comparison import Line, around_changes, compare
 from ...fields import Fields
 from ...key_range import KeyRange

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
-from ....lazy_dataclasses import dataclass
 from ...fields import Fields
 from ...guarded import Written
 from ...names import common_folder, folder_name, name_of

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from ....client.operations.maintenance import Alarm, AlarmType
-from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from ...standing import NO_TOKEN, NOT_STARTED, Standing
 from .stopping import Cluster, without

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from heapq import nlargest
 from itertools import chain, pairwise, zip_longest
 from math import inf
@@ -11,7 +12,6 @@ from typing import Final, TypeVar
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Pointer
 from ....client.recipes.discovery.layouts import OwnLayout
-from ....lazy_dataclasses import dataclass
 from ...key_range import ALL_KEYS, KeyRange
 from ...look import Look
 from ...names import common_folder, folder_name

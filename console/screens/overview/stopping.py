@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 
-from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from ...standing import Standing
 

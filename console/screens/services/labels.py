@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from ....client.recipes.discovery.catalog import VERSION, Registration
-from ....lazy_dataclasses import dataclass
 
 MOST_COLUMNS: Final = 3
 MOST_CHOICES: Final = 30

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
-from ....lazy_dataclasses import dataclass
 from ...leases import lease_name
 from .labels import columns, fits, labels_of
 from .states import GRACE_SECONDS, Seen, TimeOf, in_order

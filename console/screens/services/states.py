@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from itertools import groupby
 from typing import Final, Literal, TypeAlias
 
 from ....client.recipes.discovery.live_instances import is_protected
-from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, at, say
 from ...sources.lives import End, KnownInstance, Life
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Canary, Layer, Pointer
 from ....client.recipes.configuration.values import DEFAULT_ENV
-from ....lazy_dataclasses import dataclass
 from ...key_range import KeyRange
 from ...look import Look
 from ...screen import Screen, View

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.model import StoredModel
 from ....client.recipes.configuration.values import below, is_reference
 from ....client.recipes.mirroring.decoding import adapter
-from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from .typed import ABSENT, kind_of, leaves, names_in
 

@@ -9,12 +9,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias
 
 from ....client.recipes.configuration.values import Section, below
 from ....client.recipes.mirroring.decoding import adapter
-from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from .typed import Kind, Typed, names_in
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from itertools import groupby
 from typing import Final
 
 from ....client.recipes.configuration.release import Canary, Layer, Pointer, SettingsUser
-from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 from ...sources.applications import InForce
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.values import differences
-from ....lazy_dataclasses import dataclass
 from ...look import Look
 from .described import NOTHING, Described, Description, description_of
 from .merging import applications, inherited, layer_named, replaceable, values_of

@@ -9,10 +9,10 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias, cast, get_args
 
 from ....client.recipes.configuration.values import differences
-from ....lazy_dataclasses import dataclass
 from ...sentences import Sentence, say
 
 Kind: TypeAlias = Literal["text", "number", "switch", "lines", "json", "none"]

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Final
-
-from .....lazy_dataclasses import dataclass
 
 ENV: Final = "production"
 Values = Mapping[str, Any]
