@@ -40,7 +40,7 @@ plugins:
           paths: [src]
           options:
             extensions: [docs/reference/docstrings.py]
-            docstring_style: sphinx
+            docstring_style: google
             filters: ["!^_"]
             heading_level: 2
             inherited_members: true

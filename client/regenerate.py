@@ -11,7 +11,6 @@ import re
 import subprocess
 import sys
 import tempfile
-import textwrap
 from pathlib import Path
 from typing import Final
 
@@ -45,29 +44,21 @@ CODE: Final = {
 """Code that differs."""
 
 DOCS: Final = {
-    "``async with``": "``with``",
+    "async with ": "with ",
+    "async with`": "with`",
+    "async for ": "for ",
+    "async for`": "for`",
+    "async def ": "def ",
+    "await ": "",
     "an asyncio.Event": "a threading.Event",
     "in one task; any task": "in one thread; any thread",
     "Any task may": "Any thread may",
-    "whichever task has them": "whichever thread has them",
-    "also after it was cancelled": "also after it was interrupted",
-    "Raises ConfigError and ClientClosed, and WrongEventLoop outside the client's own loop; then "
-    "nothing has changed.": "Raises ConfigError and ClientClosed; then nothing has changed.",
-    "An etcd client for asyncio: every method that talks to etcd is awaited.": (
-        "An etcd client for threads: every method blocks until it is done, or its time is up."
-    ),
-    "It belongs to the event loop on which it is first used; on another one it raises "
-    "WrongEventLoop. It connects": "Any number of threads may share one. It connects",
-    "The settings are those of :class:`Config`.": (
-        "The settings are those of :class:`Config`.\n\n"
-        "It works in a forked child, too, with connections of its own, unless its transport is "
-        "``grpcio``: then a client that was in use raises ClientForked there."
-    ),
     "The asyncio client.": "The blocking client.",
 }
-"""Text of docstrings that differs."""
+"""Docstring text that differs. It is replaced within a line, so sections keep their layout."""
 
-WIDTH: Final = 100
+ASYNC_ONLY: Final = re.compile(r"^ *WrongEventLoop: .*\n", re.MULTILINE)
+"""An entry of a ``Raises:`` section that does not apply to the blocking client."""
 
 
 def generate() -> dict[str, str]:
@@ -103,19 +94,13 @@ def _modules(client: Path) -> dict[str, str]:
 
 
 def _with_docs(text: str, classes: list[str]) -> str:
-    """Adapt the docstrings, and wrap the changed paragraphs anew."""
-    lines = text.splitlines()
-    nodes = [node for node in ast.walk(ast.parse(text)) if _docstring(node) is not None]
-    for node in sorted(nodes, key=lambda node: _docstring(node).lineno, reverse=True):  # type: ignore[union-attr]
-        docstring = _docstring(node)
-        assert docstring is not None
-        first, last = docstring.lineno - 1, docstring.end_lineno or 0
-        indent = " " * docstring.col_offset
-        old = "\n".join(line.removeprefix(indent) for line in lines[first:last])
-        paragraphs = [_adapted(paragraph, classes, len(indent)) for paragraph in old.split("\n\n")]
-        new = "\n\n".join(paragraphs)
-        lines[first:last] = textwrap.indent(new, indent).splitlines()
-    return "\n".join(lines) + "\n"
+    """Adapt the docstrings to the blocking client."""
+    lines = text.splitlines(keepends=True)
+    docstrings = filter(None, map(_docstring, ast.walk(ast.parse(text))))
+    for docstring in sorted(docstrings, key=lambda node: node.lineno, reverse=True):
+        span = slice(docstring.lineno - 1, docstring.end_lineno)
+        lines[span] = [_adapted("".join(lines[span]), classes)]
+    return "".join(lines)
 
 
 def _docstring(node: ast.AST) -> ast.Expr | None:
@@ -127,20 +112,11 @@ def _docstring(node: ast.AST) -> ast.Expr | None:
     return first if isinstance(first.value.value, str) else None
 
 
-def _adapted(paragraph: str, classes: list[str], indent: int) -> str:
-    joined = re.sub(r"\s*\n\s*", " ", paragraph)
-    new = re.sub(rf"\bAsync({'|'.join(classes)})\b", r"\1", joined)
-    for old, other in DOCS.items():
-        new = new.replace(old, other)
-    if new == joined:
-        return paragraph
-    width = WIDTH - indent
-    closing = '"""' if new.endswith('"""') and not new.startswith('"""') else ""
-    wrapped = [
-        textwrap.fill(part.strip(), width, break_long_words=False, break_on_hyphens=False)
-        for part in new.removesuffix(closing).split("\n\n")
-    ]
-    return "\n\n".join(wrapped) + ("\n" + closing if closing else "")
+def _adapted(docstring: str, classes: list[str]) -> str:
+    docstring = re.sub(rf"\bAsync({'|'.join(classes)})\b", r"\1", docstring)
+    for old, new in DOCS.items():
+        docstring = docstring.replace(old, new)
+    return ASYNC_ONLY.sub("", docstring)
 
 
 def _format(folder: Path) -> None:

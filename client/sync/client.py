@@ -117,14 +117,11 @@ class Maintenance(ServiceBase[SyncCore]):
 
 
 class Client(Namespace):
-    """An etcd client for threads: every method blocks until it is done, or its time is up.
+    """An etcd client for asyncio: every method that talks to etcd is awaited.
 
-    Any number of threads may share one. It connects in the background, from the first call on or on
-    entering ``with``; :meth:`close` ends the connections. The settings are those of
-    :class:`Config`.
-
-    It works in a forked child, too, with connections of its own, unless its transport is
-    ``grpcio``: then a client that was in use raises ClientForked there.
+    It belongs to the event loop on which it is first used; on another one it raises
+    WrongEventLoop. It connects in the background, from the first call on or on entering ``async
+    with``; :meth:`close` ends the connections. The settings are those of :class:`Config`.
 
     ``endpoints`` may be a connection URL such as ``etcd://a:2379,b:2379?balancer=round_robin``.
     ``config`` is a :class:`Config`, a mapping of settings, or the path of a TOML file.
@@ -185,8 +182,8 @@ class Client(Namespace):
 
         Calls in progress on a removed endpoint finish; streams on it move to another one and lose
         nothing. Returns at once: connections are made in the background. An endpoint whose TLS
-        settings have changed is connected anew. Raises ConfigError and ClientClosed; then nothing
-        has changed.
+        settings have changed is connected anew. Raises ConfigError and ClientClosed, and
+        WrongEventLoop outside the client's own loop; then nothing has changed.
         """
         self._runtime.set_endpoints(endpoints)
 
@@ -278,9 +275,9 @@ class Client(Namespace):
         """Release what the client holds, and end its streams and connections.
 
         Leases made with :meth:`lease` are revoked, locks released, candidacies withdrawn, whichever
-        thread has them. ``timeout``: seconds for that when etcd does not answer; None is 2, and 0
+        task has them. ``timeout``: seconds for that when etcd does not answer; None is 2, and 0
         leaves everything to expire. Calls in progress, and later ones, raise ClientClosed. May be
-        called twice, also after it was interrupted.
+        called twice, also after it was cancelled.
         """
         allowed_seconds, now = closing_seconds(timeout), self._call.now
         deadline = now() + allowed_seconds

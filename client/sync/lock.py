@@ -252,8 +252,8 @@ class Lock:
 class Leadership(Claim):
     """Leadership of an election, made with :meth:`Election.campaign`.
 
-    Use it in ``with``: entering waits until this candidate leads, leaving resigns. From then on
-    :attr:`lost` says whether it still leads. Writes that only the leader may make belong in a
+    Use it in ``with``: entering waits until this candidate leads, leaving resigns. From then
+    on :attr:`lost` says whether it still leads. Writes that only the leader may make belong in a
     transaction with ``when(leadership.condition)``: leadership can be lost between a check of
     ``lost`` and a write.
     """

@@ -53,9 +53,9 @@ class Namespace(KV):
     ) -> T:
         """Run a function that reads and writes keys, as if no other client changed them meanwhile.
 
-        It gets a :class:`Transaction`. Its writes are committed together, if what it has read is
-        still the same; otherwise it runs again, so it should have no other effects. If it raises,
-        nothing is written. Returns what it returns.
+        It gets a :class:`Transaction`. Its writes are committed together, if what it has read
+        is still the same; otherwise it runs again, so it should have no other effects. If it
+        raises, nothing is written. Returns what it returns.
 
         ``isolation``: see :data:`.Isolation`. ``retry``: as for ``commit``. ``timeout``: seconds
         for everything; None: the client's ``timeout``. Raises WaitTimedOut when others change the

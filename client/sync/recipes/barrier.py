@@ -70,8 +70,8 @@ class Barrier:
 class DoubleBarrier:
     """A barrier for a number of clients, made with :meth:`Client.double_barrier`.
 
-    Entering ``with`` waits until all have arrived, leaving it until all are done. One that crashes
-    counts as done.
+    Entering ``with`` waits until all have arrived, leaving it until all are done. One that
+    crashes counts as done.
 
     Each client has a key on a lease. The first one that sees enough of them writes down who has
     arrived. That list lets these clients in; later ones wait for the next round, which begins when

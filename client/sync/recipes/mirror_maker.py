@@ -65,8 +65,8 @@ class _Target(NamedTuple):
 class MirrorMaker:
     """A live copy of a prefix in another cluster; made with :meth:`Client.make_mirror`.
 
-    Entering ``with`` checks both clusters; then it copies in the background, until it is closed.
-    While one of the clusters fails, it tries again, and ``lag`` grows.
+    Entering ``with`` checks both clusters; then it copies in the background, until it is
+    closed. While one of the clusters fails, it tries again, and ``lag`` grows.
     """
 
     def __init__(

@@ -51,10 +51,10 @@ class _Weighted:
 class Services(LiveView[Instance]):
     """The live instances of a service, made with :meth:`Client.services`; see there.
 
-    It is a mapping from ids to instances, which follows the registry; use it in ``with``. While
-    etcd cannot be reached, the last known instances stay. When more than a share of them vanishes
-    at once without having left, they stay for some time too, marked as ``stale``. So are those of a
-    local copy, from which it starts if etcd cannot be reached.
+    It is a mapping from ids to instances, which follows the registry; use it in ``with``.
+    While etcd cannot be reached, the last known instances stay. When more than a share of them
+    vanishes at once without having left, they stay for some time too, marked as ``stale``. So
+    are those of a local copy, from which it starts if etcd cannot be reached.
     """
 
     _contents: LiveInstances
@@ -114,7 +114,8 @@ class Services(LiveView[Instance]):
 
         It is used as any other. ``credentials``: for TLS; None: without. ``options``: gRPC's own.
         ``authority``: the name that all their certificates are for; None: each is for the host of
-        its instance's address. A call raises NoInstances while there are none. Use it in ``with``.
+        its instance's address. A call raises NoInstances while there are none. Use it in ``async
+        with``.
         """
         service = self._contents.service
         return channels.ServiceChannel(self._inform, service, credentials, options, authority)

@@ -148,8 +148,8 @@ class ReleaseReader:
 class LiveSettings(Generic[M]):
     """The settings of an application, made with :meth:`Client.settings`.
 
-    Use it in ``with``, or call :meth:`open`. From then on :attr:`current` has the settings of the
-    latest good release. Each is a new object, which does not change.
+    Use it in ``with``, or call :meth:`open`. From then on :attr:`current` has the settings of
+    the latest good release. Each is a new object, which does not change.
     """
 
     def __init__(self, core: SyncCore, options: SettingsOptions[M]) -> None:
