@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 import sys
 import warnings
-from collections.abc import AsyncGenerator, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from types import TracebackType
 from typing import Any, NoReturn, Self, Unpack
 from weakref import WeakSet
@@ -13,106 +13,25 @@ from weakref import WeakSet
 from ..arguments import flag, revision, seconds, whole_number
 from ..channel.endpoint_view import EndpointView
 from ..config import Config, Settings, resolve_config
-from ..core.service_base import ServiceBase
 from ..endpoints import Endpoint, EndpointLike, PathLike
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike, to_bytes
 from ..methods import awaiting
-from ..operations import auth, kv, maintenance, members
-from ..operations.snapshot import Snapshot, SnapshotProgress
+from ..operations import kv
 from ..runtime import forks
 from ..runtime.async_signals import close_on_signal
 from ..runtime.async_waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
-from . import recipes, snapshot
+from . import recipes
+from .auth import AsyncAuth as AsyncAuth
 from .drivers.runtime import AsyncRuntime
 from .drivers.streams import AsyncCore
 from .kv import AsyncClientTxn as AsyncClientTxn
 from .lease import AsyncLeases
+from .maintenance import AsyncMaintenance as AsyncMaintenance
+from .members import AsyncMembers as AsyncMembers
 from .namespace import AsyncNamespace
 from .release import ReleaseAll
-
-
-class AsyncMembers(ServiceBase[AsyncCore]):
-    """The members of the cluster: ``client.members``."""
-
-    list = awaiting(members.list_)
-    add = awaiting(members.add)
-    add_learner = awaiting(members.add_learner)
-    promote = awaiting(members.promote)
-    remove = awaiting(members.remove)
-    update = awaiting(members.update)
-
-
-class AsyncAuth(ServiceBase[AsyncCore]):
-    """Users, roles and permissions: ``client.auth``."""
-
-    status = awaiting(auth.status)
-    enable = awaiting(auth.enable)
-    disable = awaiting(auth.disable)
-    users = awaiting(auth.users)
-    add_user = awaiting(auth.add_user)
-    set_password = awaiting(auth.set_password)
-    remove_user = awaiting(auth.remove_user)
-    roles_of = awaiting(auth.roles_of)
-    grant_role = awaiting(auth.grant_role)
-    revoke_role = awaiting(auth.revoke_role)
-    roles = awaiting(auth.roles)
-    add_role = awaiting(auth.add_role)
-    remove_role = awaiting(auth.remove_role)
-    permissions_of = awaiting(auth.permissions_of)
-    grant_permission = awaiting(auth.grant_permission)
-    revoke_permission = awaiting(auth.revoke_permission)
-
-
-class AsyncMaintenance(ServiceBase[AsyncCore]):
-    """Status, hashes, alarms, snapshots and downgrades: ``client.maintenance``."""
-
-    status = awaiting(maintenance.status)
-    hash = awaiting(maintenance.hash_)
-    hash_kv = awaiting(maintenance.hash_kv)
-    defragment = awaiting(maintenance.defragment)
-    alarms = awaiting(maintenance.alarms)
-    disarm = awaiting(maintenance.disarm)
-    move_leader = awaiting(maintenance.move_leader)
-    validate_downgrade = awaiting(maintenance.validate_downgrade)
-    enable_downgrade = awaiting(maintenance.enable_downgrade)
-    cancel_downgrade = awaiting(maintenance.cancel_downgrade)
-
-    async def snapshot(
-        self,
-        path: PathLike,
-        *,
-        endpoint: str | None = None,
-        progress: SnapshotProgress | None = None,
-        timeout: float | None = None,
-    ) -> Snapshot:
-        """Save a member's snapshot to a file; return its size, digest and revision.
-
-        The file gets its name only when it is complete: until then it is ``<path>.part``. The
-        SHA-256 at its end, which ``etcdutl snapshot restore`` expects, is verified first. Until
-        the first byte arrives, other endpoints are tried. A stream that breaks later raises, for
-        a snapshot shows one member at one moment.
-
-        ``endpoint``: ask only that one. ``progress`` is called with (bytes received, bytes to
-        come). ``timeout``: seconds for all of it; None: no limit, once it has begun within the
-        client's timeout.
-
-        Raises SnapshotCorrupt, ConnectionLost, OSError (disk full, ...), and then leaves no file.
-        Raises FileExistsError while another snapshot is being written to the same path.
-        """
-        return await snapshot.save(
-            self._core, path, endpoint=endpoint, progress=progress, timeout=timeout
-        )
-
-    def snapshot_chunks(
-        self, *, endpoint: str | None = None, timeout: float | None = None
-    ) -> AsyncGenerator[bytes, None]:
-        """Iterate over the bytes of a member's snapshot, e.g. to upload it; see :meth:`snapshot`.
-
-        SnapshotCorrupt may be raised only after the last chunk.
-        """
-        return snapshot.verified_chunks(self._core, endpoint, timeout)
 
 
 class AsyncClient(AsyncNamespace):

@@ -1,4 +1,4 @@
-"""What all objects have in common that call etcd for their users, and hold nothing open."""
+"""The base class of the objects whose methods call etcd: clients, views and their services."""
 
 from __future__ import annotations
 
@@ -12,17 +12,20 @@ AnyCore = TypeVar("AnyCore", bound=ClientCore[Any])
 
 
 class ServiceBase(Generic[AnyCore]):
-    """Calls etcd through a client's streams; in a forked child, through those of the child."""
+    """An object that holds nothing open, so a forked child can rebind it to its own core."""
 
     def __init__(self, core: AnyCore) -> None:
         self._bound_core = core
         core.parts.add(self)
 
-    def move(self, core: AnyCore) -> None:
-        """Go on with another client's streams, for the same keys."""
+    def move(self, streams: AnyCore) -> None:
+        """Rebind this object to another core, and keep its namespace.
+
+        :meta private:
+        """
         prefix = self._bound_core.call.full_key(b"")
-        self._bound_core = core.within(prefix) if prefix else core
-        core.parts.add(self)
+        self._bound_core = streams.within(prefix) if prefix else streams
+        streams.parts.add(self)
 
     @property
     def _core(self) -> AnyCore:

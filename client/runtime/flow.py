@@ -19,6 +19,7 @@ from google.protobuf.message import Message
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
+from ..errors import raise_as_misuse
 
 T = TypeVar("T")
 
@@ -80,6 +81,22 @@ Flow: TypeAlias = Generator[Step, Any, T]
 
 Series: TypeAlias = Generator[Flow[T], T, None]
 """Operations one after the other, each sent its own result: what an iterator is made of."""
+
+
+def first_flow(series: Series[T]) -> Flow[T] | None:
+    """Return the first operation of a series, which also validates its arguments."""
+    try:
+        return next(series, None)
+    except (TypeError, ValueError) as error:
+        raise_as_misuse(error)
+
+
+def next_flow(series: Series[T], result: T) -> Flow[T] | None:
+    """Pass a result to a series, and return its next operation or None."""
+    try:
+        return series.send(result)
+    except StopIteration:
+        return None
 
 
 REQUIRE_LEADER: Final[Metadata] = (("hasleader", "true"),)

@@ -6,7 +6,7 @@ from __future__ import annotations
 import signal
 import sys
 import warnings
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from types import TracebackType
 from typing import Any, NoReturn, Self, Unpack
 from weakref import WeakSet
@@ -14,106 +14,25 @@ from weakref import WeakSet
 from ..arguments import flag, revision, seconds, whole_number
 from ..channel.endpoint_view import EndpointView
 from ..config import Config, Settings, resolve_config
-from ..core.service_base import ServiceBase
 from ..endpoints import Endpoint, EndpointLike, PathLike
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike, to_bytes
 from ..methods import blocking
-from ..operations import auth, kv, maintenance, members
-from ..operations.snapshot import Snapshot, SnapshotProgress
+from ..operations import kv
 from ..runtime import forks
 from ..runtime.signals import close_on_signal
 from ..runtime.waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
-from . import recipes, snapshot
+from . import recipes
+from .auth import Auth as Auth
 from .drivers.runtime import SyncRuntime
 from .drivers.streams import SyncCore
 from .kv import ClientTxn as ClientTxn
 from .lease import Leases
+from .maintenance import Maintenance as Maintenance
+from .members import Members as Members
 from .namespace import Namespace
 from .release import ReleaseAll
-
-
-class Members(ServiceBase[SyncCore]):
-    """The members of the cluster: ``client.members``."""
-
-    list = blocking(members.list_)
-    add = blocking(members.add)
-    add_learner = blocking(members.add_learner)
-    promote = blocking(members.promote)
-    remove = blocking(members.remove)
-    update = blocking(members.update)
-
-
-class Auth(ServiceBase[SyncCore]):
-    """Users, roles and permissions: ``client.auth``."""
-
-    status = blocking(auth.status)
-    enable = blocking(auth.enable)
-    disable = blocking(auth.disable)
-    users = blocking(auth.users)
-    add_user = blocking(auth.add_user)
-    set_password = blocking(auth.set_password)
-    remove_user = blocking(auth.remove_user)
-    roles_of = blocking(auth.roles_of)
-    grant_role = blocking(auth.grant_role)
-    revoke_role = blocking(auth.revoke_role)
-    roles = blocking(auth.roles)
-    add_role = blocking(auth.add_role)
-    remove_role = blocking(auth.remove_role)
-    permissions_of = blocking(auth.permissions_of)
-    grant_permission = blocking(auth.grant_permission)
-    revoke_permission = blocking(auth.revoke_permission)
-
-
-class Maintenance(ServiceBase[SyncCore]):
-    """Status, hashes, alarms, snapshots and downgrades: ``client.maintenance``."""
-
-    status = blocking(maintenance.status)
-    hash = blocking(maintenance.hash_)
-    hash_kv = blocking(maintenance.hash_kv)
-    defragment = blocking(maintenance.defragment)
-    alarms = blocking(maintenance.alarms)
-    disarm = blocking(maintenance.disarm)
-    move_leader = blocking(maintenance.move_leader)
-    validate_downgrade = blocking(maintenance.validate_downgrade)
-    enable_downgrade = blocking(maintenance.enable_downgrade)
-    cancel_downgrade = blocking(maintenance.cancel_downgrade)
-
-    def snapshot(
-        self,
-        path: PathLike,
-        *,
-        endpoint: str | None = None,
-        progress: SnapshotProgress | None = None,
-        timeout: float | None = None,
-    ) -> Snapshot:
-        """Save a member's snapshot to a file; return its size, digest and revision.
-
-        The file gets its name only when it is complete: until then it is ``<path>.part``. The
-        SHA-256 at its end, which ``etcdutl snapshot restore`` expects, is verified first. Until
-        the first byte arrives, other endpoints are tried. A stream that breaks later raises, for
-        a snapshot shows one member at one moment.
-
-        ``endpoint``: ask only that one. ``progress`` is called with (bytes received, bytes to
-        come). ``timeout``: seconds for all of it; None: no limit, once it has begun within the
-        client's timeout.
-
-        Raises SnapshotCorrupt, ConnectionLost, OSError (disk full, ...), and then leaves no file.
-        Raises FileExistsError while another snapshot is being written to the same path.
-        """
-        return snapshot.save(
-            self._core, path, endpoint=endpoint, progress=progress, timeout=timeout
-        )
-
-    def snapshot_chunks(
-        self, *, endpoint: str | None = None, timeout: float | None = None
-    ) -> Iterator[bytes]:
-        """Iterate over the bytes of a member's snapshot, e.g. to upload it; see :meth:`snapshot`.
-
-        SnapshotCorrupt may be raised only after the last chunk.
-        """
-        return snapshot.verified_chunks(self._core, endpoint, timeout)
 
 
 class Client(Namespace):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from ...client.errors import SettingsError
@@ -27,7 +27,7 @@ MOST_LAYERS: Final = 1_000
 class InForce:
     """Which releases are in force, as far as that can be read."""
 
-    pointer: Pointer = Pointer()
+    pointer: Pointer = field(default_factory=Pointer)
     trouble: str = ""
     """Why it cannot be read."""
 

@@ -3,26 +3,29 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
-from typing import Any, Self
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
 from ...core.core import ClientCore
-from ...errors import ClientClosed, EtcdError
+from ...errors import ClientClosed, EtcdError, raise_as_misuse
 from ...interceptors.caller import Caller
 from ...runtime.async_background import Background, Work, stop_all
 from ...runtime.async_waiting import Condition
 from ...runtime.callbacks import call_back
-from ...runtime.flow import CallFailed, Metadata
+from ...runtime.flow import CallFailed, Flow, Metadata, Series, first_flow, next_flow
 from ...streams.attempt import StreamAttempt
 from ...streams.pump import Pump
 from ...streams.release import Backlog
 from ...streams.stream import Actions, CancelStream, Notify, Q, R, StreamMachine
 from .runtime import AsyncRuntime
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 
 class AsyncPump(Pump[Q, R]):
@@ -161,6 +164,30 @@ class AsyncCore(ClientCore[AsyncPump[Any, Any]]):
         """Make the streams of a new client; nothing is connected yet."""
         runtime = AsyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
+
+    def execute(
+        self,
+        operation: Callable[Concatenate[Caller, P], Flow[T]],
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Coroutine[Any, Any, T]:
+        """Start an operation, and return the coroutine that runs it."""
+        try:
+            flow = operation(self.call, *args, **kwargs)
+        except (TypeError, ValueError) as error:
+            raise_as_misuse(error)
+        return self.runtime.run(flow)
+
+    async def iterate(
+        self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
+    ) -> AsyncIterator[T]:
+        """Run the operations of a series in turn, and yield their results."""
+        flows = series(self.call, *args, **kwargs)
+        flow = first_flow(flows)
+        while flow is not None:
+            result = await self.runtime.run(flow)
+            yield result
+            flow = next_flow(flows, result)
 
     def start(self, work: Work) -> Background:
         """Do work in the background until it ends, is stopped, or the client is closed."""

@@ -9,11 +9,12 @@ from __future__ import annotations
 import atexit
 import queue
 import threading
-from collections.abc import Callable
+from _thread import get_ident
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from sys import is_finalizing
-from typing import Any, Final, Self
+from sys import _getframe, is_finalizing
+from typing import Any, Concatenate, Final, ParamSpec, Self, TypeVar
 from weakref import WeakSet
 
 from ....protos.errors import Code
@@ -21,13 +22,13 @@ from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
 from ...core.core import ClientCore
-from ...errors import ClientClosed, EtcdError, InvalidArgument, NotSent
+from ...errors import ClientClosed, EtcdError, InvalidArgument, NotSent, raise_as_misuse
 from ...interceptors.caller import Caller
 from ...operations.lease import revoke
 from ...runtime import forks, reentrancy, uwsgi
 from ...runtime.background import Background, Work, stop_all
 from ...runtime.callbacks import call_back
-from ...runtime.flow import CallFailed, Metadata
+from ...runtime.flow import CallFailed, Flow, Metadata, Series, first_flow, next_flow
 from ...runtime.interrupts import postponable, shielded, wait
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
@@ -37,6 +38,9 @@ from ...streams.pump import Pump
 from ...streams.release import RELEASE_SECONDS, Backlog
 from ...streams.stream import Actions, CancelStream, Q, R, StreamMachine
 from .runtime import SyncRuntime
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 
 class SyncPump(Pump[Q, R]):
@@ -188,6 +192,34 @@ class SyncCore(ClientCore[SyncPump[Any, Any]]):
         """Make the streams of a new client; nothing is connected yet."""
         runtime = SyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
+
+    def execute(
+        self,
+        operation: Callable[Concatenate[Caller, P], Flow[T]],
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> T:
+        """Run an operation, and return its result."""
+        if reentrancy.is_reentrant(get_ident(), _getframe().f_back):
+            return reentrancy.call_reentrantly(
+                lambda depth: self.beside(depth).execute(operation, *args, **kwargs)
+            )
+        try:
+            flow = operation(self.call, *args, **kwargs)
+        except (TypeError, ValueError) as error:
+            raise_as_misuse(error)
+        return self.runtime.run(flow)
+
+    def iterate(
+        self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
+    ) -> Iterator[T]:
+        """Run the operations of a series in turn, and yield their results."""
+        flows = series(self.call, *args, **kwargs)
+        flow = first_flow(flows)
+        while flow is not None:
+            result = self.runtime.run(flow)
+            yield result
+            flow = next_flow(flows, result)
 
     def beside(self, depth: int) -> SyncCore:
         """Return the streams that a re-entrant call uses, on separate connections.
