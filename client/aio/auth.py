@@ -1,29 +1,273 @@
-"""Users, roles and permissions: ``client.auth``."""
+"""The Auth API: users, roles and permissions."""
 
 from __future__ import annotations
 
 from ..core.service_base import ServiceBase
-from ..methods import awaiting
+from ..keys import KeyLike
 from ..operations import auth
+from ..operations.auth import AuthStatus, Permission
 from .drivers.streams import AsyncCore
 
 
 class AsyncAuth(ServiceBase[AsyncCore]):
-    """Users, roles and permissions: ``client.auth``."""
+    """Management of users, roles and permissions, available as ``client.auth``.
 
-    status = awaiting(auth.status)
-    enable = awaiting(auth.enable)
-    disable = awaiting(auth.disable)
-    users = awaiting(auth.users)
-    add_user = awaiting(auth.add_user)
-    set_password = awaiting(auth.set_password)
-    remove_user = awaiting(auth.remove_user)
-    roles_of = awaiting(auth.roles_of)
-    grant_role = awaiting(auth.grant_role)
-    revoke_role = awaiting(auth.revoke_role)
-    roles = awaiting(auth.roles)
-    add_role = awaiting(auth.add_role)
-    remove_role = awaiting(auth.remove_role)
-    permissions_of = awaiting(auth.permissions_of)
-    grant_permission = awaiting(auth.grant_permission)
-    revoke_permission = awaiting(auth.revoke_permission)
+    Permissions are granted to roles, and roles are granted to users. The ``root`` role has every
+    permission. While authentication is enabled, these methods require the ``root`` role unless
+    noted otherwise.
+    """
+
+    async def status(self, *, timeout: float | None = None) -> AuthStatus:
+        """Check whether authentication is enabled.
+
+        etcd 3.4 does not have this RPC. Up to etcd 3.6, only root may call it.
+
+        Args:
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            Whether authentication is enabled, and the auth revision.
+        """
+        return await self._core.execute(auth.status, timeout=timeout)
+
+    async def enable(self, *, timeout: float | None = None) -> None:
+        """Enable authentication.
+
+        From then on, the cluster rejects clients without a password or a client certificate,
+        including this client.
+
+        Args:
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The ``root`` user does not exist or does not have the ``root`` role.
+        """
+        await self._core.execute(auth.enable, timeout=timeout)
+
+    async def disable(self, *, timeout: float | None = None) -> None:
+        """Disable authentication. Users, roles and permissions are kept.
+
+        Args:
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+        """
+        await self._core.execute(auth.disable, timeout=timeout)
+
+    async def users(self, *, timeout: float | None = None) -> tuple[str, ...]:
+        """List all users.
+
+        Args:
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The user names.
+        """
+        return await self._core.execute(auth.users, timeout=timeout)
+
+    async def add_user(
+        self, name: str, password: str | None = None, *, timeout: float | None = None
+    ) -> None:
+        """Add a user. The user has no permissions until you call :meth:`grant_role`.
+
+        Args:
+            name: The user name.
+            password: The password. None creates a user who authenticates with a client certificate
+                whose common name is ``name``.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The user already exists.
+        """
+        await self._core.execute(auth.add_user, name, password, timeout=timeout)
+
+    async def set_password(self, name: str, password: str, *, timeout: float | None = None) -> None:
+        """Change a user's password, which invalidates all of the user's tokens.
+
+        Args:
+            name: The user name.
+            password: The new password.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The user does not exist.
+        """
+        await self._core.execute(auth.set_password, name, password, timeout=timeout)
+
+    async def remove_user(self, name: str, *, timeout: float | None = None) -> None:
+        """Remove a user.
+
+        Args:
+            name: The user name.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The user does not exist, or is ``root`` while authentication is enabled.
+        """
+        await self._core.execute(auth.remove_user, name, timeout=timeout)
+
+    async def roles_of(self, user: str, *, timeout: float | None = None) -> tuple[str, ...]:
+        """List a user's roles. Any user may list their own.
+
+        Args:
+            user: The user name.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The role names.
+
+        Raises:
+            Refused: The user does not exist.
+        """
+        return await self._core.execute(auth.roles_of, user, timeout=timeout)
+
+    async def grant_role(self, user: str, role: str, *, timeout: float | None = None) -> None:
+        """Grant a role to a user. This has no effect if the user already has the role.
+
+        Args:
+            user: The user name.
+            role: The role name.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The user or the role does not exist.
+        """
+        await self._core.execute(auth.grant_role, user, role, timeout=timeout)
+
+    async def revoke_role(self, user: str, role: str, *, timeout: float | None = None) -> None:
+        """Revoke a role from a user.
+
+        Args:
+            user: The user name.
+            role: The role name.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The user does not have the role.
+        """
+        await self._core.execute(auth.revoke_role, user, role, timeout=timeout)
+
+    async def roles(self, *, timeout: float | None = None) -> tuple[str, ...]:
+        """List all roles.
+
+        Args:
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The role names.
+        """
+        return await self._core.execute(auth.roles, timeout=timeout)
+
+    async def add_role(self, name: str, *, timeout: float | None = None) -> None:
+        """Add a role. The role has no permissions until you call :meth:`grant_permission`.
+
+        Args:
+            name: The role name.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The role already exists.
+        """
+        await self._core.execute(auth.add_role, name, timeout=timeout)
+
+    async def remove_role(self, name: str, *, timeout: float | None = None) -> None:
+        """Remove a role and revoke it from all users.
+
+        Args:
+            name: The role name.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The role does not exist.
+        """
+        await self._core.execute(auth.remove_role, name, timeout=timeout)
+
+    async def permissions_of(
+        self, role: str, *, timeout: float | None = None
+    ) -> tuple[Permission, ...]:
+        """List a role's permissions. Any user may list those of their own roles.
+
+        Args:
+            role: The role name.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            One permission for each key or range.
+
+        Raises:
+            Refused: The role does not exist.
+        """
+        return await self._core.execute(auth.permissions_of, role, timeout=timeout)
+
+    async def grant_permission(
+        self,
+        role: str,
+        key: KeyLike,
+        *,
+        range_end: KeyLike | None = None,
+        prefix: bool = False,
+        from_key: bool = False,
+        read: bool = True,
+        write: bool = True,
+        timeout: float | None = None,
+    ) -> None:
+        """Grant a role access to a key or a range of keys.
+
+        This replaces any permission that the role has for the same range.
+
+        Args:
+            role: The role name.
+            key: The key, or the start of the range.
+            range_end: Exclusive end of the range. None selects only ``key``.
+            prefix: Select all keys that start with ``key``.
+            from_key: Select all keys greater than or equal to ``key``.
+            read: Allow reads.
+            write: Allow writes.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            InvalidArgument: Both ``read`` and ``write`` are false.
+            Refused: The role does not exist.
+        """
+        await self._core.execute(
+            auth.grant_permission,
+            role,
+            key,
+            range_end=range_end,
+            prefix=prefix,
+            from_key=from_key,
+            read=read,
+            write=write,
+            timeout=timeout,
+        )
+
+    async def revoke_permission(
+        self,
+        role: str,
+        key: KeyLike,
+        *,
+        range_end: KeyLike | None = None,
+        prefix: bool = False,
+        from_key: bool = False,
+        timeout: float | None = None,
+    ) -> None:
+        """Revoke a role's permission for a key or a range of keys.
+
+        Args:
+            role: The role name.
+            key: The key, or the start of the range.
+            range_end: Exclusive end of the range. None selects only ``key``.
+            prefix: Select all keys that start with ``key``.
+            from_key: Select all keys greater than or equal to ``key``.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Raises:
+            Refused: The role has no permission for exactly this range.
+        """
+        await self._core.execute(
+            auth.revoke_permission,
+            role,
+            key,
+            range_end=range_end,
+            prefix=prefix,
+            from_key=from_key,
+            timeout=timeout,
+        )

@@ -1,21 +1,20 @@
-"""A lease that is kept alive, and the calls about leases.
+"""Leases with automatic keep-alive, and the Lease API.
 
 ::
 
     grant --> renewed on the client's keep-alive stream --> revoke, or let it expire
                        |
                        v
-                   lost: the server says so, or no renewal is answered before its deadline
+                   lost: the server reports it gone, or no renewal is acknowledged in time
 
-A machine without I/O decides when to renew it (streams/keep_alive.py), and a pump connects that to
-the network (streams/pump.py). One pair of them serves all leases of a client.
+A state machine without I/O schedules the renewals (streams/keep_alive.py), and a pump connects it
+to the network (streams/pump.py). All leases of a client share one machine and one pump.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
 from types import TracebackType
 from typing import Self
 
@@ -23,7 +22,6 @@ from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..core.service_base import ServiceBase
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
-from ..methods import awaiting, streaming
 from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
 from ..runtime.async_waiting import Event, postponable, shielded, undone_by
@@ -37,12 +35,15 @@ from .release import retry_while
 
 
 class AsyncLease:
-    """A lease, made with :meth:`AsyncClient.lease`; use it in ``async with``.
+    """A lease that is kept alive in the background.
 
-    Entering has the server grant it; from then on it is renewed in the background. Leaving revokes
-    it, which deletes its keys. Pass it as ``lease=`` to put. Code that depends on the lease checks
-    :attr:`lost`: it is set when the server says that the lease is gone, or, when no renewal is
-    answered, before the server lets it expire.
+    Create it with :meth:`AsyncClient.lease` and use it in ``async with``. Entering the block grants
+    the lease. Leaving the block revokes the lease, which deletes its keys. To attach a key, pass
+    the lease to ``put`` as ``lease=``.
+
+    Code that depends on the lease should check :attr:`lost`. That signal is set when the server
+    reports that the lease is gone. If renewals get no response, it is set before the lease can
+    expire on the server.
     """
 
     def __init__(
@@ -56,28 +57,36 @@ class AsyncLease:
         self._call, self._run = core.call, core.run
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
-        """False: it was granted elsewhere, and outlives this object."""
+        """False for a lease that was granted elsewhere and outlives this object."""
         self._begun = False
-        """Whether it was opened, or is being opened."""
+        """Whether the lease is open or being opened."""
         self._granted: LeaseGrant | None = None
-        """None: it is not open yet, and the next two are not set."""
+        """None until the lease is open. The next two attributes are unset until then."""
         self._renewal: Renewal
         self._lost: AsyncLeaseLoss
 
     @undone_by(lambda lease, _: lease.__aexit__(None, None, None))
     async def open(self) -> Self:
-        """Have the lease granted, and renew it from then on; entering ``async with`` does this.
+        """Grant the lease and start renewing it. Entering ``async with`` calls this method.
 
-        May be called again when it failed.
+        If it fails, it can be called again.
+
+        Returns:
+            This lease.
+
+        Raises:
+            InvalidArgument: The lease has already been opened.
+            LeaseExists: The requested ID is already in use.
+            LeaseNotFound: The lease passed to ``leases.keep_alive`` does not exist.
         """
         if self._begun:
-            raise InvalidArgument("a lease can be opened once; make another one")
+            raise InvalidArgument("a lease can only be opened once; create a new one")
         self._begun = True
         try:
             self._start_renewing(*await self._run(self._opening()))
             if isinstance(closed := self._renewal.cause, ClientClosed):
-                if self._revoke_on_exit:  # or it would outlive the client, which was closed
-                    with suppress(EtcdError):  # then it expires; it has no keys
+                if self._revoke_on_exit:  # otherwise the lease would outlive the closed client
+                    with suppress(EtcdError):  # the lease has no keys and will expire
                         await self.revoke(timeout=RELEASE_SECONDS)
                 raise closed.with_traceback(None)
         except BaseException:
@@ -97,12 +106,12 @@ class AsyncLease:
         pump.update(lambda now: machine.add(renewal, now))
 
     def _refresh(self) -> None:
-        """Record its loss if its deadline has passed."""
+        """Mark the lease as lost if its deadline has passed."""
         machine, pump = self._core.for_leases()
         pump.update(machine.woken)
 
     def _on_end(self) -> None:
-        """Report that it is not renewed any more."""
+        """Notify the observer and any waiters that renewal has stopped."""
         _, pump = self._core.for_leases()
         pump.unsubscribe(self._renewal)
         self._call.observer.lease_ended(self._renewal)
@@ -110,28 +119,39 @@ class AsyncLease:
             self._forget()
         self._lost.notify()
 
-    # While it is kept alive
+    # State
 
     @property
     def id(self) -> int:
-        """The lease's id."""
+        """The lease ID."""
         return self._opened().id
 
     @property
     def ttl(self) -> int:
-        """Seconds that it lives without being renewed, as granted by the server."""
+        """The time to live that the server granted, in seconds."""
         return self._opened().ttl
 
     @property
     def lost(self) -> AsyncLeaseLoss:
-        """Whether it is lost, and why."""
+        """The signal that is set when the lease is lost, with the reason."""
         self._opened()
         return self._lost
 
     async def time_to_live(
         self, *, keys: bool = False, timeout: float | None = None
     ) -> LeaseTimeToLive:
-        """Ask the server how long the lease will live; ``keys``: and which keys it has."""
+        """Query the server for the lease's remaining time to live.
+
+        Args:
+            keys: Also list the keys attached to the lease.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The remaining and the granted time to live and, if requested, the attached keys.
+
+        Raises:
+            LeaseNotFound: The lease has expired or was revoked.
+        """
         flow = flows.time_to_live(self._call, self.id, keys=keys, timeout=timeout)
         return await self._run(flow)
 
@@ -140,11 +160,21 @@ class AsyncLease:
             raise InvalidArgument("open the lease first: with client.lease(...) as lease")
         return self._granted
 
-    # Its end
+    # Revoking and closing
 
     @shielded
     async def revoke(self, *, timeout: float | None = None) -> LeaseRevocation:
-        """End the lease now, and delete its keys. Raises LeaseNotFound."""
+        """Revoke the lease now, which deletes its keys.
+
+        Args:
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The revision at which the keys were deleted.
+
+        Raises:
+            LeaseNotFound: The lease has already expired or been revoked.
+        """
         self._stop(LossReason.REVOKED)
         try:
             revocation = await self._run(flows.revoke(self._call, self.id, timeout=timeout))
@@ -155,36 +185,39 @@ class AsyncLease:
         return revocation
 
     async def close(self) -> None:
-        """Stop renewing the lease, without revoking it: it expires, unless others renew it."""
+        """Stop renewing the lease without revoking it.
+
+        The lease then expires, unless another client renews it.
+        """
         self._stop(LossReason.CLOSED)
         self._forget()
 
     async def _end(self, timeout: float | None) -> None:
-        """End it with the lock that it was granted for: revoke it, until it is known to be gone."""
+        """Revoke the lease when its lock is released, retrying until the outcome is known."""
         if self._granted is None:
             return
         if not self._needs_revoking:
             await self.close()
             return
         self._stop(LossReason.REVOKED)
-        with suppress(LeaseNotFound):  # it was revoked, or has expired
+        with suppress(LeaseNotFound):  # already revoked or expired
             await self._run(flows.revoke_until_known(self._call, self.id, timeout))
         self._forget()
 
     @postponable
     def _end_later(self) -> None:
-        """Stop renewing it now, and revoke it in the background if it has to be."""
+        """Stop renewing now, and revoke the lease in the background if necessary."""
         if self not in self._core.leases:
             return
         self._stop(LossReason.CLOSED)
-        with suppress(ClientClosed, RuntimeError):  # its loop is closed, or no thread can start
+        with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
             self._core.backlog.add(self._revoke_at_last)
 
     async def _revoke_at_last(self) -> None:
         await retry_while(lambda: self in self._core.leases, self.revoke)
 
     async def _end_on_close(self, seconds: float) -> None:
-        """Revoke it, because the client closes."""
+        """Revoke the lease because the client is closing."""
         await self.revoke(timeout=seconds)
 
     async def __aenter__(self) -> Self:
@@ -204,15 +237,15 @@ class AsyncLease:
                 await self.revoke(timeout=self._core.backlog.patience_seconds)
         finally:
             if self in self._core.leases:
-                self._end_later()  # unless the client is closed: then it expires
+                self._end_later()  # if the client is closed, the lease expires instead
 
     @property
     def _needs_revoking(self) -> bool:
-        """Whether leaving the block has to revoke it."""
+        """Whether leaving the block must revoke the lease."""
         return self in self._core.leases and self._renewal.loss is not LossReason.EXPIRED
 
     def _stop(self, reason: LossReason) -> None:
-        """Stop renewing it."""
+        """Stop renewing the lease."""
         self._opened()
         if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
@@ -221,17 +254,17 @@ class AsyncLease:
         pump.unsubscribe(self._renewal)
 
     def _forget(self) -> None:
-        """Do not revoke it when the client is closed: it is gone, or has to live on."""
+        """Exclude the lease from revocation on client close: it is gone, or must stay alive."""
         self._core.leases.discard(self)
 
     def __repr__(self) -> str:
         granted = self._granted
-        what = f"{granted.id:x} ttl {granted.ttl}" if granted else "not granted"
-        return f"<{type(self).__name__} {what}>"
+        state = f"{granted.id:x} ttl {granted.ttl}" if granted else "not granted"
+        return f"<{type(self).__name__} {state}>"
 
 
 class AsyncLeaseLoss(AsyncLossSignal):
-    """Whether a lease is lost: like an asyncio.Event, with a reason."""
+    """The signal that a lease is lost. It works like an asyncio.Event and also has a reason."""
 
     def __init__(
         self,
@@ -239,59 +272,153 @@ class AsyncLeaseLoss(AsyncLossSignal):
         refresh: Callable[[], None],
         clock: Callable[[], float] = clock_that_counts_sleep,
     ) -> None:
-        """``refresh``: records the loss if the deadline has passed."""
         super().__init__()
         self._renewal = renewal
         self._refresh = refresh
+        """Marks the lease as lost if its deadline has passed."""
         self._clock = clock
 
     @property
     def reason(self) -> LossReason | None:
-        """Why it is lost; None: it is not."""
+        """The reason for the loss, or None while the lease is alive."""
         renewal = self._renewal
         if renewal.loss is None and self._clock() >= renewal.deadline:
-            self._refresh()  # the timer for the deadline may be late
+            self._refresh()  # the deadline timer may fire late
         return renewal.loss
 
     @property
     def cause(self) -> Exception | None:
-        """The error that it was lost for, if there is one."""
+        """The error that caused the loss, if any."""
         return self._renewal.cause
 
     def check(self) -> None:
-        """Raise LeaseLost if it is lost."""
+        """Raise an error if the lease is lost.
+
+        Raises:
+            LeaseLost: The lease is gone, or must be assumed to be gone.
+        """
         if reason := self.reason:
             raise LeaseLost(self._renewal.lease_id, reason.value) from self._renewal.cause
 
 
 def check_lease(ttl: int | None, lease: object | None) -> None:
-    """Check that a recipe got one of the two. Raises InvalidArgument."""
+    """Raise InvalidArgument unless a recipe was given exactly one of ``ttl`` and ``lease``."""
     if (ttl is None) == (lease is None):
-        raise InvalidArgument("give either ttl, for a lease of its own, or lease")
+        raise InvalidArgument("give either ttl (to create a lease) or lease (to use your own)")
     if ttl is not None:
         flows.to_ttl(ttl)
     if lease is not None and not isinstance(lease, AsyncLease):
         raise InvalidArgument(
-            "lease: one that is kept alive is needed, as client.lease(ttl) makes it, not"
-            f" {type(lease).__name__}: {lease!r}"
+            "lease must be a kept-alive lease from client.lease(ttl);"
+            f" got {type(lease).__name__}: {lease!r}"
         )
 
 
 class AsyncLeases(ServiceBase[AsyncCore]):
-    """The calls about leases: ``client.leases``."""
+    """Low-level lease operations, available as ``client.leases``.
 
-    grant = awaiting(flows.grant)
-    revoke = awaiting(flows.revoke)
-    time_to_live = awaiting(flows.time_to_live)
-    list = awaiting(flows.list_)
-    keep_alive = streaming(keep_alive, partial(AsyncLease, revoke_on_exit=False))
+    For a lease that is granted, renewed and revoked automatically, use :meth:`AsyncClient.lease`.
+    """
+
+    async def grant(
+        self,
+        ttl: int,
+        *,
+        id: int = 0,  # noqa: A002 (etcd's own term)
+        timeout: float | None = None,
+    ) -> LeaseGrant:
+        """Grant a lease without keeping it alive.
+
+        Args:
+            ttl: Time to live in seconds. The server may grant more.
+            id: Lease ID to request. 0 lets the server choose.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The lease ID and the granted time to live.
+
+        Raises:
+            LeaseExists: The requested ID is already in use.
+            OutcomeUnknown: The lease may or may not have been granted.
+        """
+        return await self._core.execute(flows.grant, ttl, id=id, timeout=timeout)
+
+    async def revoke(self, lease: LeaseLike, *, timeout: float | None = None) -> LeaseRevocation:
+        """Revoke a lease, which deletes its keys.
+
+        Args:
+            lease: The lease or its ID.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The revision at which the keys were deleted.
+
+        Raises:
+            LeaseNotFound: The lease has expired, was revoked or never existed.
+        """
+        return await self._core.execute(flows.revoke, lease, timeout=timeout)
+
+    async def time_to_live(
+        self, lease: LeaseLike, *, keys: bool = False, timeout: float | None = None
+    ) -> LeaseTimeToLive:
+        """Query the server for a lease's remaining time to live.
+
+        Args:
+            lease: The lease or its ID.
+            keys: Also list the keys attached to the lease.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The remaining and the granted time to live and, if requested, the attached keys.
+
+        Raises:
+            LeaseNotFound: The lease has expired, was revoked or never existed.
+        """
+        return await self._core.execute(flows.time_to_live, lease, keys=keys, timeout=timeout)
+
+    async def list(self, *, timeout: float | None = None) -> tuple[int, ...]:
+        """List all leases.
+
+        Args:
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The lease IDs, in no particular order.
+        """
+        return await self._core.execute(flows.list_, timeout=timeout)
+
+    def keep_alive(self, lease: LeaseLike, *, timeout: float | None = None) -> AsyncLease:
+        """Keep an existing lease alive, such as one that another process granted.
+
+        Use the result in ``async with``. Entering the block raises LeaseNotFound if the lease does
+        not exist. Leaving the block stops the renewals but does not revoke the lease.
+
+        Args:
+            lease: The lease or its ID.
+            timeout: Timeout in seconds for reading the lease's time to live on entry. None uses the
+                client's ``timeout``.
+
+        Returns:
+            An :class:`AsyncLease` that is not open yet.
+        """
+        core = self._core
+        return AsyncLease(core, keep_alive(core.call, lease, timeout=timeout), revoke_on_exit=False)
 
     @shielded
     async def keep_alive_once(self, lease: LeaseLike, *, timeout: float | None = None) -> int:
-        """Renew a lease once; return how many seconds it lives from now on.
+        """Renew a lease once, on the keep-alive stream that all of the client's leases share.
 
-        The request goes through the stream that all leases of the client share. Raises
-        LeaseNotFound, and Unauthenticated when name or password are wrong.
+        Args:
+            lease: The lease or its ID.
+            timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
+
+        Returns:
+            The lease's new time to live in seconds.
+
+        Raises:
+            LeaseNotFound: The lease has expired, was revoked or never existed.
+            Unauthenticated: The user name or password is wrong.
+            PermissionDenied: The user may not write a key that is attached to the lease.
         """
         renewal = Renewal(flows.to_id(lease), None, once=True)
         allowed_seconds = self._call.resolve_timeout(timeout)
@@ -305,7 +432,7 @@ class AsyncLeases(ServiceBase[AsyncCore]):
         finally:
             pump.unsubscribe(renewal)
             pump.update(lambda now: machine.remove(renewal, LossReason.CLOSED, now))
-        if not in_time:  # checked after the removal: from there on it is not sent any more
+        if not in_time:  # checked after the removal, when the renewal can no longer be sent
             raise self._core.unanswered_error(
                 machine, LEASE_LEASE_KEEP_ALIVE, allowed_seconds, renewal.attempts
             )
