@@ -1,15 +1,16 @@
-"""The client's user: its name and password, and the token that etcd gives for them.
+"""The client's credentials and the auth token that etcd issues for them.
 
-This file decides which token a call carries and which call gets the next one; login.py waits.
+This module decides which token a request carries and which request fetches the next token. The
+waiting happens in the interceptors. A *login* is one Authenticate RPC.
 
-Rule 1: at most one Authenticate, called a *login* here, is in progress. Calls that need a token
-meanwhile wait for it, and get its token or its refusal.
-Rule 2: after a server refused a token, the first call that notices gets a new one; later calls find
-that one here.
-Rule 3: a new token is kept when a member does not know it. Members learn of it one after the other,
-and etcd since 3.5.16 does not wait for that. What was refused for its token was not carried out, so
-calls are sent again, writes too.
-Rule 4: neither the password nor the token is in any repr.
+1. At most one login is in flight. Requests that need a token in the meantime wait for that login
+   and share its token or its rejection.
+2. When a server rejects a token, the first request that notices fetches a new one. Later requests
+   reuse the new token.
+3. A new token is kept even if a member rejects it. Tokens reach the members through replication,
+   and etcd 3.5.16 and later do not wait for that. A request that was rejected because of its token
+   was not applied, so it is safe to retry even if it is a write.
+4. Neither the password nor the token appears in any repr.
 """
 
 from __future__ import annotations
@@ -23,42 +24,43 @@ from ..errors import CallError
 from ..runtime.flow import Metadata
 
 NEW_SECONDS: Final = 2.0
-"""How long a token is new. Idle members of etcd 3.6 and 3.7 know it after up to 50 ms, busy ones
-later; each login would add to their load."""
+"""How long a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within 50 ms. Busy
+members take longer, and every extra login would add to their load."""
 FIRST_BACKOFF_SECONDS: Final = 0.01
 LONGEST_PAUSE_SECONDS: Final = 0.5
-"""The first and the longest pause after a token's second refusal."""
+"""The initial and maximum backoff, which applies from a token's second rejection onward."""
 PATIENCE_SECONDS: Final = 10.0
-"""After this long, no other token will help a call either, whatever its timeout."""
+"""How long token rejections are retried, regardless of the timeout. By then, another token will not
+help."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Token:
-    """What calls carry to identify the user: a tuple made once, for all of them."""
+    """An auth token, with the request metadata built once for all requests."""
 
     metadata: Metadata = field(repr=False)
-    """Empty: the servers do not authenticate."""
+    """Empty if authentication is disabled on the server."""
     issued: float
-    """When the client got it."""
+    """The time at which the client received the token."""
     known_to: set[str] = field(default_factory=set)
-    """The URLs of the endpoints that have accepted it for a call."""
+    """The URLs of the endpoints that have accepted the token."""
 
     def may_be_news_to(self, endpoint: str, now: float) -> bool:
-        """Whether an endpoint may refuse it only because it does not know it yet."""
+        """Return whether the token may not have replicated to this endpoint yet."""
         is_new = now - self.issued < NEW_SECONDS
         return is_new and endpoint not in self.known_to and bool(self.metadata)
 
 
 @dataclass(frozen=True, slots=True)
 class Fetch:
-    """Log in, for no other call is doing so; then call ``succeeded``, ``refused`` or ``failed``."""
+    """An instruction to log in, and then call ``succeeded``, ``refused`` or ``failed``."""
 
     login: int
 
 
 @dataclass(frozen=True, slots=True)
 class Await:
-    """Wait until this login has ended, and ask again."""
+    """An instruction to wait for the login in flight, and then ask again."""
 
     login: int
 
@@ -67,16 +69,16 @@ Answer: TypeAlias = Token | Fetch | Await | CallError
 
 
 class Tokens:
-    """The current token of a client, and whose turn it is to get the next. Thread-safe."""
+    """A client's current token and the state of its login. Thread-safe."""
 
     is_external = False
-    """Whether something else renews them, so that after a refusal a valid one may come later."""
+    """Whether tokens are renewed externally, so a valid token may arrive after a rejection."""
 
     def __init__(self) -> None:
         self.token: Token | None = None
-        """The token to carry; None: a login is needed."""
+        """The token to send, or None if a login is required."""
         self.logins = 0
-        """How many were begun."""
+        """The number of logins started."""
         self._lock = threading.Lock()
         self._under_way = False
         self._refusal: CallError | None = None
@@ -84,14 +86,15 @@ class Tokens:
 
     @property
     def metadata(self) -> Metadata:
-        """What a request carries that does not wait for a token."""
+        """The metadata for a request that does not wait for a token."""
         token = self.token
         return () if token is None else token.metadata
 
     def ask(self, joined: int = 0) -> Answer:
-        """Return how a call gets a token. ``joined``: the login that it has waited for, if any.
+        """Return the current token, or tell the request how to get one.
 
-        Calls that waited for a login get its refusal; a later call tries again.
+        ``joined`` is the number of the login that the request waited for, if any. Requests that
+        waited for a rejected login get its error. Later requests start a new login.
         """
         with self._lock:
             if self.token is not None:
@@ -105,36 +108,36 @@ class Tokens:
             return Fetch(self.logins)
 
     def succeeded(self, text: str, now: float) -> Token:
-        """End the login with a token; empty: the servers do not authenticate."""
+        """Finish the login with a token. Empty text means that authentication is disabled."""
         return self.use(Token((("token", text),) if text else (), now))
 
     def use(self, token: Token) -> Token:
-        """End the login with this token."""
+        """Finish the login with an existing token object."""
         with self._lock:
             self._under_way = False
             self.token = token
             return token
 
     def refused(self, refusal: CallError) -> None:
-        """End the login with an error that would only repeat itself, such as a wrong password."""
+        """Finish the login with a permanent error, such as a wrong password."""
         with self._lock:
             self._under_way = False
             self._refusal, self._refused_login = refusal, self.logins
 
     def failed(self) -> None:
-        """End the login without a token; the next one may succeed."""
+        """Finish the login after a transient error. The next login may succeed."""
         with self._lock:
             self._under_way = False
 
     def reject(self, token: Token) -> None:
-        """Stop using a token that a server refused."""
+        """Invalidate a rejected token, unless it has already been replaced."""
         with self._lock:
             if self.token is token:
                 self.token = None
 
 
 class Credentials(Tokens):
-    """A user's name and password, and the token that etcd gave for them."""
+    """A user name and password, and the token that etcd issued for them."""
 
     def __init__(self, username: str, password: str) -> None:
         super().__init__()
@@ -147,14 +150,14 @@ class Credentials(Tokens):
 
 @dataclass(slots=True)
 class TokenRejections:
-    """How often a call or stream was refused for its token, in a row."""
+    """The consecutive token rejections of one request or stream."""
 
     count: int = 0
-    """Of the present token."""
+    """The number of rejections of the current token."""
     _since: float | None = None
 
     def add(self, now: float) -> bool:
-        """Record one; return whether to try again."""
+        """Record a rejection, and return whether to retry."""
         if self._since is None:
             self._since = now
         self.count += 1
@@ -162,11 +165,11 @@ class TokenRejections:
 
     @property
     def pause_seconds(self) -> float:
-        """How long to wait before trying again: at first not at all."""
+        """The delay before the next attempt. The first retry is immediate."""
         if self.count < 2:
             return 0.0
         return min(FIRST_BACKOFF_SECONDS * 2.0 ** min(self.count - 2, 30), LONGEST_PAUSE_SECONDS)
 
     def clear(self) -> None:
-        """Forget them: the last attempt got past authentication."""
+        """Reset the count after an attempt passed authentication."""
         self.count, self._since = 0, None

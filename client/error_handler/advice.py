@@ -1,4 +1,4 @@
-"""What an error adds when the caller probably meant something else. No I/O."""
+"""Hints that are added to errors caused by common mistakes."""
 
 from __future__ import annotations
 
@@ -11,24 +11,24 @@ from ...protos.etcdserverpb import AuthenticateRequest, PutRequest, TxnRequest
 from ..errors import CallError, LeaseNotFound, Unauthenticated
 
 LIKE_SECONDS: Final = 10**9
-"""Up to here the id of a lease looks like seconds; etcd chooses much larger ones."""
+"""The largest lease ID that looks like a TTL. IDs that etcd chooses are much larger."""
 
 
 def advice_on(request: Message, error: CallError) -> str:
-    """Return what the caller of a request that was refused may want to know; maybe nothing."""
+    """Return a hint for a rejected request, or an empty string."""
     if isinstance(error, LeaseNotFound):
         for lease in _leases(request):
             if 0 < lease <= LIKE_SECONDS:
                 return (
-                    f"lease={lease} was taken for the id of a lease, not for seconds;"
-                    f" for those: with client.lease(ttl={lease}) as lease"
+                    f"lease={lease} is a lease ID, not a TTL in seconds;"
+                    f" for a TTL, use: with client.lease(ttl={lease}) as lease"
                 )
     if (
         isinstance(request, AuthenticateRequest)
         and isinstance(error, Unauthenticated)
         and request.password.endswith(("\n", "\r"))
     ):
-        return "the password ends with a newline, as files do: is that a part of it?"
+        return "the password ends with a newline; strip it if it was read from a file"
     return ""
 
 

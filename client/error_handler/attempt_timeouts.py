@@ -1,7 +1,8 @@
-"""How long one attempt of a call may take before another endpoint is tried.
+"""Per-attempt timeouts, after which a request is retried on another endpoint.
 
-Only calls that may be repeated are sent again without an answer; the others have all their time for
-one attempt. The limits do not depend on the timeout, so that a longer one makes no call slower.
+Only requests that are safe to retry get a per-attempt timeout. Other requests spend their entire
+timeout on one attempt. The limits are mostly independent of the overall timeout, so raising that
+timeout does not delay failover.
 """
 
 from __future__ import annotations
@@ -16,37 +17,38 @@ from ...protos.rpc import Rpc
 from .decision import IDEMPOTENT_WRITES
 
 EARLY_SECONDS: Final = 1.0
-"""The limit of the first two attempts. A follower forwards writes to its leader; if that has just
-died, it answers none of them for seven seconds, but the next leader is there after one or two."""
+"""The timeout of the first two attempts. A follower forwards writes to its leader. If that leader
+has just died, the follower does not respond for seven seconds, although a new leader is elected
+after one or two."""
 LOGIN_SECONDS: Final = 5.0
-"""The limit of a login's first attempt. To check a password is slow on purpose: when many clients
-log in at once, more attempts would make all of them late."""
+"""The timeout of a login's first attempt. Password hashing is deliberately slow, so when many
+clients log in at once, extra attempts would delay all of them."""
 COMMONLY: Final = 4.0
-"""No attempt is given up before it has taken this many times as long as the last answer."""
+"""Every attempt gets at least this multiple of the latest response time."""
 
 
 class AttemptTimeouts(Budget):
-    """The limits of one client.
+    """The per-attempt timeouts of one client.
 
-    When members are merely slow, another attempt adds to the load that made them slow. So
+    When members are merely slow, a retry adds to the load that slowed them down. Therefore:
 
-    - each attempt after the second without an answer may take twice as long as the one before;
-    - reads are given up early only while others are answered: calls without an answer use up the
-      budget. A member that has lost its leader answers reads as soon as there is another one;
-    - logins, and reads that may be large, are given up only once.
+    - From the third attempt onward, the timeout doubles with each attempt that times out.
+    - Reads time out early only while other requests get responses, because each timeout uses up
+      the retry budget. A member that lost its leader serves reads again once a new one is elected.
+    - Logins and potentially large reads time out early only once.
     """
 
     __slots__ = ("_first_share", "latest")
 
     def __init__(self, first_share: float) -> None:
-        """``first_share``: the most that a first attempt may take of the time; 1: no limits."""
+        """Limit first attempts to ``first_share`` of the timeout. 1 disables all limits."""
         super().__init__()
         self._first_share = first_share
         self.latest = 0.0
-        """How long the last answer took, in seconds."""
+        """The latest response time in seconds."""
 
     def answered(self, rpc: Rpc[Any, Any], request: Message, seconds: float) -> None:
-        """Record how long an answer took; what was large says nothing about other calls."""
+        """Record a response time. Large reads are ignored because they are not representative."""
         if not _may_be_large(rpc, request):
             self.latest = seconds
         if self.spent:
@@ -61,10 +63,14 @@ class AttemptTimeouts(Budget):
         *,
         asked: bool = False,
     ) -> float:
-        """Return how long the next attempt of a call that may be repeated may take.
+        """Return the timeout for the next attempt of a request that is safe to retry.
 
-        ``left``: the seconds that the call has left. ``unanswered``: how many of its attempts had
-        no answer. ``asked``: it may be repeated because its caller said so.
+        Args:
+            rpc: The request's RPC.
+            request: The request message.
+            left: Seconds until the request's deadline.
+            unanswered: Number of earlier attempts that timed out.
+            asked: Whether the request is retried only because the application opted in.
         """
         is_login = rpc is rpcs.AUTH_AUTHENTICATE
         is_write = asked or rpc in IDEMPOTENT_WRITES
@@ -83,7 +89,7 @@ class AttemptTimeouts(Budget):
 
 
 def _may_be_large(rpc: Rpc[Any, Any], request: Any) -> bool:
-    """Whether it only reads, and may have to do with any number of keys."""
+    """Return whether the request is a read that may cover any number of keys."""
     if rpc is rpcs.KV_RANGE:
         return bool(request.range_end) and not request.count_only
     if rpc is rpcs.KV_TXN:

@@ -1,9 +1,14 @@
 """The error tables of the two pinned policies.
 
-Rows are by :class:`.Cause`. Exceptions are needed where clientv3 used codes and texts that divide
-failures differently. For what did not exist at the time: a text unknown to etcd counts by its code;
-codes other than Unavailable, Internal, DeadlineExceeded and Canceled are returned to the caller;
-refusals of later servers (a learner's) count as what etcd 3.4 and 3.5 send, Unavailable.
+The tables reproduce old versions of clientv3. Each row is keyed by :class:`.Cause`, with exceptions
+where clientv3 classified a failure differently by its status code or message.
+
+Errors that did not exist at the time follow these rules:
+
+- A message that etcd does not define is classified by its status code.
+- Codes other than Unavailable, Internal, DeadlineExceeded and Canceled are raised.
+- Rejections by newer servers, such as a learner's, count as Unavailable, the code that etcd 3.4 and
+  3.5 send for them.
 """
 
 from __future__ import annotations
@@ -47,9 +52,9 @@ _SENT_AS_UNKNOWN: Final[Mapping[str | Code, Row]] = {
 
 PINNED_MULTI_TABLE: Final = ErrorTable(
     {
-        #                (repeatable, the others)
+        #                (idempotent, non-idempotent)
         Cause.NOT_SENT: (_RETRY, _RETRY),
-        Cause.BROKEN: (_RETRY, _RAISE),  # Internal in grpc-go 1.0, where Unavailable is unsent
+        Cause.BROKEN: (_RETRY, _RAISE),  # Internal in grpc-go 1.0; Unavailable meant not sent
         Cause.DEADLINE_EXCEEDED: (_RAISE, _RAISE),
         Cause.SERVER_CANCELLED: (_RAISE, _RAISE),
         Cause.SERVER_ABORTED: (_RETRY, _RAISE),
@@ -69,12 +74,12 @@ PINNED_MULTI_TABLE: Final = ErrorTable(
     refreshed=_KV_AND_LEASE,
     streams_fail_over=False,
 )
-"""clientv3 3.1: an error never moves the pin. Reads, and transactions that only read, are retried
-on Unavailable and Internal, on the same member; everything else only if it was not sent."""
+"""clientv3 3.1: errors never move the pin. Reads and read-only transactions are retried on the same
+member after Unavailable and Internal. Other requests are retried only if they were not sent."""
 
 PINNED_SINGLE_TABLE: Final = ErrorTable(
     {
-        #                (repeatable, the others)
+        #                (idempotent, non-idempotent)
         Cause.NOT_SENT: (_SWITCH_RETRY, _RETRY),
         Cause.BROKEN: (_SWITCH_RETRY, _SWITCH_RAISE),
         Cause.DEADLINE_EXCEEDED: (_SWITCH_RAISE, _SWITCH_RAISE),  # wrong for a short deadline
@@ -97,6 +102,6 @@ PINNED_SINGLE_TABLE: Final = ErrorTable(
     refreshed=_KV_AND_LEASE,
     streams_fail_over=False,
 )
-"""clientv3 3.2.10 to 3.3.13: Unavailable, DeadlineExceeded and Internal switch the endpoint, for
-any call. Only Unavailable is retried, and writes only if they were not sent. Streams reconnect in
-loops of their own, which never switch."""
+"""clientv3 3.2.10 to 3.3.13: Unavailable, DeadlineExceeded and Internal switch the endpoint for any
+request. Only Unavailable is retried, and writes are retried only if they were not sent. Streams
+have their own reconnect loops, which never switch the endpoint."""

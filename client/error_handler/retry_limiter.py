@@ -1,4 +1,4 @@
-"""A limit on how many calls of a client are retried at once."""
+"""A limit on a client's concurrent retries."""
 
 from __future__ import annotations
 
@@ -13,12 +13,10 @@ LAST_LOOK_SECONDS: Final = 0.1
 
 
 class RetryLimiter:
-    """Limits how many calls of a client make a retry at the same time.
+    """A non-blocking semaphore that limits a client's concurrent retries.
 
-    When a member dies under many calls, all of them want to be retried at once, on the others.
-    Calls beyond the limit wait and look again. First attempts are not limited.
-
-    Invariant: 0 <= taken <= most.
+    When a member dies under load, all of its requests are retried on the other members at once.
+    Requests over the limit poll for a free slot with backoff. First attempts are not limited.
     """
 
     def __init__(self, most: int, random: Random) -> None:
@@ -34,7 +32,7 @@ class RetryLimiter:
         )
 
     def take(self) -> bool:
-        """Take a turn if one is left; give it back when the attempt has ended."""
+        """Acquire a slot if one is free. Call :meth:`give_back` when the attempt ends."""
         with self._lock:
             if self._taken == self._most:
                 return False
@@ -42,10 +40,11 @@ class RetryLimiter:
             return True
 
     def give_back(self) -> None:
+        """Release a slot."""
         with self._lock:
             assert self._taken > 0
             self._taken -= 1
 
     def seconds_before_look(self, looks: int) -> float:
-        """Return how long to wait after so many looks without a turn."""
+        """Return the delay before the next poll, given the number of unsuccessful polls."""
         return self._backoff.seconds(looks)

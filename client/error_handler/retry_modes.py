@@ -1,4 +1,4 @@
-"""Whether a call may be sent again."""
+"""Retry modes for writes with an unknown outcome."""
 
 from __future__ import annotations
 
@@ -18,14 +18,15 @@ from ..errors import (
 )
 
 Retry: TypeAlias = Literal["safe", "at_least_once", "exactly_once"]
-"""What to do about a write whose outcome is unknown.
+"""The retry mode for a write whose outcome is unknown.
 
-``safe``: raise an error. ``at_least_once``: send it again; it may be carried out twice.
-``exactly_once``: send it again so that a repeated write has no effect (exactly_once.py).
+- ``safe``: Do not retry. Raise OutcomeUnknown.
+- ``at_least_once``: Retry. The write may be applied more than once.
+- ``exactly_once``: Retry with an idempotency key, so a duplicate has no effect.
 """
 
 MAX_CONCURRENT_RETRIES: Final = 256
-"""More than one client needs during an election, and few enough for a member that just started."""
+"""More than a client needs during an election, but few enough for a member that just started."""
 
 RETRIES: Final[tuple[str, ...]] = get_args(Retry)
 
@@ -33,17 +34,21 @@ _TEMPORARY: Final = (NotSent, OutcomeUnknown, NoLeader, LearnerCannotServe, TooM
 
 
 def is_temporary(error: EtcdError) -> bool:
-    """Return whether the same call may succeed a little later: an outage, not a refusal."""
+    """Return whether the error is transient, so that the same request may succeed later."""
     return isinstance(error, _TEMPORARY) and not isinstance(error, ReplyTooLarge | NoSpace)
 
 
 def check_retry_setting(value: Any) -> None:
-    """Raise ConfigError unless it is a way to retry."""
+    """Raise ConfigError unless the value is a retry mode."""
     if value not in RETRIES:
-        raise ConfigError("retry", f"one of {', '.join(RETRIES)} is needed, not {value!r}")
+        raise ConfigError("retry", _invalid_mode(value))
 
 
 def check_retry(value: Any) -> None:
-    """Raise InvalidArgument unless it is a way to retry."""
+    """Raise InvalidArgument unless the value is a retry mode."""
     if value not in RETRIES:
-        raise InvalidArgument(f"retry: one of {', '.join(RETRIES)} is needed, not {value!r}")
+        raise InvalidArgument(f"retry {_invalid_mode(value)}")
+
+
+def _invalid_mode(value: Any) -> str:
+    return f"must be one of {', '.join(map(repr, RETRIES))}; got {value!r}"

@@ -1,4 +1,5 @@
-"""Keys, transactions, members, maintenance: each operation written once, for both clients.
+"""etcd's unary operations, written once as I/O-free flows that both clients run.
 
-Begin with kv.py.
+The public methods in client/aio call these flows and carry the user documentation. Start reading
+with kv.py.
 """

@@ -1,7 +1,4 @@
-"""Users, roles and permissions, and whether the cluster asks for a user at all.
-
-A permission belongs to a role, and a role to users. The role ``root`` may do everything.
-"""
+"""Operations of the Auth API, and their results."""
 
 from __future__ import annotations
 
@@ -18,26 +15,31 @@ from ..runtime.flow import Flow
 
 @dataclass(frozen=True, slots=True)
 class AuthStatus:
-    """Whether the cluster asks for users."""
+    """The cluster's authentication status."""
 
     enabled: bool
+    """Whether authentication is enabled."""
     revision: int
-    """How often users and roles have changed."""
+    """The auth revision, which increases with every change to users or roles."""
 
 
 @dataclass(frozen=True, slots=True)
 class Permission:
-    """What a role may do with a range of keys."""
+    """A role's access to a key or a range of keys."""
 
     key: bytes
+    """The key, or the start of the range."""
     range_end: bytes
-    """The first key after the range; empty: ``key`` alone; one zero byte: all keys from it on."""
+    """The exclusive end of the range. Empty means only ``key``, and a single zero byte means all
+    keys from ``key`` onward."""
     read: bool
+    """Whether reads are allowed."""
     write: bool
+    """Whether writes are allowed."""
 
     @property
     def prefix(self) -> bytes | None:
-        """What all keys of the range, and no others, begin with; None: the range is another one."""
+        """The key prefix that the range corresponds to, or None if it is not a prefix range."""
         if (self.key, self.range_end) == (b"\0", FROM_KEY):
             return b""
         is_prefix = self.range_end and prefix_end(self.key) == self.range_end
@@ -45,6 +47,10 @@ class Permission:
 
     @classmethod
     def of(cls, permission: authpb.Permission) -> Permission:
+        """Convert a protobuf message.
+
+        :meta private:
+        """
         kind = permission.permType
         return cls(
             key=permission.key,
@@ -55,39 +61,23 @@ class Permission:
 
 
 def status(call: Caller, *, timeout: float | None = None) -> Flow[AuthStatus]:
-    """Return whether the cluster asks for users.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. etcd 3.4 does not have
-    this call, and up to 3.6 only root may make it.
-    """
+    """Read the authentication status."""
     reply = yield from call(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest(), timeout)
     return AuthStatus(enabled=reply.enabled, revision=reply.authRevision)
 
 
 def enable(call: Caller, *, timeout: float | None = None) -> Flow[None]:
-    """Let the cluster ask for users from now on.
-
-    The user ``root`` must exist and have the role ``root``. Clients without a password or a
-    certificate are refused then, also this one.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused.
-    """
+    """Enable authentication."""
     yield from call(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest(), timeout)
 
 
 def disable(call: Caller, *, timeout: float | None = None) -> Flow[None]:
-    """Let everybody in again. Users, roles and permissions stay.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-    """
+    """Disable authentication."""
     yield from call(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest(), timeout)
 
 
 def users(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
-    """Return the names of all users.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-    """
+    """List the user names."""
     reply = yield from call(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest(), timeout)
     return tuple(reply.users)
 
@@ -95,12 +85,7 @@ def users(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]
 def add_user(
     call: Caller, name: str, password: str | None = None, *, timeout: float | None = None
 ) -> Flow[None]:
-    """Add a user, who may do nothing yet: see ``grant_role``.
-
-    ``password``: None for a user who shows a certificate instead, with ``name`` as its common name.
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if the
-    user exists.
-    """
+    """Add a user, with or without a password."""
     options = authpb.UserAddOptions(no_password=password is None)
     request = pb.AuthUserAddRequest(
         name=_text("name", name),
@@ -113,11 +98,7 @@ def add_user(
 def set_password(
     call: Caller, name: str, password: str, *, timeout: float | None = None
 ) -> Flow[None]:
-    """Change a user's password. All tokens of the user become invalid.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if there
-    is no such user.
-    """
+    """Change a user's password."""
     request = pb.AuthUserChangePasswordRequest(
         name=_text("name", name), password=_password(password)
     )
@@ -125,70 +106,43 @@ def set_password(
 
 
 def remove_user(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
-    """Remove a user.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if there
-    is no such user, and for ``root`` while authentication is on.
-    """
+    """Remove a user."""
     request = pb.AuthUserDeleteRequest(name=_text("name", name))
     yield from call(rpcs.AUTH_USER_DELETE, request, timeout)
 
 
 def roles_of(call: Caller, user: str, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
-    """Return the roles of a user. Everybody may ask for their own.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if there
-    is no such user.
-    """
+    """List a user's roles."""
     request = pb.AuthUserGetRequest(name=_text("user", user))
     reply = yield from call(rpcs.AUTH_USER_GET, request, timeout)
     return tuple(reply.roles)
 
 
 def grant_role(call: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
-    """Give a user a role; nothing changes if it has the role already.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if there
-    is no such user or role.
-    """
+    """Grant a role to a user."""
     request = pb.AuthUserGrantRoleRequest(user=_text("user", user), role=_text("role", role))
     yield from call(rpcs.AUTH_USER_GRANT_ROLE, request, timeout)
 
 
 def revoke_role(call: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
-    """Take a role from a user.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if the
-    user does not have it.
-    """
+    """Revoke a role from a user."""
     request = pb.AuthUserRevokeRoleRequest(name=_text("user", user), role=_text("role", role))
     yield from call(rpcs.AUTH_USER_REVOKE_ROLE, request, timeout)
 
 
 def roles(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
-    """Return the names of all roles.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-    """
+    """List the role names."""
     reply = yield from call(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest(), timeout)
     return tuple(reply.roles)
 
 
 def add_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
-    """Add a role, without permissions yet: see ``grant_permission``.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if the
-    role exists.
-    """
+    """Add a role."""
     yield from call(rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name=_text("name", name)), timeout)
 
 
 def remove_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
-    """Remove a role, and take it from all users.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if there
-    is no such role.
-    """
+    """Remove a role."""
     request = pb.AuthRoleDeleteRequest(role=_text("name", name))
     yield from call(rpcs.AUTH_ROLE_DELETE, request, timeout)
 
@@ -196,11 +150,7 @@ def remove_role(call: Caller, name: str, *, timeout: float | None = None) -> Flo
 def permissions_of(
     call: Caller, role: str, *, timeout: float | None = None
 ) -> Flow[tuple[Permission, ...]]:
-    """Return what a role may do. Everybody may ask for their own roles.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``. Raises Refused if there
-    is no such role.
-    """
+    """List a role's permissions."""
     request = pb.AuthRoleGetRequest(role=_text("role", role))
     reply = yield from call(rpcs.AUTH_ROLE_GET, request, timeout)
     return tuple(map(Permission.of, reply.perm))
@@ -218,13 +168,7 @@ def grant_permission(
     write: bool = True,
     timeout: float | None = None,
 ) -> Flow[None]:
-    """Let a role read and write a key, or a range of keys.
-
-    ``range_end``: the first key after the range. ``prefix``: all keys that begin with ``key``;
-    ``from_key``: all keys from it on. ``read``, ``write``: what is allowed; it replaces what the
-    role was allowed for the same range. ``timeout``: seconds for the whole call; None: the client's
-    ``timeout``. Raises Refused if there is no such role.
-    """
+    """Grant a role access to a key or a range."""
     start, end = to_range(key, range_end, prefix, from_key)
     kinds = {
         (True, True): authpb.Permission.READWRITE,
@@ -233,7 +177,9 @@ def grant_permission(
     }
     kind = kinds.get((flag("read", read), flag("write", write)))
     if kind is None:
-        raise InvalidArgument("give one of read and write, or use revoke_permission")
+        raise InvalidArgument(
+            "read or write must be true; to remove a permission, use revoke_permission()"
+        )
     permission = authpb.Permission(permType=kind, key=start, range_end=end)
     request = pb.AuthRoleGrantPermissionRequest(name=_text("role", role), perm=permission)
     yield from call(rpcs.AUTH_ROLE_GRANT_PERMISSION, request, timeout)
@@ -249,11 +195,7 @@ def revoke_permission(
     from_key: bool = False,
     timeout: float | None = None,
 ) -> Flow[None]:
-    """Take back a permission, named by the range for which it was granted.
-
-    The arguments are those of ``grant_permission``. Raises Refused if the role has no permission
-    for exactly this range.
-    """
+    """Revoke a role's permission for a key or a range."""
     start, end = to_range(key, range_end, prefix, from_key)
     request = pb.AuthRoleRevokePermissionRequest(role=_text("role", role), key=start, range_end=end)
     yield from call(rpcs.AUTH_ROLE_REVOKE_PERMISSION, request, timeout)
@@ -261,13 +203,13 @@ def revoke_permission(
 
 def _text(field: str, value: str) -> str:
     if not is_text(value) or not value:
-        raise InvalidArgument(f"{field}: a text that is not empty is needed, not {value!r}")
+        raise InvalidArgument(f"{field} must be a non-empty string; got {value!r}")
     return value
 
 
 def _password(value: str) -> str:
-    """Check a password; the error does not show it."""
+    """Validate a password without including it in the error message."""
     if not is_text(value) or not value:
-        kind = type(value).__name__
-        raise InvalidArgument(f"password: a text that is not empty is needed, not {kind}")
+        got = "an empty string" if value == "" else type(value).__name__
+        raise InvalidArgument(f"password must be a non-empty string; got {got}")
     return value

@@ -1,9 +1,9 @@
-"""The conditions of a transaction, written as comparisons.
+"""Transaction conditions, written as Python comparisons.
 
-``version("k") == 0`` returns a :class:`Compare`, which the server evaluates. Five things can be
-compared: :func:`version`, :func:`create_revision`, :func:`mod_revision` (all three are 0 if the key
-does not exist), :func:`value` and :func:`lease`. For a range (``prefix=True``, ...) the condition
-has to be true for every key.
+``version("k") == 0`` returns a :class:`Compare`, which the server evaluates. A condition compares
+one of :func:`version`, :func:`create_revision`, :func:`mod_revision`, :func:`value` and
+:func:`lease`. The first three are 0 if the key does not exist. A condition on a range (such as
+``prefix=True``) must hold for every key in the range.
 """
 
 from __future__ import annotations
@@ -18,21 +18,27 @@ from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
 
 @dataclass(frozen=True, slots=True)
 class Compare:
-    """One condition, which the server evaluates."""
+    """A transaction condition, such as ``version("k") == 0``, which the server evaluates."""
 
     target: str
     """``version``, ``create_revision``, ``mod_revision``, ``value`` or ``lease``."""
     key: bytes
+    """The key, or the start of the range."""
     range_end: bytes
+    """The exclusive end of the range, or empty for a single key."""
     operator: str
     """``==``, ``!=``, ``<`` or ``>``."""
     operand: int | bytes
+    """The right-hand side of the comparison."""
 
     def __bool__(self) -> NoReturn:
         raise TypeError("a Compare is evaluated by the server: pass it to txn().when(...)")
 
     def to_pb(self) -> ComparePb:
-        """Return the protobuf message."""
+        """Return the protobuf message.
+
+        :meta private:
+        """
         operand: dict[str, Any] = {self.target: self.operand}
         return ComparePb(
             key=self.key,
@@ -61,10 +67,10 @@ Operand: TypeAlias = KeyLike | LeaseLike
 
 
 class Comparable:
-    """A property of a key, for the left side of a condition.
+    """A key attribute on the left-hand side of a transaction condition.
 
-    Its operators, including ``==``, return a :class:`Compare` instead of comparing. So it is not
-    hashable, and ``in`` does not find it in a collection.
+    The operators ``==``, ``!=``, ``<`` and ``>`` return a :class:`Compare` instead of a bool. As a
+    result, this object is not hashable and cannot be looked up with ``in``.
     """
 
     __slots__ = ("_key", "_range_end", "_target")
@@ -89,7 +95,9 @@ class Comparable:
         return self._compare(">", operand)
 
     def __bool__(self) -> NoReturn:
-        raise TypeError(f"{self!r} is not a value: compare it, for txn().when(...), or get the key")
+        raise TypeError(
+            f"{self!r} has no truth value: compare it in txn().when(...), or get() the key"
+        )
 
     def __repr__(self) -> str:
         return f"{self._target}({self._key!r})"
@@ -104,40 +112,93 @@ class Comparable:
         if self._target == "lease":
             return to_lease_id(operand)
         if not isinstance(operand, int) or isinstance(operand, bool):
-            raise InvalidArgument(f"{self!r} is a number; it cannot be compared with {operand!r}")
+            raise InvalidArgument(f"{self!r} must be compared with an integer; got {operand!r}")
         return operand
 
 
 def version(
     key: KeyLike, range_end: KeyLike | None = None, *, prefix: bool = False, from_key: bool = False
 ) -> Comparable:
-    """How many times the key was written, counted from its creation; 0: it does not exist."""
+    """Refer to a key's version in a transaction condition.
+
+    The version is the number of writes since the key was created, or 0 if the key does not exist.
+
+    Args:
+        key: The key, or the start of the range.
+        range_end: Exclusive end of the range. None selects only ``key``.
+        prefix: Select all keys that start with ``key``.
+        from_key: Select all keys greater than or equal to ``key``.
+
+    Returns:
+        An object to compare with an integer, as in ``version("k") == 0``.
+    """
     return Comparable("version", *to_range(key, range_end, prefix, from_key))
 
 
 def create_revision(
     key: KeyLike, range_end: KeyLike | None = None, *, prefix: bool = False, from_key: bool = False
 ) -> Comparable:
-    """The revision that created the key; 0: it does not exist."""
+    """Refer to the revision that created a key in a transaction condition.
+
+    Args:
+        key: The key, or the start of the range.
+        range_end: Exclusive end of the range. None selects only ``key``.
+        prefix: Select all keys that start with ``key``.
+        from_key: Select all keys greater than or equal to ``key``.
+
+    Returns:
+        An object to compare with a revision. It equals 0 if the key does not exist.
+    """
     return Comparable("create_revision", *to_range(key, range_end, prefix, from_key))
 
 
 def mod_revision(
     key: KeyLike, range_end: KeyLike | None = None, *, prefix: bool = False, from_key: bool = False
 ) -> Comparable:
-    """The revision of the key's last change; 0: it does not exist."""
+    """Refer to the revision that last modified a key in a transaction condition.
+
+    Args:
+        key: The key, or the start of the range.
+        range_end: Exclusive end of the range. None selects only ``key``.
+        prefix: Select all keys that start with ``key``.
+        from_key: Select all keys greater than or equal to ``key``.
+
+    Returns:
+        An object to compare with a revision. It equals 0 if the key does not exist.
+    """
     return Comparable("mod_revision", *to_range(key, range_end, prefix, from_key))
 
 
 def value(
     key: KeyLike, range_end: KeyLike | None = None, *, prefix: bool = False, from_key: bool = False
 ) -> Comparable:
-    """The key's value; if the key does not exist, every comparison is false."""
+    """Refer to a key's value in a transaction condition.
+
+    Args:
+        key: The key, or the start of the range.
+        range_end: Exclusive end of the range. None selects only ``key``.
+        prefix: Select all keys that start with ``key``.
+        from_key: Select all keys greater than or equal to ``key``.
+
+    Returns:
+        An object to compare with a string or bytes. If the key does not exist, every comparison is
+        false.
+    """
     return Comparable("value", *to_range(key, range_end, prefix, from_key))
 
 
 def lease(
     key: KeyLike, range_end: KeyLike | None = None, *, prefix: bool = False, from_key: bool = False
 ) -> Comparable:
-    """The id of the lease that the key is attached to; 0: none."""
+    """Refer to the lease that a key is attached to in a transaction condition.
+
+    Args:
+        key: The key, or the start of the range.
+        range_end: Exclusive end of the range. None selects only ``key``.
+        prefix: Select all keys that start with ``key``.
+        from_key: Select all keys greater than or equal to ``key``.
+
+    Returns:
+        An object to compare with a lease or a lease ID. It equals 0 if the key has no lease.
+    """
     return Comparable("lease", *to_range(key, range_end, prefix, from_key))

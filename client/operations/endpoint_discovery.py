@@ -1,11 +1,11 @@
-"""Finds the client's endpoints: from the cluster's list of members, or from DNS.
+"""Endpoint discovery from the cluster's member list or from DNS SRV records.
 
-With the setting ``discovery_srv``, DNS is always asked; otherwise the cluster is. A failure is
-reported, and leaves the endpoints as they are.
+If ``discovery_srv`` is set, discovery always uses DNS. Otherwise it uses the member list. A failure
+is reported and leaves the endpoints unchanged.
 
-Members may advertise addresses that this client cannot reach, or that lead elsewhere: a container's
-address, or ``localhost``, where another cluster may run. So unless the client is connected to one
-of the found endpoints, it checks them on separate connections before it uses them.
+Members may advertise addresses that this client cannot reach, such as a container's address, or
+that lead to another cluster, such as ``localhost``. Unless the client is already connected to one
+of the discovered endpoints, it therefore checks them on separate connections before switching.
 """
 
 from __future__ import annotations
@@ -41,24 +41,24 @@ from . import members
 from .members import Member
 
 FIRST_BACKOFF_SECONDS: Final = 0.25
-"""The pause before DNS is asked again while no endpoint is known; it doubles each time."""
+"""The initial backoff between DNS lookups while no endpoint is known. It doubles each time."""
 
 _NEEDS_TOKEN: Final = frozenset(
     {Code.UNAUTHENTICATED, Code.PERMISSION_DENIED, Code.INVALID_ARGUMENT}
 )
-"""How an etcd with authentication refuses a call without a valid token."""
+"""The codes with which etcd rejects a request that lacks a valid token."""
 
 
 def choose_endpoints(
     found: Iterable[Member], known: Sequence[Endpoint], *, has_tls: bool = False
 ) -> tuple[Endpoint, ...]:
-    """Return one endpoint for each member.
+    """Choose one endpoint for each member.
 
-    Left out are learners, which serve few calls, and members that have not started yet, which have
-    no name. An address that is known already is preferred, with its TLS settings. A new one has to
-    be like the known ones, with TLS or without: discovery moves no client from TLS to plain text.
+    Learners are skipped because they serve few RPCs. So are members that have not started yet,
+    which have no name. A known address is preferred and keeps its TLS settings. A new address must
+    use the same kind of transport as a known one, so discovery never downgrades TLS to plaintext.
 
-    ``has_tls``: whether the client has TLS settings, which allow new endpoints only with TLS.
+    If the client has TLS settings (``has_tls``), new endpoints must use TLS.
     """
     by_url = {endpoint.url: endpoint for endpoint in known}
     in_use = {True} if has_tls else {endpoint.secure for endpoint in known} or {True, False}
@@ -82,7 +82,7 @@ def _endpoint(url: str) -> Endpoint | None:
 
 
 class Discovery:
-    """Finds the endpoints of one client, once or periodically."""
+    """Endpoint discovery for one client, either on demand or periodic."""
 
     def __init__(
         self,
@@ -92,7 +92,7 @@ class Discovery:
         random: Random,
         clock: Callable[[], float] = monotonic,
     ) -> None:
-        """Raises ConfigError when DNS is needed and no resolver is installed."""
+        """Raise ConfigError if DNS discovery is configured and no resolver is installed."""
         self._config = config
         self._endpoint_set = endpoint_set
         self._call = call
@@ -111,9 +111,9 @@ class Discovery:
         return self._config.discovery_srv is not None or self._config.sync_interval is not None
 
     def once(self, timeout: float | None = None) -> Flow[tuple[Endpoint, ...]]:
-        """Find the endpoints, use them from now on, and return them.
+        """Discover the endpoints, switch to them, and return them.
 
-        Raises DiscoveryFailed, or what listing the members raises; then nothing has changed.
+        Raises DiscoveryFailed or any error of listing the members. The endpoints then stay as is.
         """
         deadline = self._call.deadline(timeout)
         if self._config.discovery_srv is not None:
@@ -127,7 +127,7 @@ class Discovery:
                 listed, self._endpoint_set.endpoints, has_tls=self._config.has_tls
             )
             if not found:
-                raise DiscoveryFailed("no voting member has an address that this client could use")
+                raise DiscoveryFailed("no voting member advertises a usable client URL")
             yield from self._check_reachable(found, {member.id for member in listed}, deadline)
             self._endpoint_set.change(found, "sync")
         return self._endpoint_set.endpoints
@@ -140,7 +140,7 @@ class Discovery:
     def _check_reachable(
         self, found: Sequence[Endpoint], ids: Collection[int] | None, deadline: float
     ) -> Flow[None]:
-        """Raise DiscoveryFailed unless one of the endpoints is connected, or leads to a member."""
+        """Raise DiscoveryFailed unless one of the endpoints is connected or leads to a member."""
         if not self._connected().isdisjoint(each.url for each in found):
             return
         problems = []
@@ -150,14 +150,14 @@ class Discovery:
                 return
             problems.append(f"{each.url}: {problem}")
         reasons = "; ".join(problems)
-        raise DiscoveryFailed(f"no member answers at the addresses found: {reasons}")
+        raise DiscoveryFailed(f"no member is reachable at the discovered addresses: {reasons}")
 
     def _find_problem(
         self, endpoint: Endpoint, ids: Collection[int] | None, deadline: float
     ) -> Flow[str | None]:
-        """Return why an endpoint leads to none of the members; None: it does.
+        """Return why an endpoint does not lead to one of the members, or None if it does.
 
-        A refusal for a missing token is an answer too.
+        An authentication error also proves that the endpoint is reachable.
         """
         registration = self._call.channel.visit(endpoint)
         seconds = min(self._config.connect_timeout, self._call.left(deadline))
@@ -180,7 +180,7 @@ class Discovery:
         return None
 
     def in_background(self) -> Flow[None]:
-        """Find the endpoints, periodically if so configured, until the client is closed."""
+        """Run discovery until the client is closed, periodically if ``sync_interval`` is set."""
         failures = 0
         while self._call.channel.closed is None:
             try:
@@ -188,7 +188,7 @@ class Discovery:
                 failures = 0
             except ClientClosed:
                 return
-            except Exception as error:  # the next attempt may succeed, whatever it was
+            except Exception as error:  # whatever the error, the next attempt may succeed
                 failures += 1
                 reason = str(error) if isinstance(error, EtcdError) else repr(error)
                 self._call.channel.missing = reason
@@ -199,33 +199,34 @@ class Discovery:
             yield from self._rest(pause_seconds)
 
     def _pause_seconds(self, failures: int) -> float | None:
-        """Return the pause before the next attempt, with 10 % jitter; None: there is none."""
+        """Return the delay before the next attempt, with jitter, or None to stop."""
         if not self._endpoint_set.endpoints:
             return self._backoff.seconds(failures)
         interval = self._config.sync_interval
         return None if interval is None else interval * self._random.uniform(0.9, 1.1)
 
     def _rest(self, seconds: float) -> Flow[None]:
-        """Wait for so many seconds, or until the client is closed."""
+        """Sleep for the given time, or until the client is closed."""
         channel = self._call.channel
         until = self._clock() + seconds
         while channel.closed is None and (left := until - self._clock()) > 0:
             yield AwaitChange(channel.version, left)
 
     def _ask_dns(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
-        """Look up both lists of endpoints; if either fails, all fails: it may be the right one.
+        """Look up the SRV records for TLS and plaintext endpoints.
 
-        A client with TLS settings looks up only the list for TLS, so that a forged DNS answer
-        cannot turn TLS off.
+        If either lookup fails, discovery fails, because that name may hold the real records. A
+        client with TLS settings looks up only the TLS name, so a forged DNS response cannot turn
+        TLS off.
         """
         names = srv_names(domain, self._config.discovery_srv_name)
         lists: list[list[SrvRecord]] = [[], []]
         for at, name in enumerate(names[:1] if self._config.has_tls else names):
             lists[at] = yield from self._look_up(name)
-            self._call.channel.check_open()  # a resolver may take long
+            self._call.channel.check_open()  # the client may have been closed during a slow lookup
         found = endpoints_of(*lists)
         if not found:
-            raise DiscoveryFailed(f"DNS knows no members of {domain}: {', '.join(names)}")
+            raise DiscoveryFailed(f"no SRV records found for {domain}: {', '.join(names)}")
         return found
 
     def _look_up(self, name: str) -> Flow[list[SrvRecord]]:

@@ -1,7 +1,7 @@
-"""Maintenance of members: status, hashes, defragmentation, alarms, moving the leader, downgrades.
+"""Unary operations of the Maintenance API, and their results.
 
-Most of these calls are for one member, given as ``endpoint``, which is one of the client's
-endpoints. Such a call is sent there and nowhere else, whatever the balancer says, and only once.
+A request for a specific ``endpoint`` goes through ``call.at``, which bypasses the balancer and the
+retry policy.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ Reply = TypeVar("Reply", bound=Message)
 
 @dataclass(frozen=True, slots=True)
 class DowngradeInfo:
-    """Whether the cluster is being downgraded."""
+    """The state of a cluster downgrade."""
 
     enabled: bool = False
-    """False before etcd 3.6, too, which cannot be."""
+    """Whether a downgrade is in progress. Always False before etcd 3.6."""
     target_version: str = ""
-    """E.g. ``3.6.0``; empty unless it is."""
+    """The target version, such as ``3.6.0``, or empty if no downgrade is in progress."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,26 +43,36 @@ class Status:
 
     header: Header
     version: str
+    """The member's server version."""
     db_size_bytes: int
     """The size of the store on disk."""
     db_size_in_use_bytes: int
-    """The size that it would have after defragmentation."""
+    """The size that the store would have after defragmentation."""
     db_size_quota_bytes: int
-    """The size at which writes are refused; 0 before etcd 3.6."""
+    """The size at which the member rejects writes. Always 0 before etcd 3.6."""
     leader: int
-    """The id of the leader that the member follows; 0: none."""
+    """The ID of the leader that the member follows, or 0 if it has none."""
     raft_term: int
+    """The member's current Raft term."""
     raft_index: int
+    """The member's Raft commit index."""
     raft_applied_index: int
+    """The index of the last Raft entry that the member applied."""
     learner: bool
+    """Whether the member is a learner."""
     errors: tuple[str, ...]
-    """Its problems, such as alarms."""
+    """The problems that the member reports, such as active alarms."""
     storage_version: str
-    """E.g. ``3.6.0``; empty before etcd 3.6."""
+    """The storage version, such as ``3.6.0``. Empty before etcd 3.6."""
     downgrade: DowngradeInfo = DowngradeInfo()
+    """The state of a cluster downgrade."""
 
     @classmethod
     def of(cls, status: pb.StatusResponse) -> Status:
+        """Convert a protobuf message.
+
+        :meta private:
+        """
         downgrade = status.downgradeInfo
         return cls(
             header=Header.of(status.header),
@@ -83,7 +93,7 @@ class Status:
 
 @dataclass(frozen=True, slots=True)
 class Hash:
-    """The hash of a member's whole store, to compare it with itself."""
+    """The hash of a member's entire store. Compare it only with hashes from the same member."""
 
     header: Header
     hash: int
@@ -98,44 +108,37 @@ class HashKV:
     compact_revision: int
     """The revision up to which the member's history is compacted."""
     hash_revision: int
-    """The revision that was hashed; 0 before etcd 3.6."""
+    """The revision that was hashed. Always 0 before etcd 3.6."""
 
 
 class AlarmType(Enum):
-    """What an alarm is about."""
+    """The type of an alarm."""
 
     NOSPACE = pb.NOSPACE
-    """The store has reached its quota, and refuses writes."""
+    """The store has reached its quota and rejects writes."""
     CORRUPT = pb.CORRUPT
-    """The member's store differs from that of the others."""
+    """The member's store differs from the other members' stores."""
 
 
 @dataclass(frozen=True, slots=True)
 class Alarm:
-    """An alarm that is raised."""
+    """An active alarm."""
 
     member_id: int
+    """The ID of the affected member."""
     type: AlarmType
 
 
 def status(
     call: Caller, endpoint: str | None = None, *, timeout: float | None = None
 ) -> Flow[Status]:
-    """Read a member's status.
-
-    ``endpoint``: the member, as one of the client's endpoints; None: the balancer picks one.
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-    """
+    """Read a member's status."""
     reply = yield from _ask(call, endpoint, rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), timeout)
     return Status.of(reply)
 
 
 def hash_(call: Caller, endpoint: str | None = None, *, timeout: float | None = None) -> Flow[Hash]:
-    """Hash a member's whole store, including its history.
-
-    ``endpoint``: the member, as one of the client's endpoints; None: the balancer picks one.
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-    """
+    """Hash a member's entire store."""
     reply = yield from _ask(call, endpoint, rpcs.MAINTENANCE_HASH, pb.HashRequest(), timeout)
     return Hash(Header.of(reply.header), reply.hash)
 
@@ -147,12 +150,7 @@ def hash_kv(
     revision: int = 0,
     timeout: float | None = None,
 ) -> Flow[HashKV]:
-    """Hash a member's keys up to a revision, to compare it with other members.
-
-    ``endpoint``: the member, as one of the client's endpoints; None: the balancer picks one.
-    ``revision``: 0 is the latest. ``timeout``: seconds for the whole call; None: the client's
-    ``timeout``. Raises Compacted, FutureRevision.
-    """
+    """Hash a member's keys up to a revision."""
     request = pb.HashKVRequest()
     set_numbers(request, revision=revision)
     reply = yield from _ask(call, endpoint, rpcs.MAINTENANCE_HASH_KV, request, timeout)
@@ -161,19 +159,12 @@ def hash_kv(
 
 
 def defragment(call: Caller, endpoint: str, *, timeout: float = 60.0) -> Flow[None]:
-    """Defragment a member's store, which frees the disk space of compacted history.
-
-    The member answers no other call meanwhile, so do one member at a time. ``endpoint``: the
-    member, as one of the client's endpoints. ``timeout``: seconds for the whole call.
-    """
+    """Defragment a member's store."""
     yield from call.at(endpoint, rpcs.MAINTENANCE_DEFRAGMENT, pb.DefragmentRequest(), timeout)
 
 
 def alarms(call: Caller, *, timeout: float | None = None) -> Flow[tuple[Alarm, ...]]:
-    """List the active alarms.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-    """
+    """List the active alarms."""
     request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
     reply = yield from call(rpcs.MAINTENANCE_ALARM, request, timeout)
     return _alarms_of(reply)
@@ -182,12 +173,9 @@ def alarms(call: Caller, *, timeout: float | None = None) -> Flow[tuple[Alarm, .
 def disarm(
     call: Caller, alarm: Alarm | None = None, *, timeout: float | None = None
 ) -> Flow[tuple[Alarm, ...]]:
-    """Disarm an alarm, or all active ones (None); return the alarms that were disarmed.
-
-    ``timeout``: seconds for all of it; None: the client's ``timeout``.
-    """
+    """Disarm one alarm or all alarms, and return them."""
     if alarm is not None and not isinstance(alarm, Alarm):
-        raise InvalidArgument(f"alarm: one as returned by alarms() is needed, not {alarm!r}")
+        raise InvalidArgument(f"alarm must be an Alarm from alarms(); got {alarm!r}")
     deadline = call.deadline(timeout)
     chosen = (yield from alarms(call, timeout=call.left(deadline))) if alarm is None else (alarm,)
     disarmed: tuple[Alarm, ...] = ()
@@ -199,22 +187,14 @@ def disarm(
         )
         reply = yield from call(rpcs.MAINTENANCE_ALARM, request, call.left(deadline))
         disarmed += _alarms_of(reply)
-    # After an attempt whose answer was lost, the next one may find nothing left to disarm
+    # If a response was lost, the retry may find nothing to disarm, so report what was active.
     return disarmed if alarm else chosen
 
 
 def move_leader(
     call: Caller, target: MemberLike, *, endpoint: str | None = None, timeout: float | None = None
 ) -> Flow[None]:
-    """Move the leadership to another voting member, and return when that member leads.
-
-    ``target``: the member or its id. ``endpoint``: the leader's, the only one that can do this;
-    None: it is searched for among the client's endpoints. ``timeout``: seconds for all of it; None:
-    the client's ``timeout``.
-
-    Raises Refused when the target is a learner or not in the cluster, or when the leader is not
-    among the client's endpoints; OutcomeUnknown when the target did not take over in time.
-    """
+    """Transfer leadership to another voting member."""
     request = pb.MoveLeaderRequest(targetID=id_of(target, "target"))
     deadline = call.deadline(timeout)
     if endpoint is None:
@@ -223,29 +203,17 @@ def move_leader(
 
 
 def validate_downgrade(call: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
-    """Check whether the cluster can be downgraded to a version; return its own, e.g. ``3.7``.
-
-    ``version``: the minor version before, e.g. ``3.6``. ``timeout``: seconds for the whole call;
-    None: the client's ``timeout``. Raises Refused when it cannot; nothing changes.
-    """
+    """Validate a downgrade, and return the cluster version."""
     return (yield from _downgrade(call, pb.DowngradeRequest.VALIDATE, _version(version), timeout))
 
 
 def enable_downgrade(call: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
-    """Begin a downgrade, and return the cluster's present version.
-
-    Then replace the members' programs one after the other. ``status`` says as long as it goes on,
-    ``downgrade.enabled``. ``version`` and ``timeout``: see :func:`validate_downgrade`. Raises
-    Refused, also while another downgrade goes on.
-    """
+    """Start a downgrade, and return the cluster version."""
     return (yield from _downgrade(call, pb.DowngradeRequest.ENABLE, _version(version), timeout))
 
 
 def cancel_downgrade(call: Caller, *, timeout: float | None = None) -> Flow[str]:
-    """End a downgrade before all members have the earlier version; return the cluster's version.
-
-    ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-    """
+    """Cancel a downgrade, and return the cluster version."""
     return (yield from _downgrade(call, pb.DowngradeRequest.CANCEL, "", timeout))
 
 
@@ -263,15 +231,15 @@ def _downgrade(
 
 def _version(value: str) -> str:
     if not is_text(value) or not value:
-        raise InvalidArgument(f"version: a text such as '3.6' is needed, not {value!r}")
+        raise InvalidArgument(f"version must be a string such as '3.6'; got {value!r}")
     return value
 
 
 def _leader_endpoint(call: Caller, deadline: float) -> Flow[str]:
-    """Return the leader's endpoint; if none is found, the last one, which will refuse.
+    """Find the leader's endpoint, falling back to the last endpoint without checking it.
 
-    Each endpoint gets an equal share of the remaining time, so that one that hangs leaves enough
-    for the next.
+    If that endpoint is not the leader either, it rejects the request. Each endpoint gets an equal
+    share of the remaining time, so an unresponsive member cannot use up the whole timeout.
     """
     endpoints = list(call.channel.view())
     for asked, endpoint in enumerate(endpoints[:-1]):
@@ -296,6 +264,7 @@ def _ask(
     request: Message,
     timeout: float | None,
 ) -> Flow[Reply]:
+    """Send a request to the given endpoint, or to any member if ``endpoint`` is None."""
     if endpoint is None:
         return call(rpc, request, timeout, need=Consistency.ANY_MEMBER)
     return call.at(endpoint, rpc, request, timeout)

@@ -1,8 +1,4 @@
-"""The cluster's members, and how to change them.
-
-The safe way to grow a cluster: :func:`add_learner`, start the new member, and :func:`promote` it
-once it has caught up. A member added as a voter raises the quorum at once, before it has any data.
-"""
+"""Operations of the Cluster API, and their results."""
 
 from __future__ import annotations
 
@@ -24,17 +20,22 @@ class Member:
     """A member of the cluster."""
 
     id: int
+    """The member ID."""
     name: str
-    """Empty until it has started for the first time."""
+    """The member's name, or empty until the member first starts."""
     peer_urls: tuple[str, ...]
-    """Where other members reach it."""
+    """The URLs at which other members reach this member."""
     client_urls: tuple[str, ...]
-    """Where clients reach it; empty until it has started."""
+    """The URLs at which clients reach this member, or empty until the member first starts."""
     learner: bool
-    """Whether it receives the log without voting."""
+    """Whether this member is a learner, which replicates the log but does not vote."""
 
     @classmethod
     def of(cls, member: pb.Member) -> Member:
+        """Convert a protobuf message.
+
+        :meta private:
+        """
         return cls(
             id=member.ID,
             name=member.name,
@@ -47,12 +48,7 @@ class Member:
 def list_(
     call: Caller, *, serializable: bool = False, timeout: float | None = None
 ) -> Flow[tuple[Member, ...]]:
-    """List the cluster's members.
-
-    ``serializable``: let any member answer from its own data, which may be old, instead of asking a
-    quorum; etcd 3.4 always does. ``timeout``: seconds for the whole call; None: the client's
-    ``timeout``.
-    """
+    """List the cluster's members."""
     request = pb.MemberListRequest(linearizable=not serializable)
     need = Consistency.ANY_MEMBER if serializable else Consistency.QUORUM
     reply = yield from call(rpcs.CLUSTER_MEMBER_LIST, request, timeout, need=need)
@@ -60,43 +56,27 @@ def list_(
 
 
 MemberLike: TypeAlias = Member | int
-"""A member, or its id."""
+"""A member or a member ID."""
 
 
 def add(
     call: Caller, peer_urls: Iterable[str] | str, *, timeout: float | None = None
 ) -> Flow[Member]:
-    """Add a voting member; then start it with ``--initial-cluster-state existing``.
-
-    It counts for the quorum at once, started or not: a cluster of one accepts no writes until the
-    second member runs. ``add_learner`` does not have this risk.
-
-    ``peer_urls``: where other members will reach it. ``timeout``: seconds for the whole call; None:
-    the client's ``timeout``. Raises Refused when a URL is taken or too few members are healthy;
-    OutcomeUnknown when the member may have been added.
-    """
+    """Add a voting member."""
     return _add(call, peer_urls, False, timeout)
 
 
 def add_learner(
     call: Caller, peer_urls: Iterable[str] | str, *, timeout: float | None = None
 ) -> Flow[Member]:
-    """Add a learner: a member that receives the log and does not vote until ``promote``.
-
-    The arguments and errors are those of ``add``. etcd allows one learner at a time, unless
-    ``--max-learners`` is higher.
-    """
+    """Add a learner."""
     return _add(call, peer_urls, True, timeout)
 
 
 def promote(
     call: Caller, member: MemberLike, *, timeout: float | None = None
 ) -> Flow[tuple[Member, ...]]:
-    """Make a learner a voting member; return all members.
-
-    ``member``: the learner or its id. ``timeout``: seconds for the whole call; None: the client's
-    ``timeout``. Raises Refused while the learner has not caught up with the leader; MemberNotFound.
-    """
+    """Promote a learner, and return all members."""
     request = pb.MemberPromoteRequest(ID=id_of(member))
     reply = yield from call(rpcs.CLUSTER_MEMBER_PROMOTE, request, timeout)
     return _members_of(reply.members)
@@ -105,12 +85,7 @@ def promote(
 def remove(
     call: Caller, member: MemberLike, *, timeout: float | None = None
 ) -> Flow[tuple[Member, ...]]:
-    """Remove a member for good; return the remaining ones.
-
-    Its id cannot be used again: the same machine joins as a new member, with an empty data
-    directory. ``member``: the member or its id. ``timeout``: seconds for the whole call; None: the
-    client's ``timeout``. Raises MemberNotFound.
-    """
+    """Remove a member, and return the remaining members."""
     request = pb.MemberRemoveRequest(ID=id_of(member))
     reply = yield from call(rpcs.CLUSTER_MEMBER_REMOVE, request, timeout)
     return _members_of(reply.members)
@@ -123,11 +98,7 @@ def update(
     *,
     timeout: float | None = None,
 ) -> Flow[tuple[Member, ...]]:
-    """Change the URLs at which other members reach a member; return all members.
-
-    ``member``: the member or its id. ``timeout``: seconds for the whole call; None: the client's
-    ``timeout``. Raises MemberNotFound.
-    """
+    """Replace a member's peer URLs, and return all members."""
     request = pb.MemberUpdateRequest(ID=id_of(member), peerURLs=_urls(peer_urls))
     reply = yield from call(rpcs.CLUSTER_MEMBER_UPDATE, request, timeout)
     return _members_of(reply.members)
@@ -147,16 +118,16 @@ def _urls(given: Iterable[str] | str) -> list[str]:
         urls = list(urls)
         if urls and all(map(is_text, urls)):
             return urls
-    raise InvalidArgument(f"peer_urls: one or more URLs are needed, not {given!r}")
+    raise InvalidArgument(f"peer_urls must be a URL or a non-empty list of URLs; got {given!r}")
 
 
 def id_of(member: MemberLike, field: str = "member") -> int:
-    """Return a member's id. Raises InvalidArgument, which names the argument ``field``."""
+    """Return a member's ID. ``field`` names the argument in the error message."""
     member_id = member.id if isinstance(member, Member) else member
     try:
         return whole_number(field, member_id, 0, 2**64 - 1)
     except InvalidArgument:
-        problem = f"{field}: a Member or its id is needed, not {member!r}"
+        problem = f"{field} must be a Member or a member ID; got {member!r}"
         raise InvalidArgument(problem) from None
 
 

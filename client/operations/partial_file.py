@@ -1,4 +1,4 @@
-"""A file that gets its name once it is complete, and that has one writer at a time."""
+"""Atomic file creation with a single writer."""
 
 from __future__ import annotations
 
@@ -14,23 +14,27 @@ from ..errors import InvalidArgument
 
 _CREATE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL
 _LOOK: Final = os.O_WRONLY | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_NONBLOCK", 0)
-"""How to open an existing file of any kind."""
+"""Flags that open an existing file of any type without blocking or following symlinks."""
 
 
 class PartialFile:
-    """A file named ``<path>.part``, readable by its owner only, until it is complete.
+    """A file that is written as ``<path>.part`` and renamed to ``path`` when it is complete.
 
-    Use it in ``with``: leaving the block without :meth:`commit` removes it.
+    Only the owner can read the file. Use it in ``with``. Leaving the block without calling
+    :meth:`commit` removes the file.
 
-    Invariant: its writer holds a lock on it, so a file without a lock is left over from a writer
-    that died. On a file system without locks two writers remove each other's file. Each compares
-    the inode before it names or removes the file, so neither takes the other's for its own.
+    The writer always holds a lock on the file, so an unlocked file was left by a writer that died.
+    On a file system without locks, two writers can remove each other's file. Each writer compares
+    inodes before it renames or removes the file, so it never mistakes the other's file for its own.
     """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Raises FileExistsError when another writer is writing to the path; OSError.
+        """Create and lock the temporary file.
 
-        Raises InvalidArgument when no file can have that name.
+        Raises:
+            InvalidArgument: ``path`` is not a valid file name.
+            FileExistsError: Another writer is using the path, or it is not a regular file.
+            OSError: The file cannot be created.
         """
         self._path = _named(path)
         if self._path.is_dir():
@@ -46,12 +50,12 @@ class PartialFile:
         self._committed = False
 
     def write(self, data: bytes) -> None:
-        """Add bytes. Raises OSError, e.g. on a full disk."""
+        """Append bytes. Raises OSError, for example if the disk is full."""
         with self._naming_the_file():
             self._file.write(data)
 
     def commit(self) -> None:
-        """Sync the file to disk and give it its name, replacing an older file."""
+        """Sync the file to disk and rename it, replacing any existing file."""
         with self._naming_the_file():
             self._file.flush()
             os.fsync(self._file.fileno())
@@ -80,7 +84,7 @@ class PartialFile:
         self.discard()
 
     def _begin(self) -> int | None:
-        """Create the file and lock it; None: another file was in the way, so try again."""
+        """Create and lock the file. Return None if another file interfered, to request a retry."""
         try:
             descriptor = os.open(self._part, _CREATE, 0o600)
         except FileExistsError:
@@ -97,7 +101,7 @@ class PartialFile:
         return None
 
     def _remove_leftover(self) -> None:
-        """Remove a file that no writer has locked. Raises FileExistsError if one has."""
+        """Remove a stale file. Raises FileExistsError if a writer still has it locked."""
         try:
             descriptor = os.open(self._part, _LOOK)
         except FileNotFoundError:
@@ -113,7 +117,7 @@ class PartialFile:
             os.close(descriptor)
 
     def _lock(self, descriptor: int) -> None:
-        """Lock the file until it is closed, which a dying process does too."""
+        """Lock the file until it is closed or the process dies."""
         if sys.platform == "win32":
             return
         import fcntl
@@ -121,13 +125,13 @@ class PartialFile:
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError as held:
-            problem = "another snapshot is being written there"
+            problem = "another snapshot is being written to this path"
             raise FileExistsError(errno.EEXIST, problem, str(self._part)) from held
         except OSError:  # not all file systems have locks
             return
 
     def _is_there(self, file: os.stat_result) -> bool:
-        """Return whether this open file is the one that has the name."""
+        """Return whether ``<path>.part`` still refers to this open file."""
         try:
             named = os.stat(self._part, follow_symlinks=False)
         except FileNotFoundError:
@@ -148,4 +152,4 @@ def _named(path: str | os.PathLike[str]) -> Path:
         named = Path(path)
         if named.name and b"\0" not in os.fsencode(named):
             return named
-    raise InvalidArgument(f"path: the name of a file is needed, not {path!r}")
+    raise InvalidArgument(f"path must be a valid file name; got {path!r}")

@@ -1,9 +1,9 @@
-"""A member's snapshot, verified while it is received. No I/O.
+"""Incremental verification of a snapshot stream, without I/O.
 
-The stream has the bytes of the database, and then their SHA-256. The file keeps this trailer,
-because ``etcdutl snapshot restore`` checks it. The length of a database is a multiple of 512, so
-that of a file with its trailer leaves a remainder of 32, as clientv3 and etcdutl check. clientv3
-leaves the digest to the restore; here it is verified before the file gets its name.
+The stream carries the database followed by its SHA-256 digest. The saved file keeps this trailer
+because ``etcdutl snapshot restore`` checks it. A database's size is a multiple of 512 bytes, so a
+complete file's size modulo 512 is 32, which clientv3 and etcdutl also check. clientv3 does not
+verify the digest until the restore. This client verifies it before renaming the file.
 """
 
 from __future__ import annotations
@@ -19,39 +19,39 @@ DIGEST_BYTES: Final = 32
 PAGE_BYTES: Final = 512
 
 SnapshotProgress: TypeAlias = Callable[[int, int], None]
-"""Called with (bytes received, bytes remaining as the server estimates) after each chunk."""
+"""A callback for each chunk, given the bytes received and the estimated bytes remaining."""
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """A complete snapshot."""
+    """The metadata of a complete, verified snapshot."""
 
     size_bytes: int
-    """The size of the file: the database and its digest."""
+    """The size of the file, including the digest trailer."""
     sha256: bytes
-    """The digest of the database."""
+    """The SHA-256 digest of the database."""
     revision: int
-    """The store's revision; 0 if the server does not send it."""
+    """The store's revision, or 0 if the server does not send it."""
     version: str
-    """The storage version, e.g. ``3.6.0``; empty before etcd 3.6."""
+    """The storage version, such as ``3.6.0``. Empty before etcd 3.6."""
 
 
 class SnapshotReceiver:
-    """Checks a snapshot while it is received."""
+    """The running digest and progress of a snapshot download."""
 
     def __init__(self) -> None:
-        import hashlib  # here, because it loads OpenSSL
+        import hashlib  # imported lazily because it loads OpenSSL
 
         self.received_bytes = 0
         self.remaining_bytes = 0
         self._digest = hashlib.sha256()
         self._tail = b""
-        """The last bytes received. They may be the digest, which does not cover itself."""
+        """The last bytes received. They may be the trailer, so they are not hashed yet."""
         self._revision = 0
         self._version = ""
 
     def receive(self, response: SnapshotResponse) -> bytes:
-        """Check a message; return its bytes for the file."""
+        """Process a response, and return the bytes to write to the file."""
         blob = response.blob
         self._revision = self._revision or response.header.revision
         self._version = self._version or response.version
@@ -66,11 +66,12 @@ class SnapshotReceiver:
         """Verify the snapshot after the stream has ended normally. Raises SnapshotCorrupt."""
         if self.received_bytes % PAGE_BYTES != DIGEST_BYTES:
             raise SnapshotCorrupt(
-                f"snapshot cut short: {self.received_bytes} bytes are not whole pages and a digest"
+                f"snapshot is truncated: {self.received_bytes} bytes is not a whole number of"
+                " pages plus a digest"
             )
         if self._digest.digest() != self._tail:
             raise SnapshotCorrupt(
-                f"snapshot tampered with: its SHA-256 is {self._digest.hexdigest()}, "
-                f"but its trailer says {self._tail.hex()}"
+                f"snapshot checksum mismatch: SHA-256 is {self._digest.hexdigest()}, "
+                f"but the trailer has {self._tail.hex()}"
             )
         return Snapshot(self.received_bytes, self._tail, self._revision, self._version)

@@ -1,8 +1,8 @@
-"""Software transactional memory: what one attempt at a transaction has read and written. No I/O.
+"""The read and write sets of software transactional memory (STM), without I/O.
 
-A function reads and writes keys as if it were alone. Its writes are collected, and committed on the
-condition that what it has read is unchanged; otherwise it runs again. The isolation levels are
-those of clientv3's ``concurrency.NewSTM``, which say how much "what it has read" covers.
+The application's function reads and writes keys as if it ran alone. Its writes are buffered and
+committed only if the keys that it read are unchanged. Otherwise the function runs again. The
+isolation levels match clientv3's ``concurrency.NewSTM``.
 """
 
 from __future__ import annotations
@@ -19,38 +19,40 @@ from .txn import Op, Txn, delete, get, put
 Isolation: TypeAlias = Literal[
     "serializable_snapshot", "serializable", "repeatable_reads", "read_committed"
 ]
-"""How far a transaction is kept from the effects of others.
+"""The isolation level of an STM transaction.
 
-``serializable_snapshot``: all reads show one revision, and neither what was read nor what is
-written has changed since. ``serializable``: what is written may have changed, if it was not read.
-``repeatable_reads``: as that, but different keys may be read as of different revisions.
-``read_committed``: nothing is checked.
+- ``serializable_snapshot``: All reads see one revision. The commit fails if a key that was read or
+  written has changed since that revision.
+- ``serializable``: All reads see one revision. The commit fails if a key that was read has changed.
+- ``repeatable_reads``: Like ``serializable``, but each key may be read at a different revision.
+- ``read_committed``: The commit checks nothing.
 """
 
 ISOLATIONS: Final[tuple[str, ...]] = get_args(Isolation)
 
 
 AT_ONCE: Final = 0.5
-"""How many of the runs follow the one before without a pause."""
+"""The fraction of retries that start without a delay."""
 MAX_PAUSE_RUNS: Final = 4.0
-"""The longest pause, as a multiple of the run before."""
+"""The maximum delay, as a multiple of the previous attempt's duration."""
 MAX_PAUSE_SECONDS: Final = 0.5
-"""The run before may have lasted through an outage."""
+"""An absolute cap on the delay, because the previous attempt may have spanned an outage."""
 
 
 def check_isolation(value: object) -> None:
-    """Raise InvalidArgument unless it is an isolation level."""
+    """Raise InvalidArgument unless the value is an isolation level."""
     if value not in ISOLATIONS:
-        raise InvalidArgument(f"isolation: one of {', '.join(ISOLATIONS)} is needed, not {value!r}")
+        choices = ", ".join(map(repr, ISOLATIONS))
+        raise InvalidArgument(f"isolation must be one of {choices}; got {value!r}")
 
 
 def pause_seconds(random: Random, run_seconds: float) -> float:
-    """Return how long to wait before a function runs again; 0: not at all.
+    """Return the delay before retrying a conflicting attempt that took ``run_seconds``.
 
-    ``run_seconds``: how long the run that was in vain took. Half of the time the next one begins at
-    once, with what the failed commit has read: that is ahead of clients that have to read first.
-    The pauses leave room when many compete. They do not grow with the number of runs, or else those
-    that have just succeeded would do so again and again, and the others never.
+    Half of the retries start immediately and reuse the values that the failed commit read, which
+    puts them ahead of clients that must read first. The other half back off to reduce contention.
+    The delay does not grow with the number of attempts. If it did, recent winners would keep
+    winning and the other clients would starve.
     """
     if random.random() < AT_ONCE:
         return 0.0
@@ -58,33 +60,33 @@ def pause_seconds(random: Random, run_seconds: float) -> float:
 
 
 class StmAttempt:
-    """The reads and writes of a function that runs once."""
+    """The read set and write set of one attempt."""
 
     def __init__(self, isolation: Isolation) -> None:
         self._isolation: Isolation = isolation
         self._reads: dict[bytes, KeyValue | None] = {}
         self._writes: dict[bytes, tuple[bytes | None, Op]] = {}
         self._revision = 0
-        """The revision that the first read showed."""
+        """The store revision at the first read."""
 
     @property
     def read_revision(self) -> int:
-        """The revision to read at; 0: the present one."""
+        """The revision to read at, or 0 for the latest."""
         return self._revision if self._isolation.startswith("serializable") else 0
 
     def is_known(self, key: bytes) -> bool:
-        """Whether a key has been read or written already."""
+        """Return whether this attempt has already read or written the key."""
         return key in self._writes or key in self._reads
 
     def value(self, key: bytes) -> bytes | None:
-        """Return what the function sees: its own write, or else what it has read."""
+        """Return the key's buffered write if there is one, or else its cached read."""
         if key in self._writes:
             return self._writes[key][0]
         known = self._reads[key]
         return known.value if known else None
 
     def record(self, key: bytes, found: RangeResult) -> None:
-        """Remember the result of a read."""
+        """Cache the result of a read."""
         self._revision = self._revision or found.revision
         self._reads[key] = found.kvs[0] if found.kvs else None
 
@@ -99,9 +101,10 @@ class StmAttempt:
         self._writes[name] = None, delete(name)
 
     def commit(self) -> Txn | None:
-        """Return what commits it, and else reads the same keys again; None: nothing is left to do.
+        """Build the commit transaction, or return None if no commit is necessary.
 
-        Reads of one revision need no check if nothing is written.
+        On a conflict, the transaction reads the same keys again. A read-only attempt that saw a
+        single revision needs no validation.
         """
         if not self._writes and (self._isolation != "repeatable_reads" or len(self._reads) < 2):
             return None
@@ -109,7 +112,7 @@ class StmAttempt:
         return txn.otherwise(*map(get, self._reads))
 
     def again(self, answer: TxnResult) -> StmAttempt:
-        """Return the next attempt, which knows already what the failed commit has read."""
+        """Return the next attempt, prefilled with the values that the failed commit read."""
         following = StmAttempt(self._isolation)
         for key, found in zip(self._reads, answer.responses, strict=True):
             assert isinstance(found, RangeResult)

@@ -1,11 +1,10 @@
-"""The client's log events, for structlog or else for Python's own logging.
+"""The client's log events, sent to structlog or to the standard ``logging`` module.
 
-Nothing is logged unless the application has configured one of the two. If it has configured both,
-structlog gets the events, because it may well pass them on to logging.
+Nothing is logged unless the application has configured one of the two. If both are configured,
+structlog gets the events, because it often forwards them to ``logging``.
 
-Every change of state is reported, so that the last event about an endpoint shows its present state.
-Repeated events are throttled: a member that is down for an hour fails a connection attempt every
-few seconds.
+Every state change is logged, so the last event for an endpoint shows its current state. Repeated
+events are throttled, because a member that is down fails a connection attempt every few seconds.
 """
 
 from __future__ import annotations
@@ -27,14 +26,14 @@ NAME: Final = "etcd_pinwheel"
 _standard_log = logging.getLogger(NAME)
 
 QUIET_SECONDS: Final = 10.0
-"""How long a repeated event is held back."""
+"""How long duplicates of an event are suppressed."""
 MAX_CHANGES: Final = 50
-"""How many changes of one endpoint, or of the pin, are reported in QUIET_SECONDS. A member that
-accepts connections and drops them causes hundreds."""
+"""The maximum number of changes logged per endpoint, or for the pin, within QUIET_SECONDS. A member
+that accepts connections and then drops them causes hundreds."""
 
 
 class Throttle:
-    """Lets a repeated event through once in a while, and counts those that it held back."""
+    """A rate limiter that passes each event once per interval and counts suppressed duplicates."""
 
     def __init__(self, quiet_seconds: float = QUIET_SECONDS) -> None:
         self._quiet_seconds = quiet_seconds
@@ -42,7 +41,7 @@ class Throttle:
         self._last: dict[tuple[str, ...], tuple[float, int]] = {}
 
     def admit(self, news: tuple[str, ...], now: float) -> int | None:
-        """Return how many were held back since the last one; None: hold this one back, too."""
+        """Return the number of duplicates suppressed so far, or None to suppress this event."""
         with self._lock:
             last, kept = self._last.get(news, (-float("inf"), 0))
             if now - last < self._quiet_seconds:
@@ -54,7 +53,7 @@ class Throttle:
             return kept
 
     def forget(self, about: str) -> None:
-        """Let events that begin with this word through at once."""
+        """Reset the throttling of all events whose key starts with this element."""
         with self._lock:
             self._last = {news: last for news, last in self._last.items() if news[0] != about}
 
@@ -63,16 +62,16 @@ _throttle = Throttle()
 
 
 def report_repetitions() -> None:
-    """Hold back no repeated event from now on: for programs that count them."""
+    """Disable the throttling of repeated events, for tools that count them."""
     global _throttle
     _throttle = Throttle(quiet_seconds=0.0)
 
 
 class Changes:
-    """The events about the states of one client's endpoints and of its pin.
+    """The log of one client's endpoint state changes and pin changes.
 
-    Every change is reported, so that the last event shows the present state. If there are too many
-    in a short time, one event says so.
+    Every change is logged, so the last event shows the current state. If there are too many changes
+    in a short time, a single ``changes_kept_back`` event replaces the excess.
     """
 
     def __init__(
@@ -80,16 +79,16 @@ class Changes:
         clock: Callable[[], float] = monotonic,
         on_ejection: Callable[[str], object] | None = None,
     ) -> None:
-        """``on_ejection`` is called with each endpoint that is ejected, logging or not."""
+        """Call ``on_ejection`` with each ejected endpoint, even if logging is not configured."""
         self._clock = clock
         self._on_ejection = on_ejection
         self._failures = Throttle()
         self._lock = threading.Lock()
         self._counted: dict[str, tuple[float, int]] = {}
-        """For each subject, the start of its interval and the changes since then."""
+        """The start of the current interval and the changes since then, by endpoint or pin."""
 
     def link(self, endpoint: str, before: str, state: str, reason: str) -> None:
-        """Report that a connection came up, went down, or could not be made."""
+        """Log that a subchannel connected, disconnected or failed to connect."""
         if not wanted():
             return
         if state == "ready":
@@ -104,21 +103,21 @@ class Changes:
             self._tell("info", "endpoint_disconnected", endpoint, reason=reason)
 
     def pin(self, left: str | None, to: str | None, why: str) -> None:
-        """Report that another endpoint, or none, now serves all calls of a pinned policy."""
+        """Log that a pinned policy switched to another endpoint, or to none."""
         self._tell("info", "pin_changed", None, **{"from": left}, to=to, why=why)
 
     def ejected(self, endpoint: str, why: str) -> None:
-        """Report that the balancer gives an endpoint no calls, whether it is connected or not."""
+        """Log that the balancer stopped routing to an endpoint, which may still be connected."""
         if self._on_ejection is not None:
             self._on_ejection(endpoint)
         self._tell("warning", "endpoint_ejected", endpoint, why=why)
 
     def came_back(self, endpoint: str, why: str) -> None:
-        """Report that an endpoint is no longer ejected."""
+        """Log that an endpoint is no longer ejected."""
         self._tell("info", "endpoint_came_back", endpoint, why=why)
 
     def health(self, endpoint: str, health: Health) -> None:
-        """Report that a probe's result differs from the last one."""
+        """Log that a health probe's result changed."""
         self._tell(
             "info",
             "endpoint_health_changed",
@@ -155,7 +154,7 @@ class Changes:
 
 
 def call_retried(rpc: str, endpoint: str, cause: str, text: str, attempts: int) -> None:
-    """Report that a call is retried."""
+    """Log that a request is being retried."""
     news = (rpc, endpoint, cause)
     _emit(
         "info",
@@ -170,19 +169,19 @@ def call_retried(rpc: str, endpoint: str, cause: str, text: str, attempts: int) 
 
 
 def call_moved(rpc: str, left: str, to: str, why: str) -> None:
-    """Report that a call is retried on another endpoint."""
+    """Log that a request is being retried on another endpoint."""
     _emit("info", "call_moved", (rpc, left, to, why), rpc=rpc, **{"from": left}, to=to, why=why)
 
 
 def wanted() -> bool:
-    """Whether anything listens to events."""
+    """Return whether the application has configured logging."""
     return _structlog() is not None or _standard_log.hasHandlers()
 
 
 def _structlog() -> ModuleType | None:
-    """Return structlog if the application has configured it, and so imported it.
+    """Return structlog if the application has already imported and configured it.
 
-    It takes as long to import as grpc, so the client does not do that for itself.
+    Importing structlog takes as long as importing grpc, so the client never triggers that import.
     """
     if "structlog" not in sys.modules:
         return None
@@ -192,78 +191,78 @@ def _structlog() -> ModuleType | None:
 
 
 def stream_moved(rpc: str, endpoint: str, reason: str) -> None:
-    """Report that a stream broke, or left its endpoint, and is opened again."""
+    """Log that a stream broke or left its endpoint, and is being reopened."""
     news = (rpc, endpoint, "moved")
     _emit("info", "stream_moved", news, rpc=rpc, endpoint=endpoint, reason=reason)
 
 
 def endpoints_changed(before: Sequence[str], after: Sequence[str], why: str) -> None:
-    """Report that a client has other endpoints now."""
+    """Log that the client's endpoints changed."""
     added = [url for url in after if url not in before]
     removed = [url for url in before if url not in after]
     _report("info", "endpoints_changed", added=added, removed=removed, why=why)
 
 
 def certificates_kept(endpoint: str, reason: str) -> None:
-    """Report that the earlier certificates are used for a connection, and why."""
+    """Log why a connection uses the previously loaded certificates."""
     _emit("warning", "certificates_kept", (endpoint, reason), endpoint=endpoint, reason=reason)
 
 
 def pings_refused(endpoint: str) -> None:
-    """Report that a member disconnects for too many pings, so that it gets fewer."""
+    """Log that a member disconnected because of too many pings, so the client will ping less."""
     _emit("warning", "pings_refused", (endpoint,), endpoint=endpoint)
 
 
 def password_in_the_open(urls: Sequence[str]) -> None:
-    """Report that a password or a token is sent to these endpoints without TLS."""
+    """Log that a password or token is sent to these endpoints in plaintext."""
     _report("warning", "password_in_the_open", endpoints=list(urls))
 
 
 def endpoints_sync_failed(reason: str, failures: int) -> None:
-    """Report that the endpoints could not be discovered, so many times in a row."""
+    """Log that endpoint discovery failed, with the number of consecutive failures."""
     news = (reason,)
     _emit("warning", "endpoints_sync_failed", news, reason=reason, failures=failures)
 
 
 def recipe_failing(what: str, reason: str) -> None:
-    """Report that something that goes on in the background cannot at the moment."""
+    """Log that a background task failed and will be retried."""
     _emit("warning", "recipe_failing", (what, reason), what=what, reason=reason)
 
 
 def local_copy_used(what: str, path: str, reason: str) -> None:
-    """Report that a view shows its local copy, and why it cannot read from etcd."""
+    """Log that a recipe is serving from its cache file, and why it cannot read from etcd."""
     _emit("warning", "local_copy_used", (what, path), what=what, path=path, reason=reason)
 
 
 def local_copy_replaced(what: str, path: str, reason: str) -> None:
-    """Report that a local copy was written over a file that was corrupt, or another's."""
+    """Log that a cache file was overwritten because it was corrupt or had another owner."""
     _emit("warning", "local_copy_replaced", (what, path), what=what, path=path, reason=reason)
 
 
 def threads_stand_still() -> None:
-    """Report that nothing of this client goes on between the requests that the process serves.
+    """Warn that uWSGI suspends the client's background threads between requests.
 
-    If no logging is configured, Python writes it to stderr.
+    If logging is not configured, Python writes the warning to stderr.
     """
     if _throttle.admit(("threads_stand_still",), monotonic()) is not None:
         text = (
-            "uWSGI runs threads only during requests: leases, locks, registrations and watches end "
-            "between them. Start it with --enable-threads"
+            "uWSGI runs threads only during requests, so leases, locks, registrations and watches "
+            "are lost between requests. Start it with --enable-threads"
         )
         reentrancy.defer_log(partial(_log, "warning", "threads_stand_still", reason=text))
 
 
 def settings_doubtful(what: str, reason: str) -> None:
-    """Report that settings are used, but most likely not meant as they are.
+    """Warn that settings were accepted but probably do not mean what their author intended.
 
-    Their author has to see it: if no logging is configured, Python writes it to stderr.
+    The author needs to see this, so Python writes it to stderr if logging is not configured.
     """
     if _throttle.admit(("settings_doubtful", what, reason), monotonic()) is not None:
         _log("warning", "settings_doubtful", what=what, reason=reason)
 
 
 def _emit(level: str, event: str, news: tuple[str, ...], **facts: Any) -> None:
-    """Report an event that may be repeated often."""
+    """Log an event with throttling."""
     if not wanted():
         return
     kept_back = _throttle.admit((event, *news), monotonic())
@@ -272,9 +271,10 @@ def _emit(level: str, event: str, news: tuple[str, ...], **facts: Any) -> None:
 
 
 def _report(level: str, event: str, **facts: Any) -> None:
-    """Report an event, if logging is configured. Errors of the application's logging are ignored.
+    """Log an event if logging is configured.
 
-    Events are reported in the middle of calls, which must not fail because logging does.
+    Errors in the application's log handlers are ignored, because events are logged during requests
+    and must not make them fail.
     """
     if not wanted():
         return

@@ -1,4 +1,4 @@
-"""Both clients find their endpoints: from both servers, and from a DNS server of the test."""
+"""Endpoint discovery from the member list and from a local DNS server, for both clients."""
 
 from __future__ import annotations
 
@@ -36,16 +36,16 @@ def srv_of(server: LocalMember) -> SrvRecord:
 
 
 def is_of_loop(thread: threading.Thread) -> bool:
-    """Whether an event loop keeps it for its next work."""
+    """Return whether the thread belongs to an event loop's executor."""
     return thread.name.startswith(("asyncio", "uvloop"))
 
 
 def failures_told(logged: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the failures that the background has logged."""
+    """Return the failures that background discovery has logged."""
     return [each for each in logged if each["event"] == "endpoints_sync_failed"]
 
 
-# From the members
+# From the member list
 
 
 def test_the_members_become_the_endpoints(own_server: LocalMember, connect: Connect) -> None:
@@ -74,7 +74,7 @@ def test_members_without_a_usable_address_change_nothing(
 
 @pytest.fixture
 def advertising(make: str) -> Iterator[Callable[[str], LocalMember]]:
-    """Start a member that advertises this client URL, wherever it listens."""
+    """Start a member that advertises this client URL, regardless of where it listens."""
     with ExitStack() as stack:
 
         def start(url: str) -> LocalMember:
@@ -114,11 +114,11 @@ def test_discovery_in_the_background_checks_addresses_too(
     client = connect(advertising("http://127.0.0.1:1").endpoint, sync_interval=0.05)
     client.put("k", "v")
     assert wait_until(lambda: failures_told(logged)[1:], SOON)
-    assert "no member answers at the addresses" in failures_told(logged)[0]["reason"]
+    assert "no member is reachable at the discovered" in failures_told(logged)[0]["reason"]
     client.put("k", "v")
 
 
-def test_it_is_repeated_in_the_background(
+def test_discovery_runs_periodically_in_the_background(
     proxy: FaultProxy, server: LocalMember, connect: Connect
 ) -> None:
     client = connect(proxy.endpoint, sync_interval=0.1)
@@ -219,15 +219,15 @@ def test_the_error_names_the_dns_failure(logged: list[dict[str, Any]], connect: 
     client = connect(discovery_srv="example.com", srv_resolver=lambda name: [])
     with pytest.raises(NotSent):
         client.get("k", timeout=0.05)  # starts the lookup in the background
-    assert wait_until(lambda: "DNS knows no members" in str(failures_told(logged)), SOON)
+    assert wait_until(lambda: "no SRV records found" in str(failures_told(logged)), SOON)
     with pytest.raises(NotSent) as caught:
         client.get("k", timeout=0.5)
-    assert "DNS knows no members of example.com" in caught.value.reasons["discovery_srv"]
+    assert "no SRV records found for example.com" in caught.value.reasons["discovery_srv"]
     with pytest.raises(DiscoveryFailed):
         client.sync_endpoints()
 
 
-def test_dns_is_asked_again(proxy: FaultProxy, server: LocalMember, connect: Connect) -> None:
+def test_dns_is_queried_again(proxy: FaultProxy, server: LocalMember, connect: Connect) -> None:
     host, _, port = proxy.endpoint.rpartition(":")
     known = [SrvRecord(host, int(port))]
     client = connect(

@@ -1,4 +1,4 @@
-"""Members are added, promoted and removed: both clients on both servers."""
+"""Membership changes and leadership transfer, for both clients and both servers."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PATIENCE_SECONDS = 20.0
 
 @pytest.fixture
 def trio(make: str) -> Iterator[LocalCluster]:
-    """Three members, without the 5 seconds that etcd waits before it adds a member."""
+    """A three-member cluster without etcd's 5-second wait before a member can be added."""
     stable_leader = "--election-timeout=4000"  # a stalled leader must not cause an election
     flags = (QUICK, "--strict-reconfig-check=false", stable_leader)
     with LocalCluster(*flags, binary=BINARIES[make]) as cluster:
@@ -82,7 +82,7 @@ def until_promoted(etcd: Any, member_id: int) -> Any:
         time.sleep(0.05)
 
 
-def test_the_peer_urls_of_a_member_change(trio: LocalCluster, connect: Connect) -> None:
+def test_update_changes_the_peer_urls(trio: LocalCluster, connect: Connect) -> None:
     etcd = connect(trio.endpoints, timeout=PATIENCE_SECONDS)
     nobody, nobody_either = ReservedPorts(2), ReservedPorts(2)
     added = etcd.members.add(peer_url_of(nobody))
@@ -114,14 +114,16 @@ def test_only_the_leader_can_move_leadership(trio: LocalCluster, connect: Connec
 
 
 @pytest.mark.parametrize("urls", [[], [""], ["10.0.0.1:2380"], ["http://10.0.0.1:2380/path"]])
-def test_a_wrong_url_is_refused(own_server: LocalMember, connect: Connect, urls: list[str]) -> None:
+def test_an_invalid_url_is_rejected(
+    own_server: LocalMember, connect: Connect, urls: list[str]
+) -> None:
     etcd = connect(own_server.endpoint)
     with pytest.raises((InvalidArgument, Refused)):
         etcd.members.add(urls)
     assert len(etcd.members.list()) == 1
 
 
-def test_a_wrong_id_raises_invalid_argument(connect: Connect) -> None:
+def test_an_invalid_id_raises_invalid_argument(connect: Connect) -> None:
     etcd = connect(["127.0.0.1:1"], timeout=0.3)
     with pytest.raises(InvalidArgument):
         etcd.members.remove(-1)

@@ -76,7 +76,7 @@ def test_put_keeps_the_value_if_requested(etcd: Any) -> None:
         etcd.put("missing", "v", ignore_lease=True)
 
 
-def test_put_with_an_unknown_lease_is_refused(etcd: Any) -> None:
+def test_put_with_an_unknown_lease_is_rejected(etcd: Any) -> None:
     with pytest.raises(LeaseNotFound) as caught:
         etcd.put("k", "v", lease=0x7777)
     error = caught.value
@@ -89,7 +89,7 @@ def test_put_with_an_unknown_lease_is_refused(etcd: Any) -> None:
     assert error.__cause__ is not None
 
 
-def test_get_as_of_a_revision(etcd: Any) -> None:
+def test_get_at_a_revision(etcd: Any) -> None:
     first = etcd.put("k", "1").revision
     etcd.put("k", "2")
     assert etcd.get("k", revision=first).value == b"1"
@@ -142,7 +142,7 @@ def test_limit_and_order(etcd: Any, abc: list[bytes]) -> None:
 
 
 @pytest.mark.parametrize("make", ["etcd"], indirect=True)
-def test_keys_only_leave_out_leases_since_3_7(etcd: Any) -> None:
+def test_keys_only_omits_leases_since_3_7(etcd: Any) -> None:
     lease = etcd.leases.grant(60).id
     etcd.put("k", "v", lease=lease)
     assert etcd.get("k").lease == lease
@@ -176,7 +176,7 @@ def test_delete(etcd: Any, abc: list[bytes]) -> None:
     assert etcd.count("", prefix=True) == 0
 
 
-def test_pages_are_of_one_revision(etcd: Any) -> None:
+def test_pages_share_one_revision(etcd: Any) -> None:
     for number in range(7):
         etcd.put(f"p/{number}", "old")
     seen = []
@@ -268,7 +268,7 @@ def test_txns_nest(etcd: Any) -> None:
     assert result.responses[1][0].value == b"1"
 
 
-def test_txn_that_puts_a_key_twice_is_refused(etcd: Any) -> None:
+def test_txn_that_puts_a_key_twice_is_rejected(etcd: Any) -> None:
     with pytest.raises(Refused) as caught:
         etcd.txn().then(put("k", "1"), put("k", "2")).commit()
     assert caught.value.text == "etcdserver: duplicate key given in txn request"
@@ -295,8 +295,8 @@ def test_status(etcd: Any, server: Any) -> None:
 
 
 @since("3.7")
-def test_a_downgrade_is_checked_begun_and_cancelled(own_server: Any, connect: Any) -> None:
-    """Every 4 seconds etcd acts on an enabled downgrade. On a new member the test ends earlier."""
+def test_a_downgrade_is_validated_enabled_and_canceled(own_server: Any, connect: Any) -> None:
+    """Use a new member, so the test ends before etcd's 4-second downgrade check first runs."""
     server = own_server
     maintenance = connect([server.endpoint]).maintenance
     assert wait_until(lambda: bool(maintenance.status().storage_version))
@@ -342,12 +342,12 @@ def test_alarms(etcd: Any) -> None:
     assert etcd.maintenance.disarm() == ()
 
 
-def test_an_empty_key_is_refused_with_etcds_text(etcd: Any) -> None:
+def test_an_empty_key_is_rejected_with_etcds_text(etcd: Any) -> None:
     with pytest.raises(Refused, match="etcdserver: key is not provided"):
         etcd.get("")
 
 
-def test_a_request_that_is_too_large_is_refused(etcd: Any) -> None:
+def test_a_request_that_is_too_large_is_rejected(etcd: Any) -> None:
     with pytest.raises(RequestTooLarge):
         etcd.put("k", b"x" * 3_000_000)
     with pytest.raises(RequestTooLarge):
@@ -392,9 +392,9 @@ TLS = {"url": "https://127.0.0.1:1"}
         (lambda etcd: etcd.maintenance.status("\ud800"), "endpoint is text"),
         (lambda etcd: etcd.maintenance.defragment(None), "endpoint is text.* not None$"),
         (lambda etcd: etcd.maintenance.move_leader(1, endpoint=1), "endpoint is text"),
-        (lambda etcd: etcd.maintenance.validate_downgrade(3.6), "^version: .* not 3.6$"),
-        (lambda etcd: etcd.maintenance.enable_downgrade(""), "^version: a text such as '3.6'"),
-        (lambda etcd: etcd.maintenance.disarm(1), "^alarm: .* not 1$"),
+        (lambda etcd: etcd.maintenance.validate_downgrade(3.6), "^version must be .* got 3.6$"),
+        (lambda etcd: etcd.maintenance.enable_downgrade(""), "^version must be .* such as '3.6'"),
+        (lambda etcd: etcd.maintenance.disarm(1), "^alarm must be .* got 1$"),
         (lambda etcd: etcd.maintenance.disarm(Alarm(1, "none")), "AlarmType"),  # type: ignore[arg-type]
         (lambda etcd: etcd.set_endpoints("\ud800"), r"^endpoints\[0\]: an endpoint is text"),
         (lambda etcd: etcd.set_endpoints("unix:///\udcff"), r"^endpoints\[0\]: "),
@@ -406,7 +406,9 @@ TLS = {"url": "https://127.0.0.1:1"}
         ),
     ],
 )
-def test_wrong_arguments_raise_before_anything_is_sent(etcd: Any, call: Any, problem: str) -> None:
+def test_invalid_arguments_raise_before_anything_is_sent(
+    etcd: Any, call: Any, problem: str
+) -> None:
     with pytest.raises(InvalidArgument, match=f"(?i){problem}"):
         call(etcd)
     assert all(view.calls == 0 for view in etcd.endpoints.values())
@@ -427,15 +429,15 @@ def test_wrong_arguments_raise_before_anything_is_sent(etcd: Any, call: Any, pro
         (lambda etcd: etcd.lock(5, ttl=5), "^name: str or bytes"),
         (lambda etcd: etcd.lock("l", ttl=5, timeout=-1), "^timeout: .* 0 or more"),
         (lambda etcd: etcd.lock("l", ttl=5, timeout=float("nan")), "^timeout: .* 0 or more"),
-        (lambda etcd: etcd.maintenance.snapshot("\ud800"), "^path: "),
-        (lambda etcd: etcd.maintenance.snapshot("a\0b"), "^path: "),
-        (lambda etcd: etcd.maintenance.snapshot(""), "^path: "),
-        (lambda etcd: etcd.maintenance.snapshot(None), "^path: "),
+        (lambda etcd: etcd.maintenance.snapshot("\ud800"), "^path must be "),
+        (lambda etcd: etcd.maintenance.snapshot("a\0b"), "^path must be "),
+        (lambda etcd: etcd.maintenance.snapshot(""), "^path must be "),
+        (lambda etcd: etcd.maintenance.snapshot(None), "^path must be "),
         (lambda etcd: next(etcd.maintenance.snapshot_chunks(endpoint=1)), "endpoint is text"),
         (lambda etcd: next(etcd.maintenance.snapshot_chunks(timeout="x")), "^timeout: a positive"),
     ],
 )
-def test_wrong_arguments_of_longer_operations_raise_as_early(
+def test_streams_and_recipes_validate_arguments_before_sending(
     etcd: Any, call: Any, problem: str
 ) -> None:
     with pytest.raises(InvalidArgument, match=problem):
@@ -444,14 +446,14 @@ def test_wrong_arguments_of_longer_operations_raise_as_early(
 
 
 class LeaseWith:
-    """An object like a lease, whose id is wrong."""
+    """A lease-like object with an invalid ID."""
 
     def __init__(self, id_: object) -> None:
         self.id = id_
 
 
 @pytest.mark.parametrize("retry", ["safe", "exactly_once"])
-def test_a_key_with_a_ttl_has_a_lease_of_its_own(etcd: Any, retry: str) -> None:
+def test_a_key_with_a_ttl_gets_its_own_lease(etcd: Any, retry: str) -> None:
     etcd.put("k", "old", ttl=60, retry=retry)
     assert etcd.put("k", "new", ttl=90, prev_kv=True, retry=retry).prev_kv.value == b"old"
     found = etcd.leases.time_to_live(etcd.get("k").lease, keys=True)
@@ -466,7 +468,7 @@ def test_a_key_with_a_ttl_expires(etcd: Any) -> None:
         assert deletions.next_event(30).key == b"k"
 
 
-def test_a_refused_put_with_a_ttl_leaves_no_lease(etcd: Any) -> None:
+def test_a_rejected_put_with_a_ttl_leaves_no_lease(etcd: Any) -> None:
     before = set(etcd.leases.list())
     with pytest.raises(KeyNotFound):
         etcd.put("missing", ttl=3600, ignore_value=True)
@@ -476,6 +478,6 @@ def test_a_refused_put_with_a_ttl_leaves_no_lease(etcd: Any) -> None:
 @pytest.mark.parametrize(
     "wrong", [{"ttl": 0}, {"ttl": 1.5}, {"ttl": 5, "lease": 7}, {"ttl": 5, "ignore_lease": True}]
 )
-def test_a_wrong_ttl_is_refused(etcd: Any, wrong: Any) -> None:
+def test_an_invalid_ttl_is_rejected(etcd: Any, wrong: Any) -> None:
     with pytest.raises(InvalidArgument, match="ttl"):
         etcd.put("k", "v", **wrong)

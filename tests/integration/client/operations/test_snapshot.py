@@ -105,7 +105,7 @@ def test_another_endpoint_is_tried_before_the_first_byte(
 
 
 @pytest.mark.process
-def test_wrong_paths_raise_invalid_argument(etcd: Any, tmp_path: Path) -> None:
+def test_invalid_paths_raise_invalid_argument(etcd: Any, tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError, match="nowhere"):
         etcd.maintenance.snapshot(tmp_path / "nowhere" / "s.db")
     (tmp_path / "taken").mkdir()
@@ -114,7 +114,7 @@ def test_wrong_paths_raise_invalid_argument(etcd: Any, tmp_path: Path) -> None:
     assert os.listdir(tmp_path) == ["taken"]
 
 
-def test_a_refusal_before_the_first_byte_is_retried(
+def test_a_rejection_before_the_first_byte_is_retried(
     forge: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The last attempt may start just before the deadline, and still has to get its response
@@ -134,7 +134,7 @@ def test_no_timer_thread_outlives_a_snapshot(server, monkeypatch):
         def run(self):
             timers.append(self)
             super().run()
-            time.sleep(0.3)  # like a thread that a busy machine does not schedule
+            time.sleep(0.3)  # simulate a thread that a busy machine schedules late
 
     monkeypatch.setattr(threading, "Timer", SlowToExit)
     with Client(server.endpoint) as etcd:

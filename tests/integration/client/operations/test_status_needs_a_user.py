@@ -1,4 +1,4 @@
-"""Clients of an etcd that needs a token for Status, as the newest releases do."""
+"""Clients of an etcd that requires a token for Status, as the newest releases do."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def etcd() -> Iterator[Secured]:
         yield etcd
 
 
-@pytest.fixture(params=[False, True], ids=["for known users", "for root alone"])
+@pytest.fixture(params=[False, True], ids=["any user", "root only"])
 def for_root_alone(request: pytest.FixtureRequest) -> bool:
     return bool(request.param)
 
@@ -90,10 +90,10 @@ def test_a_client_without_a_user_keeps_its_endpoints(
     assert_nobody_left(nobody)
 
 
-def test_a_refused_status_call_is_repeated_with_a_token(
+def test_a_rejected_status_request_is_retried_with_a_token(
     etcd: Secured, fronts: dict[str, GuardedStatus], connect: Connect, for_root_alone: bool
 ) -> None:
-    """``maintenance.status`` does not wait for a token, and may be refused without one."""
+    """``maintenance.status`` does not wait for a token, and may be rejected without one."""
     root = connect([*fronts], username="root", password="root's")
     for endpoint in fronts:
         assert root.maintenance.status(endpoint).leader

@@ -35,7 +35,7 @@ def member(make: str) -> Iterator[LocalMember]:
 
 
 def test_an_application_gets_a_user(make: str, member: LocalMember, connect: Connect) -> None:
-    """From an open cluster to one that lets this user at its keys alone, and back."""
+    """Enable authentication, restrict a user to their own keys, and disable it again."""
     etcd = connect([member.endpoint])
     etcd.auth.add_user("root", "root's")
     etcd.auth.grant_role("root", "root")
@@ -79,7 +79,7 @@ def test_an_application_gets_a_user(make: str, member: LocalMember, connect: Con
     assert etcd.get("shop/a").value == b"1"
 
 
-def test_what_a_permission_is_for(member: LocalMember, connect: Connect) -> None:
+def test_permissions_report_their_range_and_access(member: LocalMember, connect: Connect) -> None:
     etcd = connect([member.endpoint])
     etcd.auth.add_role("r")
     for key, options in (
@@ -95,7 +95,7 @@ def test_what_a_permission_is_for(member: LocalMember, connect: Connect) -> None
     assert [found[key].prefix for key in (b"a", b"b", b"\0", b"x")] == [None, None, b"", None]
 
 
-def test_etcdctl_sees_the_same(member: LocalMember, connect: Connect) -> None:
+def test_etcdctl_sees_the_same_users_and_roles(member: LocalMember, connect: Connect) -> None:
     etcd = connect([member.endpoint])
     etcd.auth.add_role("r")
     etcd.auth.grant_permission("r", "a/", prefix=True, write=False)
@@ -109,12 +109,12 @@ def test_the_status_of_a_new_cluster(member: LocalMember, connect: Connect) -> N
     assert connect([member.endpoint]).auth.status() == AuthStatus(enabled=False, revision=1)
 
 
-def test_mistakes_are_told_and_show_no_password(member: LocalMember, connect: Connect) -> None:
+def test_errors_do_not_reveal_the_password(member: LocalMember, connect: Connect) -> None:
     etcd = connect([member.endpoint])
     for mistake, text in (
-        (lambda: etcd.auth.add_user("", "x"), "name: a text that is not empty"),
-        (lambda: etcd.auth.add_user("a", b"secret"), "password: .* not bytes"),
-        (lambda: etcd.auth.grant_permission("r", "k", read=False, write=False), "one of read"),
+        (lambda: etcd.auth.add_user("", "x"), "name must be a non-empty string"),
+        (lambda: etcd.auth.add_user("a", b"secret"), "password must be .* got bytes"),
+        (lambda: etcd.auth.grant_permission("r", "k", read=False, write=False), "read or write"),
         (lambda: etcd.auth.grant_permission("r", "k", prefix=True, from_key=True), "one of range"),
     ):
         with pytest.raises(InvalidArgument, match=text) as caught:

@@ -1,4 +1,4 @@
-"""Endpoints from a list of members, and from SRV records."""
+"""Endpoint discovery from the member list and from SRV records."""
 
 from __future__ import annotations
 
@@ -50,14 +50,14 @@ def chosen(known: Iterable[str], *found: Member) -> list[str]:
         (["a"], [member("http://a:2379"), member("http://b:2379", name="")], ["a"]),
         (["a"], [member("http://a:2379"), member()], ["a"]),
         (["x"], [member("http://a:2379")], ["a"]),
-        # several addresses: a known one, else the first that is like the known ones
+        # several addresses: prefer a known one, then the first with a known scheme
         (["b"], [member("http://a:2379", "http://b:2379")], ["b"]),
         (["x"], [member("http://a:2379", "http://b:2379")], ["a"]),
         (["x"], [member("https://a:1", "http://b:2379")], ["b"]),
         (["https://x"], [member("http://a:2379", "https://b:2379")], ["https://b"]),
         (["http://y", "https://x"], [member("https://b", "http://a")], ["https://b"]),
         (["unix:///s"], [member("http://a:2379")], ["a"]),
-        # never from TLS to plain text, and no invalid address
+        # no downgrade from TLS to plaintext, and no invalid address
         (["https://x"], [member("http://a:2379")], []),
         (["a"], [member("ftp://c", "http://d/path", "http://b:2379")], ["b"]),
         # two members behind one address are one endpoint
@@ -71,14 +71,14 @@ def test_one_address_of_each_member_is_chosen(
     assert chosen(known, *found) == [Endpoint(url).url for url in expected]
 
 
-def test_known_endpoints_keep_their_tls_settings_and_new_ones_have_the_clients() -> None:
+def test_known_endpoints_keep_their_tls_settings_and_new_ones_inherit_the_defaults() -> None:
     own = Endpoint("https://a", Tls(server_name="one.example"))
     found = choose_endpoints([member("https://a:2379"), member("https://b:2379")], [own])
     assert found == (own, Endpoint("https://b"))
 
 
 def test_a_client_with_tls_settings_gets_no_endpoint_without_tls() -> None:
-    """Even if it began with an endpoint without TLS, on a Unix socket."""
+    """This holds even if the client started with a plaintext Unix socket."""
     both = member("http://a:2379", "https://a:2379")
     on_socket = [Endpoint("unix:///run/etcd")]
     assert choose_endpoints([both], on_socket, has_tls=True) == (Endpoint("https://a"),)
@@ -88,7 +88,7 @@ def test_a_client_with_tls_settings_gets_no_endpoint_without_tls() -> None:
 # SRV
 
 
-def test_the_srv_names_are_those_of_etcd() -> None:
+def test_the_srv_names_match_etcd() -> None:
     assert srv_names("example.com", None) == (
         "_etcd-client-ssl._tcp.example.com",
         "_etcd-client._tcp.example.com",
@@ -110,7 +110,7 @@ def test_records_come_in_the_order_of_priority_and_weight() -> None:
     assert urls == [f"http://{place}" for place in PLACES]
 
 
-def test_an_address_on_both_lists_uses_tls_and_invalid_ones_are_left_out() -> None:
+def test_an_address_on_both_lists_uses_tls_and_invalid_ones_are_skipped() -> None:
     one, two = SrvRecord("one.example", 2379), SrvRecord("two.example", 2379)
     nowhere = [SrvRecord(".", 0), SrvRecord("x.example", 0), SrvRecord(" ", 1)]
     urls = [each.url for each in endpoints_of([two, *nowhere], [one, two])]
@@ -148,7 +148,7 @@ def test_dns_or_a_list_but_not_both(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         ({"sync_interval": 0}, "sync_interval"),
     ],
 )
-def test_wrong_settings_are_refused(settings: dict[str, Any], field: str) -> None:
+def test_invalid_settings_are_rejected(settings: dict[str, Any], field: str) -> None:
     with pytest.raises(ConfigError) as caught:
         Config(**settings)
     assert caught.value.field == field
@@ -162,11 +162,11 @@ def test_without_dnspython_the_error_says_what_to_install(monkeypatch: pytest.Mo
     assert repr(other) == "<Client health_aware over endpoints yet to be found>"
 
 
-# The flow, run by the test
+# The discovery flow, driven step by step
 
 
 class Stage:
-    """A discovery on a clock that the test sets."""
+    """A Discovery with a fake clock."""
 
     def __init__(self, **settings: Any) -> None:
         self.now = 100.0
@@ -183,7 +183,7 @@ ONE, TWO = SrvRecord("one.example", 1), SrvRecord("two.example", 2)
 ONE_URL, TWO_URL = "https://one.example:1", "http://two.example:2"
 
 
-def test_dns_is_asked_until_it_has_records_and_then_at_intervals() -> None:
+def test_dns_is_queried_until_it_has_records_and_then_at_intervals() -> None:
     stage = Stage(discovery_srv="example.com", sync_interval=60, reconnect_backoff_max=1.0)
     assert "found yet" in stage.channel.reasons()["discovery_srv"]
     flow = stage.discovery.in_background()
@@ -213,17 +213,19 @@ def test_dns_is_asked_until_it_has_records_and_then_at_intervals() -> None:
 
 
 def answer(flow: Any, answers: Iterable[Any]) -> None:
-    """Answer a flow's DNS queries."""
+    """Respond to a flow's DNS queries."""
     next(flow)
     for each in answers:
         _ = flow.throw(each) if isinstance(each, OSError) else flow.send(each)
 
 
-def test_a_failed_lookup_and_an_empty_answer_change_nothing() -> None:
+def test_a_failed_lookup_and_an_empty_response_change_nothing() -> None:
     stage = Stage(discovery_srv="example.com")
     stage.endpoint_set.change("a:1", "set")
     for answers in (([ONE], OSError("timeout")), (OSError("timeout"), []), ([], [])):
-        with pytest.raises(DiscoveryFailed, match=r"could not be looked up: timeout|no members of"):
+        with pytest.raises(
+            DiscoveryFailed, match=r"could not be looked up: timeout|no SRV records"
+        ):
             answer(stage.discovery.once(), answers)
         assert str(stage.endpoint_set) == "http://a:1"
 
@@ -240,7 +242,7 @@ def test_a_failed_lookup_and_an_empty_answer_change_nothing() -> None:
         None,
     ],
 )
-def test_a_wrong_record_fails_discovery_and_dns_is_asked_again(oddly: Any) -> None:
+def test_an_invalid_record_fails_discovery_and_dns_is_queried_again(oddly: Any) -> None:
     stage = Stage(discovery_srv="example.com")
     with pytest.raises(DiscoveryFailed, match=r"ssl.* could not be looked up: .* is no SrvRecord"):
         answer(stage.discovery.once(), [[ONE, oddly]])
@@ -277,7 +279,7 @@ def test_a_bug_in_the_background_is_reported_and_does_not_end_it(
 
 
 def asking(stage: Stage) -> tuple[Any, Send]:
-    """A client connected to one address, which checks the first of those from DNS."""
+    """Run discovery on a connected client until it checks the first address from DNS."""
     stage.endpoint_set.change("a:1", "set")
     stage.channel.subchannel_changed(
         stage.channel.subchannel("http://a:1"), ConnectivityState.READY, ""
@@ -295,7 +297,7 @@ def asking(stage: Stage) -> tuple[Any, Send]:
 NOBODY = CallFailed(Code.UNAVAILABLE, "connection refused")
 
 
-def test_a_connected_client_moves_only_to_endpoints_that_answer() -> None:
+def test_a_connected_client_moves_only_to_reachable_endpoints() -> None:
     stage = Stage(discovery_srv="example.com")
     flow, step = asking(stage)
     assert step.subchannel.url == ONE_URL
@@ -312,7 +314,7 @@ def test_a_connected_client_moves_only_to_endpoints_that_answer() -> None:
 
 
 @pytest.mark.parametrize("outcome", [StatusResponse(), CallFailed(Code.PERMISSION_DENIED, "")])
-def test_one_endpoint_that_answers_is_enough(outcome: Any) -> None:
+def test_one_reachable_endpoint_is_enough(outcome: Any) -> None:
     stage = Stage(discovery_srv="example.com")
     flow, _ = asking(stage)
     flow.throw(NOBODY)
@@ -329,7 +331,7 @@ def test_closing_the_client_ends_discovery() -> None:
         flow.throw(NOBODY)
 
 
-def test_a_client_with_tls_settings_looks_up_only_the_list_for_tls() -> None:
+def test_a_client_with_tls_settings_looks_up_only_the_tls_records() -> None:
     stage = Stage(discovery_srv="example.com", server_name="example.com")
     flow = stage.discovery.once()
     next(flow)
@@ -338,7 +340,7 @@ def test_a_client_with_tls_settings_looks_up_only_the_list_for_tls() -> None:
     assert stop.value.value == (Endpoint("https://one.example:1"),)
 
 
-def test_without_an_interval_dns_is_asked_once() -> None:
+def test_without_an_interval_dns_is_queried_once() -> None:
     flow = Stage(discovery_srv="example.com").discovery.in_background()
     next(flow)
     flow.send([])

@@ -1,4 +1,4 @@
-"""Large ranges are read page by page, also from members that lag."""
+"""Paginated reads, including reads from lagging members."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def page(request: RangeRequest) -> RangeResponse:
 
 
 def read(scene: Scene, behind: Sequence[int], **options: Any) -> list[list[bytes]]:
-    """Read all pages; the calls with these numbers go to members that lag, and are refused."""
+    """Read all pages. A lagging member rejects the requests whose indexes are in ``behind``."""
 
     def answer(step: Send) -> Any:
         return BEHIND if len(scene.sent) - 1 in behind else page(step.request)
@@ -46,17 +46,17 @@ def read(scene: Scene, behind: Sequence[int], **options: Any) -> list[list[bytes
 
 
 def asked(scene: Scene) -> list[tuple[int, bool]]:
-    """Return the revision, and whether any member may answer."""
+    """Return each request's revision and whether it was serializable."""
     return [(step.request.revision, step.request.serializable) for step in scene.sent]
 
 
-def test_a_page_from_a_member_that_lags_is_read_again_with_a_quorum() -> None:
+def test_a_page_from_a_lagging_member_is_retried_as_linearizable() -> None:
     scene = Scene("round_robin", A, B, C)
     assert read(scene, [1], serializable=True) == [[key] for key in KEYS]
     assert asked(scene) == [(0, True), (REVISION, True), (REVISION, False), (REVISION, True)]
 
 
-def test_so_is_a_page_of_the_first_pages_revision() -> None:
+def test_a_page_at_the_implicit_revision_is_retried_as_linearizable() -> None:
     scene = Scene("round_robin", A, B, C)
     assert read(scene, [2], serializable=True, revision=5) == [[key] for key in KEYS]
     assert asked(scene) == [(5, True), (5, True), (5, True), (5, False)]

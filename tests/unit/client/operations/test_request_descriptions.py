@@ -20,7 +20,7 @@ DESCRIPTIONS: dict[str, tuple[Callable[[], Any], str]] = {
     "get": (lambda: get("k"), r"txn\(\)\.then"),
     "delete": (lambda: delete("k"), r"txn\(\)\.then"),
     "condition": (lambda: value("k") == "v", r"txn\(\)\.when"),
-    "half a condition": (lambda: version("k"), r"txn\(\)\.when"),
+    "incomplete condition": (lambda: version("k"), r"txn\(\)\.when"),
 }
 each_description = pytest.mark.parametrize(
     ("describe", "advice"), DESCRIPTIONS.values(), ids=DESCRIPTIONS
@@ -42,7 +42,7 @@ def test_a_description_cannot_be_iterated_awaited_or_entered(
 
 
 def warned_of(call: Callable[[AsyncClient], Any]) -> str:
-    """Make a call that is never awaited; return Python's warning."""
+    """Create a coroutine without awaiting it, and return Python's warning."""
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         coroutine = call(AsyncClient())
@@ -55,8 +55,8 @@ def warned_of(call: Callable[[AsyncClient], Any]) -> str:
 @pytest.mark.parametrize(
     ("call", "name"),
     [
-        (lambda etcd: etcd.put("k", "v"), "AsyncClient.put"),
-        (lambda etcd: etcd.range("k"), "AsyncClient.range"),
+        (lambda etcd: etcd.put("k", "v"), "AsyncKV.put"),
+        (lambda etcd: etcd.range("k"), "AsyncKV.range"),
         (lambda etcd: etcd.txn().then(put("k")).commit(), "AsyncClientTxn.commit"),
         (lambda etcd: etcd.members.list(), "AsyncMembers.list"),
         (lambda etcd: etcd.maintenance.alarms(), "AsyncMaintenance.alarms"),
@@ -72,13 +72,13 @@ def test_a_coroutine_that_is_never_awaited_names_the_call(
 
 
 @pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_a_tested_lock_that_is_never_opened_warns(face: type[Client | AsyncClient]) -> None:
+def test_truth_testing_a_lock_that_is_never_opened_warns(face: type[Client | AsyncClient]) -> None:
     with pytest.warns(RuntimeWarning, match=r"Lock job/ not held> was taken for held") as caught:
         assert face().lock("job", ttl=10)
     assert [warning.filename for warning in caught] == [__file__]
 
 
-def test_a_lock_can_be_tested_before_it_is_opened() -> None:
+def test_a_lock_can_be_truth_tested_before_it_is_opened() -> None:
     """As in ``with lock or nullcontext():``."""
     with Client("127.0.0.1:1", timeout=0.01) as client:
         lock = client.lock("job", ttl=10)

@@ -24,7 +24,7 @@ from tests.support.client.forged_snapshots import signed
 
 
 def receive(data: bytes, sizes: list[int]) -> SnapshotReceiver:
-    """Receive the data in messages of these sizes, repeated."""
+    """Receive the data in messages, cycling through these sizes."""
     receiver, taken, start = SnapshotReceiver(), b"", 0
     while start < len(data):
         size = sizes[len(taken) % len(sizes)]
@@ -42,17 +42,17 @@ def test_the_digest_is_found_for_any_size_of_messages(pages: int, sizes: list[in
 
 
 @given(position=st.integers(0, 1055), bit=st.integers(0, 7))
-def test_a_single_wrong_bit_is_found(position: int, bit: int) -> None:
+def test_a_flipped_bit_is_detected(position: int, bit: int) -> None:
     data = bytearray(signed(b"d" * 1024))
     data[position] ^= 1 << bit
-    with pytest.raises(SnapshotCorrupt, match="tampered"):
+    with pytest.raises(SnapshotCorrupt, match="checksum mismatch"):
         receive(bytes(data), [100]).finish()
 
 
 @pytest.mark.parametrize("length", [0, 1, 31, 32 + 511, 1024, 1055])
-def test_a_wrong_size_is_found(length: int) -> None:
+def test_a_wrong_size_is_detected(length: int) -> None:
     data = signed(b"d" * 1024)[:length]
-    with pytest.raises(SnapshotCorrupt, match="cut short"):
+    with pytest.raises(SnapshotCorrupt, match="truncated"):
         receive(data, [100]).finish()
 
 
@@ -119,7 +119,7 @@ def test_a_file_left_by_a_dead_writer_is_replaced(tmp_path: Path, left: str) -> 
     assert sorted(os.listdir(tmp_path)) == ["elsewhere", "s.db"]
 
 
-def test_the_file_of_another_writer_is_neither_named_nor_removed(tmp_path: Path) -> None:
+def test_the_file_of_another_writer_is_neither_renamed_nor_removed(tmp_path: Path) -> None:
     partial = tmp_path / "s.db.part"
     with PartialFile(tmp_path / "s.db") as part:
         part.write(b"ours")

@@ -1,4 +1,4 @@
-"""Conditions and transactions as values."""
+"""The builders of conditions and transactions."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def test_a_condition_has_no_truth_value() -> None:
 
 @pytest.mark.parametrize("operand", ["0", b"0", 1.0, None, True])
 def test_a_number_is_compared_with_a_number(operand: Any) -> None:
-    with pytest.raises(InvalidArgument, match="number"):
+    with pytest.raises(InvalidArgument, match="compared with an integer"):
         _ = version("k") == operand
 
 
@@ -114,16 +114,14 @@ def test_a_clients_txn_keeps_its_client() -> None:
         ),
     ],
 )
-def test_a_txn_that_only_reads_may_be_repeated(
-    txn: Txn, kind: Idempotency, need: Consistency
-) -> None:
+def test_a_read_only_txn_is_idempotent(txn: Txn, kind: Idempotency, need: Consistency) -> None:
     call = Call(pb.TxnResponse())
     call.commit(txn)
     assert call.seen == {"kind": kind, "need": need, "repeat": False}
 
 
-def test_a_txn_of_conditions_alone_gets_a_read_that_makes_it_linearizable() -> None:
-    """Without a read etcd answers from the member's own data, even if it is cut off."""
+def test_a_txn_with_only_conditions_gets_a_read_that_makes_it_linearizable() -> None:
+    """Without a read, etcd responds from the member's local data, even if it is partitioned."""
     txn = Txn().when(version("k", prefix=True) == 0, version("l") == 0)
     read = pb.ResponseOp(response_range=pb.RangeResponse(count=1))
     call = Call(pb.TxnResponse(succeeded=True, responses=[read]))
@@ -135,7 +133,7 @@ def test_a_txn_of_conditions_alone_gets_a_read_that_makes_it_linearizable() -> N
 
 
 class Call:
-    """A server that records one transaction and answers it."""
+    """A fake caller that records one transaction and responds to it."""
 
     retry = "safe"
 

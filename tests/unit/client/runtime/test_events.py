@@ -1,4 +1,4 @@
-"""Where the client's events go: to structlog, else to Python's logging, else nowhere."""
+"""Routing of log events to structlog or logging, depending on which is configured."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ events.Changes().link("http://a:1", "connecting", "failing", "refused")
             "endpoint_failing endpoint='http://a:1' reason='refused'\n",
         ),
     ],
-    ids=["nothing", "logging", "the client's alone"],
+    ids=["nothing", "logging", "client logger only"],
 )
-def test_what_a_program_prints(configured: str, printed: str) -> None:
-    """In a process of its own, for pytest configures logging."""
+def test_output_depends_on_the_logging_configuration(configured: str, printed: str) -> None:
+    """Run in a subprocess, because pytest configures logging."""
     command = [sys.executable, "-c", configured + FAIL]
     done = subprocess.run(command, capture_output=True, text=True, check=True)
     assert done.stdout + done.stderr == printed
@@ -42,7 +42,7 @@ def fail() -> None:
     events.Changes().link("http://a:1", "connecting", "failing", "100% refused")
 
 
-def test_a_record_has_what_is_told_as_attributes(caplog: pytest.LogCaptureFixture) -> None:
+def test_event_fields_are_log_record_attributes(caplog: pytest.LogCaptureFixture) -> None:
     fail()
     record: Any
     (record,) = caplog.records
@@ -50,7 +50,7 @@ def test_a_record_has_what_is_told_as_attributes(caplog: pytest.LogCaptureFixtur
     assert (record.event, record.endpoint) == ("endpoint_failing", "http://a:1")
 
 
-def test_where_structlog_is_configured_they_go_there_alone(
+def test_structlog_takes_precedence_over_logging(
     caplog: pytest.LogCaptureFixture, logged: list[dict[str, Any]]
 ) -> None:
     fail()
