@@ -58,7 +58,7 @@ class AsyncLease:
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
         """False for a lease that was granted elsewhere and outlives this object."""
-        self._begun = False
+        self._started = False
         """Whether the lease is open or being opened."""
         self._granted: LeaseGrant | None = None
         """None until the lease is open. The next two attributes are unset until then."""
@@ -79,9 +79,9 @@ class AsyncLease:
             LeaseExists: The requested ID is already in use.
             LeaseNotFound: The lease passed to ``leases.keep_alive`` does not exist.
         """
-        if self._begun:
+        if self._started:
             raise InvalidArgument("a lease can only be opened once; create a new one")
-        self._begun = True
+        self._started = True
         try:
             self._start_renewing(*await self._run(self._opening()))
             if isinstance(closed := self._renewal.cause, ClientClosed):
@@ -90,7 +90,7 @@ class AsyncLease:
                         await self.revoke(timeout=RELEASE_SECONDS)
                 raise closed.with_traceback(None)
         except BaseException:
-            self._begun = False
+            self._started = False
             raise
         return self
 
@@ -211,9 +211,9 @@ class AsyncLease:
             return
         self._stop(LossReason.CLOSED)
         with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
-            self._core.backlog.add(self._revoke_at_last)
+            self._core.backlog.add(self._revoke_with_retries)
 
-    async def _revoke_at_last(self) -> None:
+    async def _revoke_with_retries(self) -> None:
         await retry_while(lambda: self in self._core.leases, self.revoke)
 
     async def _end_on_close(self, seconds: float) -> None:
@@ -424,11 +424,11 @@ class AsyncLeases(ServiceBase[AsyncCore]):
         allowed_seconds = self._call.resolve_timeout(timeout)
         self._core.begin()
         machine, pump = self._core.for_leases()
-        answered = Event()
-        pump.subscribe(renewal, answered.set)
+        responded = Event()
+        pump.subscribe(renewal, responded.set)
         try:
             pump.update(lambda now: machine.add(renewal, now))
-            in_time = renewal.loss is not None or await answered.wait(allowed_seconds)
+            in_time = renewal.loss is not None or await responded.wait(allowed_seconds)
         finally:
             pump.unsubscribe(renewal)
             pump.update(lambda now: machine.remove(renewal, LossReason.CLOSED, now))

@@ -27,7 +27,7 @@ NEW_SECONDS: Final = 2.0
 """How long a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within 50 ms. Busy
 members take longer, and every extra login would add to their load."""
 FIRST_BACKOFF_SECONDS: Final = 0.01
-LONGEST_PAUSE_SECONDS: Final = 0.5
+MAX_BACKOFF_SECONDS: Final = 0.5
 """The initial and maximum backoff, which applies from a token's second rejection onward."""
 PATIENCE_SECONDS: Final = 10.0
 """How long token rejections are retried, regardless of the timeout. By then, another token will not
@@ -80,9 +80,9 @@ class Tokens:
         self.logins = 0
         """The number of logins started."""
         self._lock = threading.Lock()
-        self._under_way = False
-        self._refusal: CallError | None = None
-        self._refused_login = 0
+        self._in_flight = False
+        self._rejection: CallError | None = None
+        self._rejected_login = 0
 
     @property
     def metadata(self) -> Metadata:
@@ -99,11 +99,11 @@ class Tokens:
         with self._lock:
             if self.token is not None:
                 return self.token
-            if joined and self._refusal is not None and self._refused_login >= joined:
-                return self._refusal
-            if self._under_way:
+            if joined and self._rejection is not None and self._rejected_login >= joined:
+                return self._rejection
+            if self._in_flight:
                 return Await(self.logins)
-            self._under_way = True
+            self._in_flight = True
             self.logins += 1
             return Fetch(self.logins)
 
@@ -114,20 +114,20 @@ class Tokens:
     def use(self, token: Token) -> Token:
         """Finish the login with an existing token object."""
         with self._lock:
-            self._under_way = False
+            self._in_flight = False
             self.token = token
             return token
 
-    def refused(self, refusal: CallError) -> None:
+    def refused(self, rejection: CallError) -> None:
         """Finish the login with a permanent error, such as a wrong password."""
         with self._lock:
-            self._under_way = False
-            self._refusal, self._refused_login = refusal, self.logins
+            self._in_flight = False
+            self._rejection, self._rejected_login = rejection, self.logins
 
     def failed(self) -> None:
         """Finish the login after a transient error. The next login may succeed."""
         with self._lock:
-            self._under_way = False
+            self._in_flight = False
 
     def reject(self, token: Token) -> None:
         """Invalidate a rejected token, unless it has already been replaced."""
@@ -168,7 +168,7 @@ class TokenRejections:
         """The delay before the next attempt. The first retry is immediate."""
         if self.count < 2:
             return 0.0
-        return min(FIRST_BACKOFF_SECONDS * 2.0 ** min(self.count - 2, 30), LONGEST_PAUSE_SECONDS)
+        return min(FIRST_BACKOFF_SECONDS * 2.0 ** min(self.count - 2, 30), MAX_BACKOFF_SECONDS)
 
     def clear(self) -> None:
         """Reset the count after an attempt passed authentication."""

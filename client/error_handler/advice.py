@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 from ...protos.etcdserverpb import AuthenticateRequest, PutRequest, TxnRequest
 from ..errors import CallError, LeaseNotFound, Unauthenticated
 
-LIKE_SECONDS: Final = 10**9
+MAX_TTL_LIKE_ID: Final = 10**9
 """The largest lease ID that looks like a TTL. IDs that etcd chooses are much larger."""
 
 
@@ -18,7 +18,7 @@ def advice_on(request: Message, error: CallError) -> str:
     """Return a hint for a rejected request, or an empty string."""
     if isinstance(error, LeaseNotFound):
         for lease in _leases(request):
-            if 0 < lease <= LIKE_SECONDS:
+            if 0 < lease <= MAX_TTL_LIKE_ID:
                 return (
                     f"lease={lease} is a lease ID, not a TTL in seconds;"
                     f" for a TTL, use: with client.lease(ttl={lease}) as lease"

@@ -23,7 +23,7 @@ after one or two."""
 LOGIN_SECONDS: Final = 5.0
 """The timeout of a login's first attempt. Password hashing is deliberately slow, so when many
 clients log in at once, extra attempts would delay all of them."""
-COMMONLY: Final = 4.0
+LATENCY_FACTOR: Final = 4.0
 """Every attempt gets at least this multiple of the latest response time."""
 
 
@@ -85,7 +85,7 @@ class AttemptTimeouts(Budget):
             limit = EARLY_SECONDS * 2.0 ** min(unanswered - 1, 30)
         else:
             limit = min(EARLY_SECONDS, first)
-        return min(left, max(limit, COMMONLY * self.latest))
+        return min(left, max(limit, LATENCY_FACTOR * self.latest))
 
 
 def _may_be_large(rpc: Rpc[Any, Any], request: Any) -> bool:

@@ -45,8 +45,8 @@ _KV_AND_LEASE: Final[frozenset[Rpc[Any, Any]]] = frozenset(
 )
 
 _SENT_AS_UNKNOWN: Final[Mapping[str | Code, Row]] = {
-    refusal.text: (_RAISE, _RAISE)
-    for refusal in (table.PROPOSAL_DROPPED, table.RAFT_STOPPED, table.LEADER_TRANSFER_TIMEOUT)
+    error.text: (_RAISE, _RAISE)
+    for error in (table.PROPOSAL_DROPPED, table.RAFT_STOPPED, table.LEADER_TRANSFER_TIMEOUT)
 }
 """Raft's own errors, sent with code Unknown, which clientv3 does not retry."""
 

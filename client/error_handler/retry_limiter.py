@@ -19,8 +19,8 @@ class RetryLimiter:
     Requests over the limit poll for a free slot with backoff. First attempts are not limited.
     """
 
-    def __init__(self, most: int, random: Random) -> None:
-        self._most = most
+    def __init__(self, limit: int, random: Random) -> None:
+        self._limit = limit
         self._lock = threading.Lock()
         self._taken = 0
         self._backoff = Backoff(
@@ -34,7 +34,7 @@ class RetryLimiter:
     def take(self) -> bool:
         """Acquire a slot if one is free. Call :meth:`give_back` when the attempt ends."""
         with self._lock:
-            if self._taken == self._most:
+            if self._taken == self._limit:
                 return False
             self._taken += 1
             return True
@@ -45,6 +45,6 @@ class RetryLimiter:
             assert self._taken > 0
             self._taken -= 1
 
-    def seconds_before_look(self, looks: int) -> float:
+    def seconds_before_look(self, polls: int) -> float:
         """Return the delay before the next poll, given the number of unsuccessful polls."""
-        return self._backoff.seconds(looks)
+        return self._backoff.seconds(polls)

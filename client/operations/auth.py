@@ -62,8 +62,8 @@ class Permission:
 
 def status(call: Caller, *, timeout: float | None = None) -> Flow[AuthStatus]:
     """Read the authentication status."""
-    reply = yield from call(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest(), timeout)
-    return AuthStatus(enabled=reply.enabled, revision=reply.authRevision)
+    response = yield from call(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest(), timeout)
+    return AuthStatus(enabled=response.enabled, revision=response.authRevision)
 
 
 def enable(call: Caller, *, timeout: float | None = None) -> Flow[None]:
@@ -78,8 +78,8 @@ def disable(call: Caller, *, timeout: float | None = None) -> Flow[None]:
 
 def users(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List the user names."""
-    reply = yield from call(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest(), timeout)
-    return tuple(reply.users)
+    response = yield from call(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest(), timeout)
+    return tuple(response.users)
 
 
 def add_user(
@@ -88,8 +88,8 @@ def add_user(
     """Add a user, with or without a password."""
     options = authpb.UserAddOptions(no_password=password is None)
     request = pb.AuthUserAddRequest(
-        name=_text("name", name),
-        password="" if password is None else _password(password),
+        name=_check_name("name", name),
+        password="" if password is None else _check_password(password),
         options=options,
     )
     yield from call(rpcs.AUTH_USER_ADD, request, timeout)
@@ -100,50 +100,56 @@ def set_password(
 ) -> Flow[None]:
     """Change a user's password."""
     request = pb.AuthUserChangePasswordRequest(
-        name=_text("name", name), password=_password(password)
+        name=_check_name("name", name), password=_check_password(password)
     )
     yield from call(rpcs.AUTH_USER_CHANGE_PASSWORD, request, timeout)
 
 
 def remove_user(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Remove a user."""
-    request = pb.AuthUserDeleteRequest(name=_text("name", name))
+    request = pb.AuthUserDeleteRequest(name=_check_name("name", name))
     yield from call(rpcs.AUTH_USER_DELETE, request, timeout)
 
 
 def roles_of(call: Caller, user: str, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List a user's roles."""
-    request = pb.AuthUserGetRequest(name=_text("user", user))
-    reply = yield from call(rpcs.AUTH_USER_GET, request, timeout)
-    return tuple(reply.roles)
+    request = pb.AuthUserGetRequest(name=_check_name("user", user))
+    response = yield from call(rpcs.AUTH_USER_GET, request, timeout)
+    return tuple(response.roles)
 
 
 def grant_role(call: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
     """Grant a role to a user."""
-    request = pb.AuthUserGrantRoleRequest(user=_text("user", user), role=_text("role", role))
+    request = pb.AuthUserGrantRoleRequest(
+        user=_check_name("user", user), role=_check_name("role", role)
+    )
     yield from call(rpcs.AUTH_USER_GRANT_ROLE, request, timeout)
 
 
 def revoke_role(call: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
     """Revoke a role from a user."""
-    request = pb.AuthUserRevokeRoleRequest(name=_text("user", user), role=_text("role", role))
+    request = pb.AuthUserRevokeRoleRequest(
+        name=_check_name("user", user), role=_check_name("role", role)
+    )
     yield from call(rpcs.AUTH_USER_REVOKE_ROLE, request, timeout)
 
 
 def roles(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List the role names."""
-    reply = yield from call(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest(), timeout)
-    return tuple(reply.roles)
+    response = yield from call(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest(), timeout)
+    return tuple(response.roles)
 
 
 def add_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Add a role."""
-    yield from call(rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name=_text("name", name)), timeout)
+    yield from call(
+        rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name=_check_name("name", name)), timeout
+    )
 
 
 def remove_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Remove a role."""
-    request = pb.AuthRoleDeleteRequest(role=_text("name", name))
+    request = pb.AuthRoleDeleteRequest(role=_check_name("name", name))
     yield from call(rpcs.AUTH_ROLE_DELETE, request, timeout)
 
 
@@ -151,9 +157,9 @@ def permissions_of(
     call: Caller, role: str, *, timeout: float | None = None
 ) -> Flow[tuple[Permission, ...]]:
     """List a role's permissions."""
-    request = pb.AuthRoleGetRequest(role=_text("role", role))
-    reply = yield from call(rpcs.AUTH_ROLE_GET, request, timeout)
-    return tuple(map(Permission.of, reply.perm))
+    request = pb.AuthRoleGetRequest(role=_check_name("role", role))
+    response = yield from call(rpcs.AUTH_ROLE_GET, request, timeout)
+    return tuple(map(Permission.of, response.perm))
 
 
 def grant_permission(
@@ -170,18 +176,18 @@ def grant_permission(
 ) -> Flow[None]:
     """Grant a role access to a key or a range."""
     start, end = to_range(key, range_end, prefix, from_key)
-    kinds = {
+    permission_types = {
         (True, True): authpb.Permission.READWRITE,
         (True, False): authpb.Permission.READ,
         (False, True): authpb.Permission.WRITE,
     }
-    kind = kinds.get((flag("read", read), flag("write", write)))
+    kind = permission_types.get((flag("read", read), flag("write", write)))
     if kind is None:
         raise InvalidArgument(
             "read or write must be true; to remove a permission, use revoke_permission()"
         )
     permission = authpb.Permission(permType=kind, key=start, range_end=end)
-    request = pb.AuthRoleGrantPermissionRequest(name=_text("role", role), perm=permission)
+    request = pb.AuthRoleGrantPermissionRequest(name=_check_name("role", role), perm=permission)
     yield from call(rpcs.AUTH_ROLE_GRANT_PERMISSION, request, timeout)
 
 
@@ -197,17 +203,19 @@ def revoke_permission(
 ) -> Flow[None]:
     """Revoke a role's permission for a key or a range."""
     start, end = to_range(key, range_end, prefix, from_key)
-    request = pb.AuthRoleRevokePermissionRequest(role=_text("role", role), key=start, range_end=end)
+    request = pb.AuthRoleRevokePermissionRequest(
+        role=_check_name("role", role), key=start, range_end=end
+    )
     yield from call(rpcs.AUTH_ROLE_REVOKE_PERMISSION, request, timeout)
 
 
-def _text(field: str, value: str) -> str:
+def _check_name(field: str, value: str) -> str:
     if not is_text(value) or not value:
         raise InvalidArgument(f"{field} must be a non-empty string; got {value!r}")
     return value
 
 
-def _password(value: str) -> str:
+def _check_password(value: str) -> str:
     """Validate a password without including it in the error message."""
     if not is_text(value) or not value:
         got = "an empty string" if value == "" else type(value).__name__

@@ -61,16 +61,18 @@ def choose_endpoints(
     If the client has TLS settings (``has_tls``), new endpoints must use TLS.
     """
     by_url = {endpoint.url: endpoint for endpoint in known}
-    in_use = {True} if has_tls else {endpoint.secure for endpoint in known} or {True, False}
+    allowed_security = (
+        {True} if has_tls else {endpoint.secure for endpoint in known} or {True, False}
+    )
     chosen: dict[str, Endpoint] = {}
     for member in found:
         if member.learner or not member.name:
             continue
-        offered = [each for each in map(_endpoint, member.client_urls) if each is not None]
-        places = [by_url[each.url] for each in offered if each.url in by_url]
-        places += [each for each in offered if each.secure in in_use]
-        if places:
-            chosen.setdefault(places[0].url, places[0])
+        advertised = [each for each in map(_endpoint, member.client_urls) if each is not None]
+        candidates = [by_url[each.url] for each in advertised if each.url in by_url]
+        candidates += [each for each in advertised if each.secure in allowed_security]
+        if candidates:
+            chosen.setdefault(candidates[0].url, candidates[0])
     return tuple(chosen.values())
 
 
@@ -117,7 +119,7 @@ class Discovery:
         """
         deadline = self._call.deadline(timeout)
         if self._config.discovery_srv is not None:
-            found = yield from self._ask_dns(self._config.discovery_srv)
+            found = yield from self._resolve_srv(self._config.discovery_srv)
             if self._connected():
                 yield from self._check_reachable(found, None, deadline)
             self._endpoint_set.change(found, "srv")
@@ -163,7 +165,7 @@ class Discovery:
         seconds = min(self._config.connect_timeout, self._call.left(deadline))
         credentials = self._call.credentials
         try:
-            reply: StatusResponse = yield Send(
+            response: StatusResponse = yield Send(
                 registration.subchannel,
                 MAINTENANCE_STATUS,
                 StatusRequest(),
@@ -175,7 +177,7 @@ class Discovery:
             return None if code_meant(failed) in _NEEDS_TOKEN else failed.text or failed.code.name
         finally:
             registration.leave()
-        if ids is not None and reply.header.member_id not in ids:
+        if ids is not None and response.header.member_id not in ids:
             return "a member of another cluster"
         return None
 
@@ -193,26 +195,26 @@ class Discovery:
                 reason = str(error) if isinstance(error, EtcdError) else repr(error)
                 self._call.channel.missing = reason
                 events.endpoints_sync_failed(reason, failures)
-            pause_seconds = self._pause_seconds(failures)
-            if pause_seconds is None:
+            delay_seconds = self._next_delay(failures)
+            if delay_seconds is None:
                 return
-            yield from self._rest(pause_seconds)
+            yield from self._sleep(delay_seconds)
 
-    def _pause_seconds(self, failures: int) -> float | None:
+    def _next_delay(self, failures: int) -> float | None:
         """Return the delay before the next attempt, with jitter, or None to stop."""
         if not self._endpoint_set.endpoints:
             return self._backoff.seconds(failures)
         interval = self._config.sync_interval
         return None if interval is None else interval * self._random.uniform(0.9, 1.1)
 
-    def _rest(self, seconds: float) -> Flow[None]:
+    def _sleep(self, seconds: float) -> Flow[None]:
         """Sleep for the given time, or until the client is closed."""
         channel = self._call.channel
         until = self._clock() + seconds
         while channel.closed is None and (left := until - self._clock()) > 0:
             yield AwaitChange(channel.version, left)
 
-    def _ask_dns(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
+    def _resolve_srv(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
         """Look up the SRV records for TLS and plaintext endpoints.
 
         If either lookup fails, discovery fails, because that name may hold the real records. A
@@ -221,8 +223,8 @@ class Discovery:
         """
         names = srv_names(domain, self._config.discovery_srv_name)
         lists: list[list[SrvRecord]] = [[], []]
-        for at, name in enumerate(names[:1] if self._config.has_tls else names):
-            lists[at] = yield from self._look_up(name)
+        for index, name in enumerate(names[:1] if self._config.has_tls else names):
+            lists[index] = yield from self._look_up(name)
             self._call.channel.check_open()  # the client may have been closed during a slow lookup
         found = endpoints_of(*lists)
         if not found:

@@ -92,10 +92,10 @@ def revoke_lease(
 ) -> Flow[LeaseRevocation]:
     """Revoke a lease. ``ambiguous_failures`` collects attempts that may have been applied."""
     request = LeaseRevokeRequest(ID=to_id(lease))
-    reply = yield from call(
+    response = yield from call(
         LEASE_LEASE_REVOKE, request, timeout, ambiguous_failures=ambiguous_failures
     )
-    return LeaseRevocation(reply.header.revision, Header.of(reply.header))
+    return LeaseRevocation(response.header.revision, Header.of(response.header))
 
 
 def time_to_live(
@@ -104,19 +104,19 @@ def time_to_live(
     """Read a lease's remaining time to live."""
     lease_id = to_id(lease)
     request = LeaseTimeToLiveRequest(ID=lease_id, keys=flag("keys", keys))
-    reply = yield from call(LEASE_LEASE_TIME_TO_LIVE, request, timeout)
-    if reply.TTL < 0:
+    response = yield from call(LEASE_LEASE_TIME_TO_LIVE, request, timeout)
+    if response.TTL < 0:
         raise lease_not_found(LEASE_LEASE_TIME_TO_LIVE.path)
     # Before etcd 3.4.32 and 3.5.14, a newly elected leader may report 292 years.
-    ttl = min(reply.TTL, reply.grantedTTL)
-    attached = tuple(reply.keys)
-    return LeaseTimeToLive(lease_id, ttl, reply.grantedTTL, attached, Header.of(reply.header))
+    ttl = min(response.TTL, response.grantedTTL)
+    attached = tuple(response.keys)
+    return LeaseTimeToLive(lease_id, ttl, response.grantedTTL, attached, Header.of(response.header))
 
 
 def list_(call: Caller, *, timeout: float | None = None) -> Flow[tuple[int, ...]]:
     """List the lease IDs."""
-    reply = yield from call(LEASE_LEASE_LEASES, LeaseLeasesRequest(), timeout)
-    return tuple(lease.ID for lease in reply.leases)
+    response = yield from call(LEASE_LEASE_LEASES, LeaseLeasesRequest(), timeout)
+    return tuple(lease.ID for lease in response.leases)
 
 
 def to_ttl(ttl: int) -> int:
@@ -147,10 +147,10 @@ def grant_lease(
     # With a requested ID, a retry would fail if the first attempt had already taken that ID.
     kind = Idempotency.NON_IDEMPOTENT if lease_id else None
     request = LeaseGrantRequest(TTL=to_ttl(ttl), ID=to_chosen_id(lease_id))
-    reply = yield from call(
+    response = yield from call(
         LEASE_LEASE_GRANT, request, timeout, kind=kind, ambiguous_failures=ambiguous_failures
     )
-    return LeaseGrant(reply.ID, reply.TTL, Header.of(reply.header))
+    return LeaseGrant(response.ID, response.TTL, Header.of(response.header))
 
 
 def revoke_until_known(call: Caller, lease_id: int, timeout: float | None) -> Flow[LeaseRevocation]:

@@ -24,7 +24,7 @@ from ..results import Header
 from ..runtime.flow import Flow
 from .members import MemberLike, id_of
 
-Reply = TypeVar("Reply", bound=Message)
+Response = TypeVar("Response", bound=Message)
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,14 +133,16 @@ def status(
     call: Caller, endpoint: str | None = None, *, timeout: float | None = None
 ) -> Flow[Status]:
     """Read a member's status."""
-    reply = yield from _ask(call, endpoint, rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), timeout)
-    return Status.of(reply)
+    response = yield from _send_to(
+        call, endpoint, rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), timeout
+    )
+    return Status.of(response)
 
 
 def hash_(call: Caller, endpoint: str | None = None, *, timeout: float | None = None) -> Flow[Hash]:
     """Hash a member's entire store."""
-    reply = yield from _ask(call, endpoint, rpcs.MAINTENANCE_HASH, pb.HashRequest(), timeout)
-    return Hash(Header.of(reply.header), reply.hash)
+    response = yield from _send_to(call, endpoint, rpcs.MAINTENANCE_HASH, pb.HashRequest(), timeout)
+    return Hash(Header.of(response.header), response.hash)
 
 
 def hash_kv(
@@ -153,9 +155,9 @@ def hash_kv(
     """Hash a member's keys up to a revision."""
     request = pb.HashKVRequest()
     set_numbers(request, revision=revision)
-    reply = yield from _ask(call, endpoint, rpcs.MAINTENANCE_HASH_KV, request, timeout)
-    header = Header.of(reply.header)
-    return HashKV(header, reply.hash, reply.compact_revision, reply.hash_revision)
+    response = yield from _send_to(call, endpoint, rpcs.MAINTENANCE_HASH_KV, request, timeout)
+    header = Header.of(response.header)
+    return HashKV(header, response.hash, response.compact_revision, response.hash_revision)
 
 
 def defragment(call: Caller, endpoint: str, *, timeout: float = 60.0) -> Flow[None]:
@@ -166,8 +168,8 @@ def defragment(call: Caller, endpoint: str, *, timeout: float = 60.0) -> Flow[No
 def alarms(call: Caller, *, timeout: float | None = None) -> Flow[tuple[Alarm, ...]]:
     """List the active alarms."""
     request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
-    reply = yield from call(rpcs.MAINTENANCE_ALARM, request, timeout)
-    return _alarms_of(reply)
+    response = yield from call(rpcs.MAINTENANCE_ALARM, request, timeout)
+    return _alarms_of(response)
 
 
 def disarm(
@@ -179,14 +181,14 @@ def disarm(
     deadline = call.deadline(timeout)
     chosen = (yield from alarms(call, timeout=call.left(deadline))) if alarm is None else (alarm,)
     disarmed: tuple[Alarm, ...] = ()
-    for one in chosen:
+    for active in chosen:
         request = pb.AlarmRequest(
             action=pb.AlarmRequest.DEACTIVATE,
-            memberID=one.member_id,
-            alarm=AlarmType(one.type).value,
+            memberID=active.member_id,
+            alarm=AlarmType(active.type).value,
         )
-        reply = yield from call(rpcs.MAINTENANCE_ALARM, request, call.left(deadline))
-        disarmed += _alarms_of(reply)
+        response = yield from call(rpcs.MAINTENANCE_ALARM, request, call.left(deadline))
+        disarmed += _alarms_of(response)
     # If a response was lost, the retry may find nothing to disarm, so report what was active.
     return disarmed if alarm else chosen
 
@@ -204,12 +206,16 @@ def move_leader(
 
 def validate_downgrade(call: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
     """Validate a downgrade, and return the cluster version."""
-    return (yield from _downgrade(call, pb.DowngradeRequest.VALIDATE, _version(version), timeout))
+    return (
+        yield from _downgrade(call, pb.DowngradeRequest.VALIDATE, _check_version(version), timeout)
+    )
 
 
 def enable_downgrade(call: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
     """Start a downgrade, and return the cluster version."""
-    return (yield from _downgrade(call, pb.DowngradeRequest.ENABLE, _version(version), timeout))
+    return (
+        yield from _downgrade(call, pb.DowngradeRequest.ENABLE, _check_version(version), timeout)
+    )
 
 
 def cancel_downgrade(call: Caller, *, timeout: float | None = None) -> Flow[str]:
@@ -225,11 +231,11 @@ def _downgrade(
 ) -> Flow[str]:
     request = pb.DowngradeRequest(action=action, version=version)
     kind = Idempotency.IDEMPOTENT if action == pb.DowngradeRequest.VALIDATE else None
-    reply = yield from call(rpcs.MAINTENANCE_DOWNGRADE, request, timeout, kind=kind)
-    return reply.version
+    response = yield from call(rpcs.MAINTENANCE_DOWNGRADE, request, timeout, kind=kind)
+    return response.version
 
 
-def _version(value: str) -> str:
+def _check_version(value: str) -> str:
     if not is_text(value) or not value:
         raise InvalidArgument(f"version must be a string such as '3.6'; got {value!r}")
     return value
@@ -242,8 +248,8 @@ def _leader_endpoint(call: Caller, deadline: float) -> Flow[str]:
     share of the remaining time, so an unresponsive member cannot use up the whole timeout.
     """
     endpoints = list(call.channel.view())
-    for asked, endpoint in enumerate(endpoints[:-1]):
-        share = call.left(deadline) / (len(endpoints) - asked)
+    for index, endpoint in enumerate(endpoints[:-1]):
+        share = call.left(deadline) / (len(endpoints) - index)
         try:
             found = yield from status(call, endpoint, timeout=share)
         except CallError:
@@ -253,17 +259,17 @@ def _leader_endpoint(call: Caller, deadline: float) -> Flow[str]:
     return endpoints[-1]
 
 
-def _alarms_of(reply: pb.AlarmResponse) -> tuple[Alarm, ...]:
-    return tuple(Alarm(raised.memberID, AlarmType(raised.alarm)) for raised in reply.alarms)
+def _alarms_of(response: pb.AlarmResponse) -> tuple[Alarm, ...]:
+    return tuple(Alarm(alarm.memberID, AlarmType(alarm.alarm)) for alarm in response.alarms)
 
 
-def _ask(
+def _send_to(
     call: Caller,
     endpoint: str | None,
-    rpc: Rpc[Any, Reply],
+    rpc: Rpc[Any, Response],
     request: Message,
     timeout: float | None,
-) -> Flow[Reply]:
+) -> Flow[Response]:
     """Send a request to the given endpoint, or to any member if ``endpoint`` is None."""
     if endpoint is None:
         return call(rpc, request, timeout, need=Consistency.ANY_MEMBER)

@@ -51,8 +51,8 @@ def list_(
     """List the cluster's members."""
     request = pb.MemberListRequest(linearizable=not serializable)
     need = Consistency.ANY_MEMBER if serializable else Consistency.QUORUM
-    reply = yield from call(rpcs.CLUSTER_MEMBER_LIST, request, timeout, need=need)
-    return _members_of(reply.members)
+    response = yield from call(rpcs.CLUSTER_MEMBER_LIST, request, timeout, need=need)
+    return _members_of(response.members)
 
 
 MemberLike: TypeAlias = Member | int
@@ -78,8 +78,8 @@ def promote(
 ) -> Flow[tuple[Member, ...]]:
     """Promote a learner, and return all members."""
     request = pb.MemberPromoteRequest(ID=id_of(member))
-    reply = yield from call(rpcs.CLUSTER_MEMBER_PROMOTE, request, timeout)
-    return _members_of(reply.members)
+    response = yield from call(rpcs.CLUSTER_MEMBER_PROMOTE, request, timeout)
+    return _members_of(response.members)
 
 
 def remove(
@@ -87,8 +87,8 @@ def remove(
 ) -> Flow[tuple[Member, ...]]:
     """Remove a member, and return the remaining members."""
     request = pb.MemberRemoveRequest(ID=id_of(member))
-    reply = yield from call(rpcs.CLUSTER_MEMBER_REMOVE, request, timeout)
-    return _members_of(reply.members)
+    response = yield from call(rpcs.CLUSTER_MEMBER_REMOVE, request, timeout)
+    return _members_of(response.members)
 
 
 def update(
@@ -100,25 +100,25 @@ def update(
 ) -> Flow[tuple[Member, ...]]:
     """Replace a member's peer URLs, and return all members."""
     request = pb.MemberUpdateRequest(ID=id_of(member), peerURLs=_urls(peer_urls))
-    reply = yield from call(rpcs.CLUSTER_MEMBER_UPDATE, request, timeout)
-    return _members_of(reply.members)
+    response = yield from call(rpcs.CLUSTER_MEMBER_UPDATE, request, timeout)
+    return _members_of(response.members)
 
 
 def _add(
     call: Caller, peer_urls: Iterable[str] | str, learner: bool, timeout: float | None
 ) -> Flow[Member]:
     request = pb.MemberAddRequest(peerURLs=_urls(peer_urls), isLearner=learner)
-    reply = yield from call(rpcs.CLUSTER_MEMBER_ADD, request, timeout)
-    return Member.of(reply.member)
+    response = yield from call(rpcs.CLUSTER_MEMBER_ADD, request, timeout)
+    return Member.of(response.member)
 
 
-def _urls(given: Iterable[str] | str) -> list[str]:
-    urls = [given] if isinstance(given, str) else given
+def _urls(peer_urls: Iterable[str] | str) -> list[str]:
+    urls = [peer_urls] if isinstance(peer_urls, str) else peer_urls
     if isinstance(urls, Iterable):
         urls = list(urls)
         if urls and all(map(is_text, urls)):
             return urls
-    raise InvalidArgument(f"peer_urls must be a URL or a non-empty list of URLs; got {given!r}")
+    raise InvalidArgument(f"peer_urls must be a URL or a non-empty list of URLs; got {peer_urls!r}")
 
 
 def id_of(member: MemberLike, field: str = "member") -> int:

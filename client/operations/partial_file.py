@@ -13,7 +13,7 @@ from typing import BinaryIO, Final, Self
 from ..errors import InvalidArgument
 
 _CREATE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL
-_LOOK: Final = os.O_WRONLY | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_NONBLOCK", 0)
+_OPEN_EXISTING: Final = os.O_WRONLY | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_NONBLOCK", 0)
 """Flags that open an existing file of any type without blocking or following symlinks."""
 
 
@@ -36,30 +36,30 @@ class PartialFile:
             FileExistsError: Another writer is using the path, or it is not a regular file.
             OSError: The file cannot be created.
         """
-        self._path = _named(path)
+        self._path = _check_path(path)
         if self._path.is_dir():
             raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), str(path))
         if self._path.exists() and not self._path.is_file():  # root would replace even /dev/null
             raise FileExistsError(errno.EEXIST, "not a regular file", str(path))
         self._part = self._path.with_name(self._path.name + ".part")
-        descriptor = self._begin()
+        descriptor = self._create()
         while descriptor is None:
-            descriptor = self._begin()
-        self._own = os.fstat(descriptor)
+            descriptor = self._create()
+        self._stat = os.fstat(descriptor)
         self._file: BinaryIO = os.fdopen(descriptor, "wb")
         self._committed = False
 
     def write(self, data: bytes) -> None:
         """Append bytes. Raises OSError, for example if the disk is full."""
-        with self._naming_the_file():
+        with self._errors_with_filename():
             self._file.write(data)
 
     def commit(self) -> None:
         """Sync the file to disk and rename it, replacing any existing file."""
-        with self._naming_the_file():
+        with self._errors_with_filename():
             self._file.flush()
             os.fsync(self._file.fileno())
-            if not self._is_there(self._own):
+            if not self._is_current(self._stat):
                 raise FileNotFoundError(errno.ENOENT, "removed by another process", str(self._part))
             self._part.replace(self._path)
             self._committed = True
@@ -72,7 +72,7 @@ class PartialFile:
 
     def discard(self) -> None:
         """Remove the file, unless it was committed."""
-        if not self._committed and self._is_there(self._own):
+        if not self._committed and self._is_current(self._stat):
             self._part.unlink(missing_ok=True)
         with suppress(OSError):  # the buffered data may not fit on a full disk
             self._file.close()
@@ -83,7 +83,7 @@ class PartialFile:
     def __exit__(self, *exc_info: object) -> None:
         self.discard()
 
-    def _begin(self) -> int | None:
+    def _create(self) -> int | None:
         """Create and lock the file. Return None if another file interfered, to request a retry."""
         try:
             descriptor = os.open(self._part, _CREATE, 0o600)
@@ -92,7 +92,7 @@ class PartialFile:
             return None
         try:
             self._lock(descriptor)
-            if self._is_there(os.fstat(descriptor)):  # not removed before it was locked
+            if self._is_current(os.fstat(descriptor)):  # not removed before it was locked
                 return descriptor
         except BaseException:
             os.close(descriptor)
@@ -103,7 +103,7 @@ class PartialFile:
     def _remove_leftover(self) -> None:
         """Remove a stale file. Raises FileExistsError if a writer still has it locked."""
         try:
-            descriptor = os.open(self._part, _LOOK)
+            descriptor = os.open(self._part, _OPEN_EXISTING)
         except FileNotFoundError:
             return
         except OSError:  # not a file that a writer could have created
@@ -111,7 +111,7 @@ class PartialFile:
             return
         try:
             self._lock(descriptor)
-            if self._is_there(os.fstat(descriptor)):
+            if self._is_current(os.fstat(descriptor)):
                 self._part.unlink(missing_ok=True)
         finally:
             os.close(descriptor)
@@ -130,7 +130,7 @@ class PartialFile:
         except OSError:  # not all file systems have locks
             return
 
-    def _is_there(self, file: os.stat_result) -> bool:
+    def _is_current(self, file: os.stat_result) -> bool:
         """Return whether ``<path>.part`` still refers to this open file."""
         try:
             named = os.stat(self._part, follow_symlinks=False)
@@ -139,7 +139,7 @@ class PartialFile:
         return os.path.samestat(named, file)
 
     @contextmanager
-    def _naming_the_file(self) -> Iterator[None]:
+    def _errors_with_filename(self) -> Iterator[None]:
         try:
             yield
         except OSError as error:
@@ -147,7 +147,7 @@ class PartialFile:
             raise
 
 
-def _named(path: str | os.PathLike[str]) -> Path:
+def _check_path(path: str | os.PathLike[str]) -> Path:
     with suppress(TypeError, ValueError):
         named = Path(path)
         if named.name and b"\0" not in os.fsencode(named):

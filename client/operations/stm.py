@@ -31,11 +31,11 @@ Isolation: TypeAlias = Literal[
 ISOLATIONS: Final[tuple[str, ...]] = get_args(Isolation)
 
 
-AT_ONCE: Final = 0.5
+IMMEDIATE_RETRY_FRACTION: Final = 0.5
 """The fraction of retries that start without a delay."""
-MAX_PAUSE_RUNS: Final = 4.0
+MAX_DELAY_FACTOR: Final = 4.0
 """The maximum delay, as a multiple of the previous attempt's duration."""
-MAX_PAUSE_SECONDS: Final = 0.5
+MAX_DELAY_SECONDS: Final = 0.5
 """An absolute cap on the delay, because the previous attempt may have spanned an outage."""
 
 
@@ -54,9 +54,9 @@ def pause_seconds(random: Random, run_seconds: float) -> float:
     The delay does not grow with the number of attempts. If it did, recent winners would keep
     winning and the other clients would starve.
     """
-    if random.random() < AT_ONCE:
+    if random.random() < IMMEDIATE_RETRY_FRACTION:
         return 0.0
-    return random.uniform(0.0, min(MAX_PAUSE_RUNS * run_seconds, MAX_PAUSE_SECONDS))
+    return random.uniform(0.0, min(MAX_DELAY_FACTOR * run_seconds, MAX_DELAY_SECONDS))
 
 
 class StmAttempt:
@@ -111,10 +111,10 @@ class StmAttempt:
         txn = Txn().when(*self._conditions()).then(*(op for _, op in self._writes.values()))
         return txn.otherwise(*map(get, self._reads))
 
-    def again(self, answer: TxnResult) -> StmAttempt:
+    def again(self, result: TxnResult) -> StmAttempt:
         """Return the next attempt, prefilled with the values that the failed commit read."""
         following = StmAttempt(self._isolation)
-        for key, found in zip(self._reads, answer.responses, strict=True):
+        for key, found in zip(self._reads, result.responses, strict=True):
             assert isinstance(found, RangeResult)
             following.record(key, found)
         return following

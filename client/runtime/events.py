@@ -40,22 +40,22 @@ class Throttle:
         self._lock = threading.Lock()
         self._last: dict[tuple[str, ...], tuple[float, int]] = {}
 
-    def admit(self, news: tuple[str, ...], now: float) -> int | None:
+    def admit(self, key: tuple[str, ...], now: float) -> int | None:
         """Return the number of duplicates suppressed so far, or None to suppress this event."""
         with self._lock:
-            last, kept = self._last.get(news, (-float("inf"), 0))
+            last, suppressed = self._last.get(key, (-float("inf"), 0))
             if now - last < self._quiet_seconds:
-                self._last[news] = (last, kept + 1)
+                self._last[key] = (last, suppressed + 1)
                 return None
             if len(self._last) > 1000:
                 self._last.clear()
-            self._last[news] = (now, 0)
-            return kept
+            self._last[key] = (now, 0)
+            return suppressed
 
-    def forget(self, about: str) -> None:
+    def forget(self, subject: str) -> None:
         """Reset the throttling of all events whose key starts with this element."""
         with self._lock:
-            self._last = {news: last for news, last in self._last.items() if news[0] != about}
+            self._last = {key: last for key, last in self._last.items() if key[0] != subject}
 
 
 _throttle = Throttle()
@@ -93,32 +93,32 @@ class Changes:
             return
         if state == "ready":
             self._failures.forget(endpoint)
-            self._tell("info", "endpoint_connected", endpoint)
+            self._log_change("info", "endpoint_connected", endpoint)
         elif state == "failing" and reason:
             kept_back = self._failures.admit((endpoint, reason), self._clock())
             if kept_back is not None:
-                facts = {"reason": reason, "kept_back": kept_back}
-                self._tell("warning", "endpoint_failing", endpoint, **facts)
+                fields = {"reason": reason, "kept_back": kept_back}
+                self._log_change("warning", "endpoint_failing", endpoint, **fields)
         elif before == "ready":
-            self._tell("info", "endpoint_disconnected", endpoint, reason=reason)
+            self._log_change("info", "endpoint_disconnected", endpoint, reason=reason)
 
     def pin(self, left: str | None, to: str | None, why: str) -> None:
         """Log that a pinned policy switched to another endpoint, or to none."""
-        self._tell("info", "pin_changed", None, **{"from": left}, to=to, why=why)
+        self._log_change("info", "pin_changed", None, **{"from": left}, to=to, why=why)
 
     def ejected(self, endpoint: str, why: str) -> None:
         """Log that the balancer stopped routing to an endpoint, which may still be connected."""
         if self._on_ejection is not None:
             self._on_ejection(endpoint)
-        self._tell("warning", "endpoint_ejected", endpoint, why=why)
+        self._log_change("warning", "endpoint_ejected", endpoint, why=why)
 
     def came_back(self, endpoint: str, why: str) -> None:
         """Log that an endpoint is no longer ejected."""
-        self._tell("info", "endpoint_came_back", endpoint, why=why)
+        self._log_change("info", "endpoint_came_back", endpoint, why=why)
 
     def health(self, endpoint: str, health: Health) -> None:
         """Log that a health probe's result changed."""
-        self._tell(
+        self._log_change(
             "info",
             "endpoint_health_changed",
             endpoint,
@@ -130,36 +130,36 @@ class Changes:
             corrupt=health.corrupt,
         )
 
-    def _tell(self, level: str, event: str, endpoint: str | None, **facts: Any) -> None:
+    def _log_change(self, level: str, event: str, endpoint: str | None, **fields: Any) -> None:
         if not wanted():
             return
-        about = {} if endpoint is None else {"endpoint": endpoint}
-        times = self._count(endpoint or "the pin")
-        if times <= MAX_CHANGES:
-            _report(level, event, **about, **facts)
-        elif times == MAX_CHANGES + 1:
-            _report("warning", "changes_kept_back", **about, seconds=QUIET_SECONDS)
+        subject = {} if endpoint is None else {"endpoint": endpoint}
+        count = self._count(endpoint or "the pin")
+        if count <= MAX_CHANGES:
+            _report(level, event, **subject, **fields)
+        elif count == MAX_CHANGES + 1:
+            _report("warning", "changes_kept_back", **subject, seconds=QUIET_SECONDS)
 
-    def _count(self, about: str) -> int:
+    def _count(self, subject: str) -> int:
         """Count a change, and return how many there were in this interval."""
         now = self._clock()
         with self._lock:
-            since, times = self._counted.get(about, (now, 0))
+            since, count = self._counted.get(subject, (now, 0))
             if now - since >= QUIET_SECONDS:
-                since, times = now, 0
+                since, count = now, 0
             if len(self._counted) > 1000:  # most are of removed endpoints
                 self._counted.clear()
-            self._counted[about] = (since, times + 1)
-            return times + 1
+            self._counted[subject] = (since, count + 1)
+            return count + 1
 
 
 def call_retried(rpc: str, endpoint: str, cause: str, text: str, attempts: int) -> None:
     """Log that a request is being retried."""
-    news = (rpc, endpoint, cause)
+    key = (rpc, endpoint, cause)
     _emit(
         "info",
         "call_retried",
-        news,
+        key,
         rpc=rpc,
         endpoint=endpoint,
         cause=cause,
@@ -192,8 +192,8 @@ def _structlog() -> ModuleType | None:
 
 def stream_moved(rpc: str, endpoint: str, reason: str) -> None:
     """Log that a stream broke or left its endpoint, and is being reopened."""
-    news = (rpc, endpoint, "moved")
-    _emit("info", "stream_moved", news, rpc=rpc, endpoint=endpoint, reason=reason)
+    key = (rpc, endpoint, "moved")
+    _emit("info", "stream_moved", key, rpc=rpc, endpoint=endpoint, reason=reason)
 
 
 def endpoints_changed(before: Sequence[str], after: Sequence[str], why: str) -> None:
@@ -220,8 +220,8 @@ def password_in_the_open(urls: Sequence[str]) -> None:
 
 def endpoints_sync_failed(reason: str, failures: int) -> None:
     """Log that endpoint discovery failed, with the number of consecutive failures."""
-    news = (reason,)
-    _emit("warning", "endpoints_sync_failed", news, reason=reason, failures=failures)
+    key = (reason,)
+    _emit("warning", "endpoints_sync_failed", key, reason=reason, failures=failures)
 
 
 def recipe_failing(what: str, reason: str) -> None:
@@ -261,16 +261,16 @@ def settings_doubtful(what: str, reason: str) -> None:
         _log("warning", "settings_doubtful", what=what, reason=reason)
 
 
-def _emit(level: str, event: str, news: tuple[str, ...], **facts: Any) -> None:
+def _emit(level: str, event: str, key: tuple[str, ...], **fields: Any) -> None:
     """Log an event with throttling."""
     if not wanted():
         return
-    kept_back = _throttle.admit((event, *news), monotonic())
+    kept_back = _throttle.admit((event, *key), monotonic())
     if kept_back is not None:
-        _report(level, event, **facts, kept_back=kept_back)
+        _report(level, event, **fields, kept_back=kept_back)
 
 
-def _report(level: str, event: str, **facts: Any) -> None:
+def _report(level: str, event: str, **fields: Any) -> None:
     """Log an event if logging is configured.
 
     Errors in the application's log handlers are ignored, because events are logged during requests
@@ -278,15 +278,15 @@ def _report(level: str, event: str, **facts: Any) -> None:
     """
     if not wanted():
         return
-    if not facts.get("kept_back"):
-        facts.pop("kept_back", None)
-    reentrancy.defer_log(partial(_log, level, event, **facts))
+    if not fields.get("kept_back"):
+        fields.pop("kept_back", None)
+    reentrancy.defer_log(partial(_log, level, event, **fields))
 
 
-def _log(level: str, event: str, **facts: Any) -> None:
+def _log(level: str, event: str, **fields: Any) -> None:
     with suppress(Exception):
         if structlog := _structlog():
-            getattr(structlog.get_logger(NAME), level)(event, **facts)
+            getattr(structlog.get_logger(NAME), level)(event, **fields)
         else:
-            text = " ".join((event, *(f"{name}=%r" for name in facts)))
-            getattr(_standard_log, level)(text, *facts.values(), extra={"event": event, **facts})
+            text = " ".join((event, *(f"{name}=%r" for name in fields)))
+            getattr(_standard_log, level)(text, *fields.values(), extra={"event": event, **fields})

@@ -59,7 +59,7 @@ class Lease:
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
         """False for a lease that was granted elsewhere and outlives this object."""
-        self._begun = False
+        self._started = False
         """Whether the lease is open or being opened."""
         self._granted: LeaseGrant | None = None
         """None until the lease is open. The next two attributes are unset until then."""
@@ -80,9 +80,9 @@ class Lease:
             LeaseExists: The requested ID is already in use.
             LeaseNotFound: The lease passed to ``leases.keep_alive`` does not exist.
         """
-        if self._begun:
+        if self._started:
             raise InvalidArgument("a lease can only be opened once; create a new one")
-        self._begun = True
+        self._started = True
         try:
             self._start_renewing(*self._run(self._opening()))
             if isinstance(closed := self._renewal.cause, ClientClosed):
@@ -91,7 +91,7 @@ class Lease:
                         self.revoke(timeout=RELEASE_SECONDS)
                 raise closed.with_traceback(None)
         except BaseException:
-            self._begun = False
+            self._started = False
             raise
         return self
 
@@ -210,9 +210,9 @@ class Lease:
             return
         self._stop(LossReason.CLOSED)
         with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
-            self._core.backlog.add(self._revoke_at_last)
+            self._core.backlog.add(self._revoke_with_retries)
 
-    def _revoke_at_last(self) -> None:
+    def _revoke_with_retries(self) -> None:
         retry_while(lambda: self in self._core.leases, self.revoke)
 
     def _end_on_close(self, seconds: float) -> None:
@@ -423,11 +423,11 @@ class Leases(ServiceBase[SyncCore]):
         allowed_seconds = self._call.resolve_timeout(timeout)
         self._core.begin()
         machine, pump = self._core.for_leases()
-        answered = Event()
-        pump.subscribe(renewal, answered.set)
+        responded = Event()
+        pump.subscribe(renewal, responded.set)
         try:
             pump.update(lambda now: machine.add(renewal, now))
-            in_time = renewal.loss is not None or answered.wait(allowed_seconds)
+            in_time = renewal.loss is not None or responded.wait(allowed_seconds)
         finally:
             pump.unsubscribe(renewal)
             pump.update(lambda now: machine.remove(renewal, LossReason.CLOSED, now))

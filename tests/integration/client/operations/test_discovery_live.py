@@ -23,7 +23,7 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 def url_of(server: LocalMember) -> str:
@@ -35,12 +35,12 @@ def srv_of(server: LocalMember) -> SrvRecord:
     return SrvRecord(host, int(port))
 
 
-def is_of_loop(thread: threading.Thread) -> bool:
+def is_executor_thread(thread: threading.Thread) -> bool:
     """Return whether the thread belongs to an event loop's executor."""
     return thread.name.startswith(("asyncio", "uvloop"))
 
 
-def failures_told(logged: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def logged_failures(logged: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Return the failures that background discovery has logged."""
     return [each for each in logged if each["event"] == "endpoints_sync_failed"]
 
@@ -51,13 +51,13 @@ def failures_told(logged: list[dict[str, Any]]) -> list[dict[str, Any]]:
 def test_the_members_become_the_endpoints(own_server: LocalMember, connect: Connect) -> None:
     with FaultProxy(own_server.endpoint) as proxy:
         client = connect(proxy.endpoint)
-        client.members.add_learner(["http://127.0.0.1:1"], timeout=SOON)
+        client.members.add_learner(["http://127.0.0.1:1"], timeout=WAIT_SECONDS)
         with client.watch("k") as watch:
-            (found,) = client.sync_endpoints(timeout=SOON)
+            (found,) = client.sync_endpoints(timeout=WAIT_SECONDS)
             assert found.url == url_of(own_server)
             assert list(client.endpoints) == [found.url]
-            client.put("k", "v", timeout=SOON)
-            assert watch.next_event(SOON).value == b"v"
+            client.put("k", "v", timeout=WAIT_SECONDS)
+            assert watch.next_event(WAIT_SECONDS).value == b"v"
         assert client.sync_endpoints() == (found,)
 
 
@@ -94,7 +94,7 @@ def test_a_client_does_not_move_to_an_address_without_a_server(
             client.sync_endpoints()
         assert list(client.endpoints) == [url_of(member)]
         client.put("k", "v")
-        assert watch.next_event(SOON).value == b"v"
+        assert watch.next_event(WAIT_SECONDS).value == b"v"
 
 
 def test_a_client_does_not_move_to_another_cluster(
@@ -113,8 +113,8 @@ def test_discovery_in_the_background_checks_addresses_too(
 ) -> None:
     client = connect(advertising("http://127.0.0.1:1").endpoint, sync_interval=0.05)
     client.put("k", "v")
-    assert wait_until(lambda: failures_told(logged)[1:], SOON)
-    assert "no member is reachable at the discovered" in failures_told(logged)[0]["reason"]
+    assert wait_until(lambda: logged_failures(logged)[1:], WAIT_SECONDS)
+    assert "no member is reachable at the discovered" in logged_failures(logged)[0]["reason"]
     client.put("k", "v")
 
 
@@ -123,9 +123,9 @@ def test_discovery_runs_periodically_in_the_background(
 ) -> None:
     client = connect(proxy.endpoint, sync_interval=0.1)
     client.put("k", "v")
-    assert wait_until(lambda: list(client.endpoints) == [url_of(server)], SOON)
+    assert wait_until(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
     client.set_endpoints(proxy.endpoint)
-    assert wait_until(lambda: list(client.endpoints) == [url_of(server)], SOON)
+    assert wait_until(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
 
 
 def test_failures_are_reported_and_change_nothing(
@@ -134,8 +134,8 @@ def test_failures_are_reported_and_change_nothing(
     client = connect("127.0.0.1:1", sync_interval=0.05, timeout=0.05)
     with pytest.raises(NotSent):
         client.get("k")
-    assert wait_until(lambda: len(failures_told(logged)) > 2, SOON)
-    assert "no endpoint could be reached" in failures_told(logged)[0]["reason"]
+    assert wait_until(lambda: len(logged_failures(logged)) > 2, WAIT_SECONDS)
+    assert "no endpoint could be reached" in logged_failures(logged)[0]["reason"]
     assert list(client.endpoints) == ["http://127.0.0.1:1"]
 
 
@@ -144,7 +144,7 @@ def test_closing_ends_discovery(server: LocalMember) -> None:
     for endpoint in (server.endpoint, "127.0.0.1:1"):
         with Client(endpoint, sync_interval=0.05):
             pass
-        assert wait_until(lambda: set(threading.enumerate()) <= before, SOON)
+        assert wait_until(lambda: set(threading.enumerate()) <= before, WAIT_SECONDS)
 
 
 async def test_closing_ends_discovery_in_asyncio(server: LocalMember) -> None:
@@ -162,19 +162,19 @@ def test_closing_does_not_wait_for_a_resolver(connect: Connect) -> None:
     def resolve(name: str) -> list[SrvRecord]:
         names.append(name)
         asked.release()
-        answering.wait(SOON)
+        answering.wait(WAIT_SECONDS)
         return []
 
     before = set(threading.enumerate())
     client = connect(discovery_srv="example.com", srv_resolver=resolve)
     with pytest.raises(NotSent):
         client.get("k", timeout=0.05)
-    assert asked.acquire(timeout=SOON)
+    assert asked.acquire(timeout=WAIT_SECONDS)
     client.close()
     assert not answering.is_set()
     answering.set()
-    left = [each for each in set(threading.enumerate()) - before if not is_of_loop(each)]
-    assert wait_until(lambda: not any(thread.is_alive() for thread in left), SOON)
+    left = [each for each in set(threading.enumerate()) - before if not is_executor_thread(each)]
+    assert wait_until(lambda: not any(thread.is_alive() for thread in left), WAIT_SECONDS)
     assert len(names) == 1, "the second list is not looked up any more"
 
 
@@ -190,11 +190,12 @@ async def test_a_garbage_collected_client_ends_its_discovery(
     for face in (Client, AsyncClient):
         with pytest.warns(ResourceWarning, match="unclosed"):
             drop(face)
-    async with asyncio.timeout(SOON):
+    async with asyncio.timeout(WAIT_SECONDS):
         while asyncio.all_tasks() != before_tasks:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
     assert wait_until(
-        lambda: all(map(is_of_loop, set(threading.enumerate()) - before_threads)), SOON
+        lambda: all(map(is_executor_thread, set(threading.enumerate()) - before_threads)),
+        WAIT_SECONDS,
     )
 
 
@@ -211,7 +212,7 @@ def test_calls_wait_until_dns_has_records(server: LocalMember, connect: Connect)
         return answer
 
     client = connect(discovery_srv="example.com", srv_resolver=resolve)
-    client.put("k", "v", timeout=SOON)
+    client.put("k", "v", timeout=WAIT_SECONDS)
     assert list(client.endpoints) == [url_of(server)]
 
 
@@ -219,7 +220,7 @@ def test_the_error_names_the_dns_failure(logged: list[dict[str, Any]], connect: 
     client = connect(discovery_srv="example.com", srv_resolver=lambda name: [])
     with pytest.raises(NotSent):
         client.get("k", timeout=0.05)  # starts the lookup in the background
-    assert wait_until(lambda: "no SRV records found" in str(failures_told(logged)), SOON)
+    assert wait_until(lambda: "no SRV records found" in str(logged_failures(logged)), WAIT_SECONDS)
     with pytest.raises(NotSent) as caught:
         client.get("k", timeout=0.5)
     assert "no SRV records found for example.com" in caught.value.reasons["discovery_srv"]
@@ -238,9 +239,9 @@ def test_dns_is_queried_again(proxy: FaultProxy, server: LocalMember, connect: C
     with client.watch("k") as watch:
         assert list(client.endpoints) == [f"http://{proxy.endpoint}"]
         known[:] = [srv_of(server)]
-        assert wait_until(lambda: list(client.endpoints) == [url_of(server)], SOON)
+        assert wait_until(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
         client.put("k", "v")
-        assert watch.next_event(SOON).value == b"v"
+        assert watch.next_event(WAIT_SECONDS).value == b"v"
 
 
 class NameServer:
@@ -294,7 +295,7 @@ def test_endpoints_come_from_a_dns_server(server: LocalMember, connect: Connect)
             SrvRecord("localhost.", int(port), 1, 5),
         ]
         client = connect(discovery_srv="example.com", srv_resolver=resolve)
-        client.put("k", "v", timeout=SOON)
+        client.put("k", "v", timeout=WAIT_SECONDS)
         assert list(client.endpoints) == ["http://127.0.0.1:1", f"http://localhost:{port}"]
         for domain, problem in (("empty.example", "no members"), ("broken.example", "looked up")):
             lost = connect(discovery_srv=domain, srv_resolver=resolve)

@@ -17,7 +17,7 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-PATIENCE_SECONDS = 20.0
+WAIT_SECONDS = 20.0
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def peer_url_of(ports: ReservedPorts) -> str:
     return f"http://127.0.0.1:{ports.numbers[1]}"
 
 
-def newcomer(make: str, cluster: LocalCluster, ports: ReservedPorts) -> AnyMember:
+def new_member(make: str, cluster: LocalCluster, ports: ReservedPorts) -> AnyMember:
     """Return a member that was added with these ports, ready to start."""
     known = ",".join(f"{each.name}={each.peer_url}" for each in cluster)
     return LocalMember(
@@ -50,7 +50,7 @@ def test_a_learner_joins_is_promoted_and_leaves(
     make: str, trio: LocalCluster, connect: Connect
 ) -> None:
     leader = trio.wait_for_leader()  # etcd 3.5's followers turn "not in sync" into a timeout
-    etcd = connect([leader.endpoint], timeout=PATIENCE_SECONDS)
+    etcd = connect([leader.endpoint], timeout=WAIT_SECONDS)
     etcd.put("before", "1")
     ports = ReservedPorts(2)
     url = peer_url_of(ports)
@@ -58,11 +58,11 @@ def test_a_learner_joins_is_promoted_and_leaves(
     assert (added.peer_urls, added.learner, added.name) == ((url,), True, "")
     with pytest.raises(Refused, match="in sync with leader"):
         etcd.members.promote(added)
-    with newcomer(make, trio, ports) as member:
+    with new_member(make, trio, ports) as member:
         promoted = until_promoted(etcd, added.id)
         assert [each.learner for each in promoted] == [False] * 4
         # The leader responds before the promoted member has applied the change
-        assert wait_until(lambda: not member.status(PATIENCE_SECONDS).is_learner, PATIENCE_SECONDS)
+        assert wait_until(lambda: not member.status(WAIT_SECONDS).is_learner, WAIT_SECONDS)
         fourth = connect([member.endpoint])
         assert fourth.get("before").value == b"1"
         left = etcd.members.remove(added.id)
@@ -83,7 +83,7 @@ def until_promoted(etcd: Any, member_id: int) -> Any:
 
 
 def test_update_changes_the_peer_urls(trio: LocalCluster, connect: Connect) -> None:
-    etcd = connect(trio.endpoints, timeout=PATIENCE_SECONDS)
+    etcd = connect(trio.endpoints, timeout=WAIT_SECONDS)
     nobody, nobody_either = ReservedPorts(2), ReservedPorts(2)
     added = etcd.members.add(peer_url_of(nobody))
     url = peer_url_of(nobody_either)
@@ -95,7 +95,7 @@ def test_update_changes_the_peer_urls(trio: LocalCluster, connect: Connect) -> N
 
 
 def test_leadership_is_moved(trio: LocalCluster, connect: Connect) -> None:
-    etcd = connect(trio.endpoints, timeout=PATIENCE_SECONDS)
+    etcd = connect(trio.endpoints, timeout=WAIT_SECONDS)
     leader = etcd.maintenance.status(trio.wait_for_leader().endpoint).leader
     other = next(each for each in etcd.members.list() if each.id != leader)
     etcd.maintenance.move_leader(other)
@@ -107,7 +107,7 @@ def test_leadership_is_moved(trio: LocalCluster, connect: Connect) -> None:
 def test_only_the_leader_can_move_leadership(trio: LocalCluster, connect: Connect) -> None:
     leader = trio.wait_for_leader()
     follower = next(each for each in trio if each is not leader)
-    etcd = connect(trio.endpoints, timeout=PATIENCE_SECONDS)
+    etcd = connect(trio.endpoints, timeout=WAIT_SECONDS)
     target = etcd.maintenance.status(follower.endpoint).header.member_id
     with pytest.raises(Refused, match="not leader"):
         etcd.maintenance.move_leader(target, endpoint=follower.endpoint)

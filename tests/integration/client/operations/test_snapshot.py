@@ -26,7 +26,7 @@ from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.client.forged_snapshots import Connect, signed
 from tests.support.real_etcds import ETCDUTL, since
 
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 # Over the wire
 
@@ -44,7 +44,7 @@ def filled(own_server: LocalMember) -> LocalMember:
 def test_saving_a_snapshot(filled: LocalMember, connect: Connect, tmp_path: Path) -> None:
     told: list[tuple[int, int]] = []
     path = tmp_path / "s.db"
-    client = connect([filled.endpoint], timeout=SOON)
+    client = connect([filled.endpoint], timeout=WAIT_SECONDS)
 
     def progress(received: int, remaining: int) -> None:
         told.append((received, remaining))
@@ -78,7 +78,7 @@ def test_a_stream_that_breaks_leaves_no_file(
     filled: LocalMember, connect: Connect, tmp_path: Path
 ) -> None:
     with FaultProxy(filled.endpoint) as proxy:
-        client = connect([proxy.endpoint], timeout=SOON)
+        client = connect([proxy.endpoint], timeout=WAIT_SECONDS)
         with pytest.raises(ConnectionLost):
             client.maintenance.snapshot(tmp_path / "s.db", progress=lambda *_: proxy.cut())
         assert os.listdir(tmp_path) == []
@@ -96,7 +96,7 @@ def test_another_endpoint_is_tried_before_the_first_byte(
 ) -> None:
     client = connect(["127.0.0.1:1", server.endpoint])
     for _ in range(4):
-        client.maintenance.snapshot(tmp_path / "s.db", timeout=SOON)
+        client.maintenance.snapshot(tmp_path / "s.db", timeout=WAIT_SECONDS)
     with pytest.raises(NotSent):
         client.maintenance.snapshot(tmp_path / "t.db", endpoint="127.0.0.1:1")
     with pytest.raises(InvalidArgument, match="not among"):
@@ -118,9 +118,9 @@ def test_a_rejection_before_the_first_byte_is_retried(
     forge: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The last attempt may start just before the deadline, and still has to get its response
-    monkeypatch.setattr(snapshot_source, "MIN_BEGIN_SECONDS", SOON)
+    monkeypatch.setattr(snapshot_source, "MIN_BEGIN_SECONDS", WAIT_SECONDS)
     good = signed(b"d" * 1024)
-    forge(good, refusals=3, timeout=SOON).maintenance.snapshot(tmp_path / "s.db")
+    forge(good, refusals=3, timeout=WAIT_SECONDS).maintenance.snapshot(tmp_path / "s.db")
     with pytest.raises(CallError, match="no leader"):
         forge(good, refusals=10**6, timeout=5.0).maintenance.snapshot(tmp_path / "t.db")
     assert os.listdir(tmp_path) == ["s.db"]

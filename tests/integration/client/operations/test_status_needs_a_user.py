@@ -15,12 +15,12 @@ from tests.support.secured.newer_status import GuardedStatus, counted, guarded_s
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-PROBED_OFTEN = {
+FAST_PROBES = {
     "balancer": "health_aware",
     "balancer_options": {"probe_interval": 0.05, "reprobe_first": 0.05, "probe_timeout": 10.0},
 }
-NOBODY = "etcdserver: user name is empty"
-FORGOTTEN = "etcdserver: invalid auth token"
+NO_USER = "etcdserver: user name is empty"
+INVALID_TOKEN = "etcdserver: invalid auth token"
 NOT_ROOT = "etcdserver: permission denied"
 
 
@@ -46,7 +46,7 @@ def fronts(etcd: Secured, for_root_alone: bool) -> Iterator[dict[str, GuardedSta
         )
 
 
-def assert_nobody_left(client: Any) -> None:
+def assert_none_ejected(client: Any) -> None:
     for view in client.endpoints.values():
         assert view.standing.eligible, view
         assert view.standing.ejections == 0, view
@@ -56,13 +56,13 @@ def assert_nobody_left(client: Any) -> None:
 def test_probes_carry_the_token(
     fronts: dict[str, GuardedStatus], connect: Connect, for_root_alone: bool
 ) -> None:
-    told = counted(list(fronts.values()))
-    alice = connect([*fronts], **PROBED_OFTEN, **ALICE)
+    count_of = counted(list(fronts.values()))
+    alice = connect([*fronts], **FAST_PROBES, **ALICE)
     with alice.watch("a", prefix=True) as watch:
-        seen = told(NOT_ROOT if for_root_alone else "")
-        wait_until(lambda: told(NOT_ROOT if for_root_alone else "") > seen + 6, "probes")
-        assert told(FORGOTTEN) == 0
-        assert_nobody_left(alice)
+        seen = count_of(NOT_ROOT if for_root_alone else "")
+        wait_until(lambda: count_of(NOT_ROOT if for_root_alone else "") > seen + 6, "probes")
+        assert count_of(INVALID_TOKEN) == 0
+        assert_none_ejected(alice)
         alice.put("a", "here")
         assert watch.next_event(10.0).value == b"here"
 
@@ -70,24 +70,24 @@ def test_probes_carry_the_token(
 def test_an_expired_token_takes_no_endpoint_out_of_rotation(
     etcd: Secured, fronts: dict[str, GuardedStatus], connect: Connect
 ) -> None:
-    told = counted(list(fronts.values()))
-    alice = connect([*fronts], **PROBED_OFTEN, **ALICE)
+    count_of = counted(list(fronts.values()))
+    alice = connect([*fronts], **FAST_PROBES, **ALICE)
     alice.put("a", "")
     etcd.outdate_tokens()
-    wait_until(lambda: told(FORGOTTEN) > 6, "probes with the old token")
-    assert_nobody_left(alice)
+    wait_until(lambda: count_of(INVALID_TOKEN) > 6, "probes with the old token")
+    assert_none_ejected(alice)
     alice.put("a", "")
 
 
 def test_a_client_without_a_user_keeps_its_endpoints(
     fronts: dict[str, GuardedStatus], connect: Connect
 ) -> None:
-    told = counted(list(fronts.values()))
-    nobody = connect([*fronts], **PROBED_OFTEN)
+    count_of = counted(list(fronts.values()))
+    anonymous = connect([*fronts], **FAST_PROBES)
     with pytest.raises(Unauthenticated):
-        nobody.get("a")
-    wait_until(lambda: told(NOBODY) > 6, "probes without a token")
-    assert_nobody_left(nobody)
+        anonymous.get("a")
+    wait_until(lambda: count_of(NO_USER) > 6, "probes without a token")
+    assert_none_ejected(anonymous)
 
 
 def test_a_rejected_status_request_is_retried_with_a_token(

@@ -212,26 +212,26 @@ def test_dns_is_queried_until_it_has_records_and_then_at_intervals() -> None:
         flow.send(None)
 
 
-def answer(flow: Any, answers: Iterable[Any]) -> None:
+def respond(flow: Any, responses: Iterable[Any]) -> None:
     """Respond to a flow's DNS queries."""
     next(flow)
-    for each in answers:
+    for each in responses:
         _ = flow.throw(each) if isinstance(each, OSError) else flow.send(each)
 
 
 def test_a_failed_lookup_and_an_empty_response_change_nothing() -> None:
     stage = Stage(discovery_srv="example.com")
     stage.endpoint_set.change("a:1", "set")
-    for answers in (([ONE], OSError("timeout")), (OSError("timeout"), []), ([], [])):
+    for responses in (([ONE], OSError("timeout")), (OSError("timeout"), []), ([], [])):
         with pytest.raises(
             DiscoveryFailed, match=r"could not be looked up: timeout|no SRV records"
         ):
-            answer(stage.discovery.once(), answers)
+            respond(stage.discovery.once(), responses)
         assert str(stage.endpoint_set) == "http://a:1"
 
 
 @pytest.mark.parametrize(
-    "oddly",
+    "record",
     [
         (0, 0, 2379, "10.0.0.1"),  # in the order of RFC 2782
         ("10.0.0.1",),
@@ -242,13 +242,13 @@ def test_a_failed_lookup_and_an_empty_response_change_nothing() -> None:
         None,
     ],
 )
-def test_an_invalid_record_fails_discovery_and_dns_is_queried_again(oddly: Any) -> None:
+def test_an_invalid_record_fails_discovery_and_dns_is_queried_again(record: Any) -> None:
     stage = Stage(discovery_srv="example.com")
     with pytest.raises(DiscoveryFailed, match=r"ssl.* could not be looked up: .* is no SrvRecord"):
-        answer(stage.discovery.once(), [[ONE, oddly]])
+        respond(stage.discovery.once(), [[ONE, record]])
     flow = stage.discovery.in_background()
     next(flow)
-    step = flow.send([oddly])
+    step = flow.send([record])
     assert "is no SrvRecord" in stage.channel.reasons()["discovery_srv"]
     assert isinstance(step, AwaitChange)
     stage.now += 1
@@ -278,7 +278,7 @@ def test_a_bug_in_the_background_is_reported_and_does_not_end_it(
     assert list(stage.channel.view()) == [TWO_URL]
 
 
-def asking(stage: Stage) -> tuple[Any, Send]:
+def start_check(stage: Stage) -> tuple[Any, Send]:
     """Run discovery on a connected client until it checks the first address from DNS."""
     stage.endpoint_set.change("a:1", "set")
     stage.channel.subchannel_changed(
@@ -294,14 +294,14 @@ def asking(stage: Stage) -> tuple[Any, Send]:
     return flow, step
 
 
-NOBODY = CallFailed(Code.UNAVAILABLE, "connection refused")
+UNREACHABLE = CallFailed(Code.UNAVAILABLE, "connection refused")
 
 
 def test_a_connected_client_moves_only_to_reachable_endpoints() -> None:
     stage = Stage(discovery_srv="example.com")
-    flow, step = asking(stage)
+    flow, step = start_check(stage)
     assert step.subchannel.url == ONE_URL
-    assert flow.throw(NOBODY).subchannel.url == TWO_URL
+    assert flow.throw(UNREACHABLE).subchannel.url == TWO_URL
     with pytest.raises(DiscoveryFailed) as caught:
         flow.throw(CallFailed(Code.DEADLINE_EXCEEDED, ""))
     assert str(caught.value).endswith(
@@ -316,8 +316,8 @@ def test_a_connected_client_moves_only_to_reachable_endpoints() -> None:
 @pytest.mark.parametrize("outcome", [StatusResponse(), CallFailed(Code.PERMISSION_DENIED, "")])
 def test_one_reachable_endpoint_is_enough(outcome: Any) -> None:
     stage = Stage(discovery_srv="example.com")
-    flow, _ = asking(stage)
-    flow.throw(NOBODY)
+    flow, _ = start_check(stage)
+    flow.throw(UNREACHABLE)
     with pytest.raises(StopIteration):
         flow.throw(outcome) if isinstance(outcome, CallFailed) else flow.send(outcome)
     assert str(stage.endpoint_set) == f"{ONE_URL}, {TWO_URL}"
@@ -325,10 +325,10 @@ def test_one_reachable_endpoint_is_enough(outcome: Any) -> None:
 
 def test_closing_the_client_ends_discovery() -> None:
     stage = Stage(discovery_srv="example.com")
-    flow, _ = asking(stage)
+    flow, _ = start_check(stage)
     stage.channel.close()
     with pytest.raises(ClientClosed):
-        flow.throw(NOBODY)
+        flow.throw(UNREACHABLE)
 
 
 def test_a_client_with_tls_settings_looks_up_only_the_tls_records() -> None:

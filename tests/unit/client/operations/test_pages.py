@@ -45,7 +45,7 @@ def read(scene: Scene, behind: Sequence[int], **options: Any) -> list[list[bytes
         return seen
 
 
-def asked(scene: Scene) -> list[tuple[int, bool]]:
+def sent_requests(scene: Scene) -> list[tuple[int, bool]]:
     """Return each request's revision and whether it was serializable."""
     return [(step.request.revision, step.request.serializable) for step in scene.sent]
 
@@ -53,13 +53,18 @@ def asked(scene: Scene) -> list[tuple[int, bool]]:
 def test_a_page_from_a_lagging_member_is_retried_as_linearizable() -> None:
     scene = Scene("round_robin", A, B, C)
     assert read(scene, [1], serializable=True) == [[key] for key in KEYS]
-    assert asked(scene) == [(0, True), (REVISION, True), (REVISION, False), (REVISION, True)]
+    assert sent_requests(scene) == [
+        (0, True),
+        (REVISION, True),
+        (REVISION, False),
+        (REVISION, True),
+    ]
 
 
 def test_a_page_at_the_implicit_revision_is_retried_as_linearizable() -> None:
     scene = Scene("round_robin", A, B, C)
     assert read(scene, [2], serializable=True, revision=5) == [[key] for key in KEYS]
-    assert asked(scene) == [(5, True), (5, True), (5, True), (5, False)]
+    assert sent_requests(scene) == [(5, True), (5, True), (5, True), (5, False)]
 
 
 def test_both_reads_of_a_page_share_its_timeout() -> None:

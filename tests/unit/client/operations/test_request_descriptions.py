@@ -41,7 +41,7 @@ def test_a_description_cannot_be_iterated_awaited_or_entered(
         assert not hasattr(describe(), method)
 
 
-def warned_of(call: Callable[[AsyncClient], Any]) -> str:
+def warning_of(call: Callable[[AsyncClient], Any]) -> str:
     """Create a coroutine without awaiting it, and return Python's warning."""
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
@@ -68,13 +68,15 @@ def warned_of(call: Callable[[AsyncClient], Any]) -> str:
 def test_a_coroutine_that_is_never_awaited_names_the_call(
     call: Callable[[AsyncClient], Any], name: str
 ) -> None:
-    assert f"coroutine '{name}' was never awaited" in warned_of(call)
+    assert f"coroutine '{name}' was never awaited" in warning_of(call)
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_truth_testing_a_lock_that_is_never_opened_warns(face: type[Client | AsyncClient]) -> None:
+@pytest.mark.parametrize("client_class", [Client, AsyncClient])
+def test_truth_testing_a_lock_that_is_never_opened_warns(
+    client_class: type[Client | AsyncClient],
+) -> None:
     with pytest.warns(RuntimeWarning, match=r"Lock job/ not held> was taken for held") as caught:
-        assert face().lock("job", ttl=10)
+        assert client_class().lock("job", ttl=10)
     assert [warning.filename for warning in caught] == [__file__]
 
 
