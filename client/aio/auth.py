@@ -183,7 +183,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
     async def permissions_of(
         self, role: str, *, timeout: float | None = None
     ) -> tuple[Permission, ...]:
-        """List a role's permissions. Any user may list those of their own roles.
+        """List a role's permissions. Any user may query a role that they have.
 
         Args:
             role: The role name.

@@ -24,14 +24,14 @@ from ..errors import CallError
 from ..runtime.flow import Metadata
 
 NEW_SECONDS: Final = 2.0
-"""How long a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within 50 ms. Busy
-members take longer, and every extra login would add to their load."""
+"""The age up to which a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within
+50 ms. Busy members take longer, and every extra login would add to their load."""
 FIRST_BACKOFF_SECONDS: Final = 0.01
 MAX_BACKOFF_SECONDS: Final = 0.5
 """The initial and maximum backoff, which applies from a token's second rejection onward."""
 PATIENCE_SECONDS: Final = 10.0
-"""How long token rejections are retried, regardless of the timeout. By then, another token will not
-help."""
+"""The time limit for retrying token rejections, regardless of the request's timeout. By then,
+another token will not help."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -26,7 +26,7 @@ NAME: Final = "etcd_pinwheel"
 _standard_log = logging.getLogger(NAME)
 
 QUIET_SECONDS: Final = 10.0
-"""How long duplicates of an event are suppressed."""
+"""The interval during which duplicates of an event are suppressed."""
 MAX_CHANGES: Final = 50
 """The maximum number of changes logged per endpoint, or for the pin, within QUIET_SECONDS. A member
 that accepts connections and then drops them causes hundreds."""

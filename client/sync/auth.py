@@ -182,7 +182,7 @@ class Auth(ServiceBase[SyncCore]):
         self._core.execute(auth.remove_role, name, timeout=timeout)
 
     def permissions_of(self, role: str, *, timeout: float | None = None) -> tuple[Permission, ...]:
-        """List a role's permissions. Any user may list those of their own roles.
+        """List a role's permissions. Any user may query a role that they have.
 
         Args:
             role: The role name.
