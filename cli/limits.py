@@ -1,14 +1,27 @@
-"""``--max-request-bytes``: larger requests are not sent."""
+"""``--max-request-bytes``: larger requests are rejected before they are sent."""
 
 from __future__ import annotations
 
 from google.protobuf.message import Message
 
+from ..client.interceptors import Call, Interceptor
+from ..protos.rpcs import AUTH_AUTHENTICATE
 from .exits import Failure
 
 
-def check_size(most_bytes: int | None, request: Message) -> None:
-    """Raise Failure if a request is too large. ``most_bytes``: None or 0: none is."""
-    if most_bytes and (size := request.ByteSize()) > most_bytes:
-        told = f"the request has {size} bytes, and --max-request-bytes allows"
-        raise Failure(f"{told} {most_bytes}: it was not sent")
+class RequestSizeLimit(Interceptor):
+    """Applies :func:`check_size` to the requests of a command, except for its login."""
+
+    def __init__(self, max_bytes: int) -> None:
+        self._max_bytes = max_bytes
+
+    def before(self, call: Call) -> None:
+        if call.rpc is not AUTH_AUTHENTICATE:
+            check_size(self._max_bytes, call.request)
+
+
+def check_size(max_bytes: int | None, request: Message) -> None:
+    """Raise Failure if a request is too large. None and 0 mean no limit."""
+    if max_bytes and (size := request.ByteSize()) > max_bytes:
+        problem = f"the request has {size} bytes, and --max-request-bytes allows"
+        raise Failure(f"{problem} {max_bytes}: it was not sent")

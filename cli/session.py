@@ -8,21 +8,19 @@ from contextlib import ExitStack
 from dataclasses import replace
 from functools import cached_property, update_wrapper
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 import click
 
 from ..client.config import Config, resolve_config
+from ..client.sync.client import Client
 from . import passwords
-from .api import Api
 from .connection import settings_of, with_secure_discovery, with_tls
 from .flags import is_etcdctl
+from .limits import RequestSizeLimit
 from .local_policy import allow_local_import
 from .output.output import Output
 from .output.releases import LATEST
-
-if TYPE_CHECKING:
-    from .client import EtcdClient
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -74,31 +72,20 @@ class Session:
         return trusting_what_is_there(config, may_lack_tls=not is_asked)
 
     @cached_property
-    def api(self) -> Api:
-        """The cluster's API, which is all that most commands need. It is closed at the end."""
-        return self.api_of(self.config)
+    def etcd(self) -> Client:
+        """The client of the cluster. It is closed when the command ends."""
+        return self.client_at(self.config)
 
-    def api_of(self, config: Config) -> Api:
-        """Return the API at other addresses; closed when the command ends."""
+    def client_at(self, config: Config) -> Client:
+        """Return a client of the same cluster at other addresses, with the request size limit."""
+        if max_bytes := self.flags.get("max_request_bytes"):
+            config = replace(config, interceptors=[RequestSizeLimit(max_bytes)])
+        return self.client(config)
+
+    def client(self, config: Config) -> Client:
+        """Return a client of any cluster. It is closed when the command ends."""
         self.log()
-        return self._closing.enter_context(
-            Api(config, most_bytes=self.flags.get("max_request_bytes"))
-        )
-
-    @cached_property
-    def etcd(self) -> EtcdClient:
-        """The whole client. It is closed when the command ends."""
-        etcd = self.client(self.config)
-        if most_bytes := self.flags.get("max_request_bytes"):
-            etcd.limit_requests(most_bytes)
-        return etcd
-
-    def client(self, config: Config) -> EtcdClient:
-        """Return a further client, for another cluster; closed with the first one."""
-        from .client import EtcdClient
-
-        self.log()
-        return self._closing.enter_context(EtcdClient(config=config))
+        return self._closing.enter_context(Client(config=config))
 
     def log(self) -> None:
         """Log what the client does, if ``--debug`` asks for it."""

@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any, Self
 
 from ..client.runtime.waiting import shielded
+from ..client.sync.client import Client
 from ..client.sync.watch import Watch
 from ..protos.etcdserverpb import ResponseHeader, WatchRequest, WatchResponse
 
 
 class ResponseWatch(Watch):
     """A watch whose user gets one response for each revision."""
+
+    @classmethod
+    def of(cls, etcd: Client, key: bytes, range_end: bytes | None, **options: Any) -> Self:
+        """Return a watch with the arguments of ``Client.watch``, not yet opened."""
+        plain = etcd.watch(key, range_end, **options)
+        return cls(plain._core, plain._options)
 
     @property
     def request(self) -> WatchRequest:

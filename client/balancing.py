@@ -1,6 +1,6 @@
 """Balancing policies: a balancer, an error table and a retry rule that belong together.
 
-To make a policy of your own, use this module and :mod:`etcd_pinwheel.balancers`. A client takes a
+To write a custom policy, use this module and :mod:`etcd_pinwheel.balancers`. A client takes a
 :class:`BalancingPolicy` object, its import path as ``module:attribute``, or the name of an entry
 point in the group ``etcd_pinwheel.balancers``. See docs/load-balancing/custom.md.
 """
@@ -10,7 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random
-from typing import Any, Final, Protocol, TypeAlias
+from typing import Any, Final, Protocol, TypeAlias, cast
+
+from tenacity.wait import wait_base
 
 from ..balancers.api import Balancer
 from ..balancers.health_aware import HealthAware
@@ -18,7 +20,7 @@ from ..balancers.health_record import HealthAwareOptions
 from ..balancers.pinned_multi import PinnedMulti
 from ..balancers.pinned_single import PinnedSingle
 from ..balancers.round_robin import RoundRobin
-from .error_handler.backoff import Backoff, NoBackoff, QuorumBackoff
+from .error_handler.backoff import Backoff, FailoverPace, NoBackoff, QuorumBackoff
 from .error_handler.classification import Cause
 from .error_handler.decision import (
     ROUND_ROBIN_TABLE,
@@ -29,8 +31,9 @@ from .error_handler.decision import (
     Row,
     Verdict,
 )
-from .error_handler.health_aware import FIRST_ATTEMPT_SHARE, HEALTH_AWARE_TABLE, FailoverPace
+from .error_handler.health_aware import FIRST_ATTEMPT_SHARE, HEALTH_AWARE_TABLE
 from .error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
+from .error_handler.retry_policy import RetryState, Wait
 from .errors import ConfigError
 
 __all__ = [
@@ -61,46 +64,68 @@ ENTRY_POINT_GROUP: Final = "etcd_pinwheel.balancers"
 
 
 class RetryRule(Protocol):
-    """How long a call waits between its attempts."""
+    """The default delay between the attempts of a call.
+
+    The built-in rules are tenacity wait strategies. A ``retry_policy`` with a ``wait`` overrides
+    the rule.
+    """
 
     def seconds_before_retry(self, failures: int, endpoints: int) -> float:
-        """Return how long to wait after so many failures, with so many endpoints."""
+        """Return the delay before the next attempt.
+
+        Args:
+            failures: The number of failed attempts so far.
+            endpoints: The number of endpoints.
+
+        Returns:
+            The delay in seconds.
+        """
         ...
+
+
+def as_wait_strategy(rule: RetryRule) -> Wait:
+    """Return a retry rule as a tenacity wait strategy."""
+    if isinstance(rule, wait_base):
+        return rule
+    return lambda state: rule.seconds_before_retry(
+        state.attempt_number, cast("RetryState", state).endpoints
+    )
 
 
 @dataclass(frozen=True, repr=False)
 class BalancingPolicy:
     """A complete balancing policy.
 
-    Raises ConfigError, which names the field, when a part is wrong.
+    Raises:
+        ConfigError: A part is invalid. The error names its field.
     """
 
     balancer: Callable[[Random, Mapping[str, Any]], Balancer]
-    """Builds the balancer from its options; raises TypeError or ValueError for wrong ones. Each
-    client gets a balancer and random numbers of its own."""
+    """Builds the balancer from its options; raises TypeError or ValueError for invalid ones. Each
+    client gets its own balancer and random number generator."""
     table: ErrorTable
-    """What to do about a call that failed."""
+    """The error handler's decision for each kind of failure."""
     retry_rule: Callable[[Backoff], RetryRule]
     """Builds the retry rule from the client's backoff settings."""
     first_attempt_share: float = 1.0
-    """The most that a first attempt gets of a call's time, if the call may be repeated elsewhere.
+    """The largest share of a call's timeout that the first attempt of an idempotent call gets.
 
-    1: every attempt may take all the time left.
+    With 1, every attempt may use all the remaining time.
     """
     name: str = ""
-    """For messages; by default, the name of ``balancer``."""
+    """The name in messages. It defaults to the name of ``balancer``."""
 
     def __post_init__(self) -> None:
         for field in ("balancer", "retry_rule"):
             if not callable(made_by := getattr(self, field)):
-                raise ConfigError(field, f"a callable is needed that builds it, not {made_by!r}")
+                raise ConfigError(field, f"must be callable; got {made_by!r}")
         if not isinstance(self.table, ErrorTable):
-            raise ConfigError("table", f"an ErrorTable is needed, not {self.table!r}")
+            raise ConfigError("table", f"must be an ErrorTable; got {self.table!r}")
         if missing := [cause.name for cause in Cause if cause not in self.table.rows]:
             raise ConfigError("table", f"has no row for {', '.join(missing)}")
         share = self.first_attempt_share
         if isinstance(share, bool) or not isinstance(share, int | float) or not 0 < share <= 1:
-            raise ConfigError("first_attempt_share", f"above 0 and at most 1, not {share!r}")
+            raise ConfigError("first_attempt_share", f"must be in (0, 1]; got {share!r}")
 
     def __str__(self) -> str:
         return self.name or getattr(self.balancer, "__name__", type(self.balancer).__name__)
@@ -109,7 +134,18 @@ class BalancingPolicy:
         return f"<{type(self).__name__} {self}>"
 
     def build(self, random: Random, options: Mapping[str, Any]) -> Balancer:
-        """Build the balancer. Raises ConfigError for wrong options, or if it is not a balancer."""
+        """Build the balancer.
+
+        Args:
+            random: The balancer's source of randomness.
+            options: The client's ``balancer_options``.
+
+        Returns:
+            A new balancer.
+
+        Raises:
+            ConfigError: An option is invalid, or the result lacks a method of a balancer.
+        """
         try:
             built = self.balancer(random, options)
         except (TypeError, ValueError) as error:
@@ -144,7 +180,7 @@ def _health_aware(random: Random, options: Mapping[str, Any]) -> Balancer:
 def _check_names(policy: str, options: Mapping[str, Any], *known: str) -> None:
     for name in options:
         if name not in known:
-            others = f"; there are: {', '.join(known)}" if known else ""
+            others = f"; valid options: {', '.join(known)}" if known else ""
             raise ValueError(f"{policy} has no option {name!r}{others}")
 
 
@@ -168,7 +204,11 @@ BUILT_IN: Final[Mapping[str, BalancingPolicy]] = {
 def policy_of(name: str | BalancingPolicy) -> BalancingPolicy:
     """Return a policy, given a built-in name, an entry point's name or ``module:attribute``.
 
-    A BalancingPolicy is returned unchanged.
+    Args:
+        name: The name or import path. A BalancingPolicy is returned unchanged.
+
+    Returns:
+        The policy.
 
     Raises:
         ConfigError: There is no such policy, or its module cannot be imported.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from numbers import Number
 from typing import TYPE_CHECKING, Any, Final, Literal, SupportsInt, TypeAlias, TypedDict, get_args
@@ -22,7 +22,10 @@ from .config_sources.source import Source
 from .config_sources.srv import SrvResolver
 from .endpoints import Endpoint, PathLike, Tls, parse_endpoints
 from .error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry_setting
-from .errors import ConfigError
+from .error_handler.retry_policy import RetryPolicyLike, to_retry_policy
+from .errors import ConfigError, InvalidArgument
+from .interceptors.api import Interceptor, to_interceptors
+from .metadata import MetadataValue, merge_metadata
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -31,7 +34,7 @@ if TYPE_CHECKING:
     from .balancing import BalancingPolicy
 
 ChannelArgument: TypeAlias = int | str | SupportsInt
-"""A number, a text, or an object of grpc's that holds a pointer."""
+"""An integer, a string, or a gRPC object that wraps a pointer."""
 
 TransportName: TypeAlias = Literal["auto", "http2", "grpcio"]
 TRANSPORTS: Final = get_args(TransportName)
@@ -41,72 +44,88 @@ EXACTLY_ONCE_PREFIX: Final = "__etcd_pinwheel/once/"
 
 @dataclass(frozen=True, kw_only=True)
 class Config:
-    """All settings of a client; times are in seconds.
+    """The settings of a client. Times are in seconds.
 
-    docs/client/configuration.md explains them.
+    docs/client/configuration.md describes the sources of settings and their precedence.
+
+    Raises:
+        ConfigError: A setting is invalid. The error names its field.
     """
 
     endpoints: tuple[Endpoint, ...] = (Endpoint("127.0.0.1:2379"),)
-    """The members' client addresses; in a file, strings or tables of ``url`` and TLS settings."""
+    """The members' client URLs. In a file, each is a string or a table with ``url`` and TLS
+    settings."""
     discovery_srv: str | None = None
-    """The domain whose DNS SRV records list the members, instead of ``endpoints``."""
+    """The domain whose DNS SRV records list the members. It replaces ``endpoints``."""
     discovery_srv_name: str | None = None
-    """The suffix of the service's name in these records, without its dash."""
+    """The suffix of the SRV service name, without its dash."""
     srv_resolver: SrvResolver | None = None
-    """The function that looks them up; None: the library dnspython does."""
+    """The function that resolves SRV records. None uses dnspython."""
     sync_interval: float | None = None
-    """How often the endpoints are replaced by the cluster's members, or by what DNS says with
-    ``discovery_srv``; None: never."""
+    """How often to refresh the endpoints from the member list, or from DNS with ``discovery_srv``.
+    None disables it."""
     balancer: str | BalancingPolicy = DEFAULT_POLICY
     """The balancing policy: a name, ``module:attribute``, or a BalancingPolicy."""
     balancer_options: Mapping[str, Any] = field(default_factory=dict)
+    """The options of the balancing policy."""
     timeout: float = 5.0
-    """For a whole call, waits and retries included, unless the call has a timeout of its own."""
+    """The default timeout of a call, including its waits and retries."""
     retry: Retry = "safe"
-    """What to do about a write whose outcome is unknown, unless the call says so."""
+    """The default way to handle a write whose outcome is unknown."""
+    retry_policy: RetryPolicyLike | None = None
+    """tenacity strategies for the delay between attempts and for when to stop. None uses the
+    backoff of the balancing policy until the timeout."""
+    interceptors: Sequence[Interceptor] = ()
+    """The application's interceptors, outermost first."""
+    metadata: Mapping[str, MetadataValue] | None = field(default=None, repr=False)
+    """gRPC metadata for every request, including logins, streams and health probes."""
     exactly_once_prefix: str = EXACTLY_ONCE_PREFIX
     """The prefix of the marker keys that exactly-once writes use."""
     username: str | None = None
-    """The user of all calls, with ``password``; None: no user."""
+    """The user to authenticate as. It requires ``password``."""
     password: str | None = field(default=None, repr=False)
+    """The user's password."""
     token: str | Callable[[], str] | None = field(default=None, repr=False)
-    """A ready token instead of a name and a password, or a function that returns the present one.
-    It is asked again when etcd refuses what it returned."""
+    """A pre-issued token, or a function that returns the current one. The function is called again
+    when etcd rejects its token."""
     ca: PathLike | bytes | None = None
-    """TLS settings of the https and unixs endpoints without TLS settings of their own; see Tls."""
+    """The CA certificates for endpoints that use TLS and have no :class:`Tls` of their own."""
     cert: PathLike | bytes | None = None
+    """The client certificate for those endpoints."""
     key: PathLike | bytes | None = field(default=None, repr=False)
+    """The private key of ``cert``."""
     server_name: str | None = None
+    """The name to verify in the server's certificate, instead of the endpoint's host."""
     keepalive_time: float | None = 10.0
-    """How often a connection in use is pinged to check that the peer is still there; None: never.
-    etcd's servers disconnect clients that ping more often than every 5 seconds."""
+    """How often to ping a connection that is in use. None disables pings. etcd disconnects clients
+    that ping more often than every 5 seconds."""
     keepalive_timeout: float = 5.0
-    """How long the answer to a ping may take."""
+    """How long to wait for the response to a ping."""
     connect_timeout: float = 3.0
-    """How long an attempt to connect to one address may take, TLS included."""
+    """The timeout of a connection attempt to one address, including the TLS handshake."""
     reconnect_backoff_max: float = 2.0
-    """The longest pause between attempts to connect to a member that is down; its name is resolved
-    again for each."""
+    """The longest delay between connection attempts. Each attempt resolves the name again."""
     retry_backoff_first: float = 0.025
-    """The first pause before a call is retried; each next one is twice as long."""
+    """The first backoff delay of a call. It doubles in each round."""
     retry_backoff_max: float = 1.0
+    """The longest backoff delay of a call."""
     max_concurrent_retries: int = MAX_CONCURRENT_RETRIES
-    """How many calls may be retried at the same time; the others wait."""
+    """How many retries may be in flight at once. Further ones wait."""
     max_receive_bytes: int = 2**31 - 1
-    """The size limit of a reply."""
+    """The size limit of a response."""
     grpc_options: Mapping[str, ChannelArgument] = field(default_factory=dict)
-    """grpcio's channel arguments, for what has no setting here. Some are objects of grpc's, e.g.
-    a cache of TLS sessions."""
+    """grpcio channel arguments that have no setting here. A value may be a gRPC object, such as a
+    TLS session cache."""
     transport: TransportName = "auto"
-    """What carries the calls: ``http2`` is the client's own; ``auto`` is that, unless the settings
-    or the program need ``grpcio``."""
+    """``http2`` is the built-in transport. ``auto`` selects it unless the settings or the
+    application require ``grpcio``."""
     proxy: str | None = field(default=None, repr=False)
-    """An HTTP proxy to connect through, e.g. ``http://10.0.0.9:3128``; None: none, whatever the
-    environment says."""
+    """An HTTP proxy, such as ``http://10.0.0.9:3128``. The proxy variables of the environment are
+    ignored."""
     metrics: bool | CollectorRegistry = False
-    """Whether to export metrics for Prometheus, in the default registry or in this one."""
+    """Whether to export Prometheus metrics, to the default registry or to the given one."""
     tracing: bool | TracerProvider = False
-    """Whether to make OpenTelemetry spans, with the global tracer provider or with this one."""
+    """Whether to create OpenTelemetry spans, with the global provider or the given one."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "endpoints", self._own_endpoints())
@@ -116,6 +135,7 @@ class Config:
         if not isinstance(self.exactly_once_prefix, str) or not self.exactly_once_prefix:
             raise ConfigError("exactly_once_prefix", "must be a non-empty string")
         check_retry_setting(self.retry)
+        self._check_chain_settings()
         _check_credentials(self.username, self.password, self.token)
         for name in ("discovery_srv", "discovery_srv_name"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
@@ -128,7 +148,7 @@ class Config:
         if self.transport not in TRANSPORTS:
             raise ConfigError("transport", f"must be one of {', '.join(TRANSPORTS)}")
         if self.transport == "http2" and self.grpc_options:
-            raise ConfigError("grpc_options", "only the transport 'grpcio' has them")
+            raise ConfigError("grpc_options", "requires the transport 'grpcio'")
         if self.proxy is not None:
             parse_proxy(self.proxy)
         for name, method in _SWITCHES.items():
@@ -145,8 +165,20 @@ class Config:
                 "keepalive_time", "must be at least 5 s, or etcd closes the connection"
             )
 
+    def _check_chain_settings(self) -> None:
+        name = "interceptors"
+        try:
+            object.__setattr__(self, name, to_interceptors(self.interceptors))
+            name = "retry_policy"
+            object.__setattr__(self, name, to_retry_policy(self.retry_policy))
+            name = "metadata"
+            if self.metadata is not None:
+                object.__setattr__(self, name, dict(merge_metadata((), self.metadata)))
+        except InvalidArgument as error:
+            raise ConfigError(name, str(error).removeprefix(f"{name} ")) from None
+
     def _own_endpoints(self) -> tuple[Endpoint, ...]:
-        """Return the endpoints given; none, if they have to be discovered."""
+        """Return the configured endpoints, or none if they are discovered."""
         has_tls = self.has_tls  # checks the TLS settings, too
         if self.discovery_srv is None:
             return parse_endpoints(self.endpoints, has_tls=has_tls)
@@ -159,6 +191,16 @@ class Config:
         """Read a TOML file. Environment variables and ``arguments`` override its settings.
 
         The settings are at the top level, or in ``[etcd_pinwheel]`` or ``[tool.etcd_pinwheel]``.
+
+        Args:
+            path: The file.
+            **arguments: Settings that override the file and the environment.
+
+        Returns:
+            The merged settings.
+
+        Raises:
+            ConfigError: The file cannot be read, or a setting is invalid.
         """
         return resolve_config(file=path, arguments=arguments)
 
@@ -166,22 +208,47 @@ class Config:
     def from_url(cls, url: str, **arguments: Any) -> Config:
         """Read a connection URL such as ``etcd://a:2379,b:2379?balancer=round_robin``.
 
-        ``arguments`` override the URL's parameters, which override environment variables.
+        Args:
+            url: The URL. Its parameters override environment variables.
+            **arguments: Settings that override the URL.
+
+        Returns:
+            The merged settings.
+
+        Raises:
+            ConfigError: The URL or a setting is invalid.
         """
         return resolve_config(arguments={**arguments, "endpoints": url})
 
     @classmethod
     def from_environment(cls, environ: Mapping[str, str] | None = None) -> Config:
-        """Read ``ETCD_PINWHEEL_*`` variables, and the file that ``ETCD_PINWHEEL_CONFIG`` names."""
+        """Read ``ETCD_PINWHEEL_*`` variables, and the file that ``ETCD_PINWHEEL_CONFIG`` names.
+
+        Args:
+            environ: The variables. None uses ``os.environ``.
+
+        Returns:
+            The merged settings.
+
+        Raises:
+            ConfigError: A variable or the file is invalid.
+        """
         return resolve_config(environ=environ)
 
     @property
     def has_tls(self) -> bool:
-        """Whether there are TLS settings for all endpoints."""
+        """Whether there are client-wide TLS settings."""
         return self._tls != Tls()
 
     def tls_of(self, endpoint: Endpoint) -> Tls | None:
-        """Return the TLS settings of an endpoint; None: it does not use TLS."""
+        """Return the TLS settings that apply to an endpoint.
+
+        Args:
+            endpoint: The endpoint.
+
+        Returns:
+            Its own settings or else the client's, or None if it does not use TLS.
+        """
         return endpoint.tls or self._tls if endpoint.secure else None
 
     @property
@@ -200,6 +267,9 @@ class Settings(TypedDict, total=False):
     balancer_options: Mapping[str, Any]
     timeout: float
     retry: Retry
+    retry_policy: RetryPolicyLike | None
+    interceptors: Sequence[Interceptor]
+    metadata: Mapping[str, MetadataValue] | None
     exactly_once_prefix: str
     username: str | None
     password: str | None
@@ -267,7 +337,7 @@ def _check_policy(value: Any) -> None:
 
 
 def _check_credentials(username: Any, password: Any, token: Any) -> None:
-    """Check that there are both, or a token, or nothing. No error tells the password or token."""
+    """Require a username with a password, a token, or neither. Errors quote no secret."""
     if token is not None:
         if username is not None or password is not None:
             there = "password" if username is None else "username"
@@ -287,12 +357,12 @@ def _is_text(value: Any) -> bool:
 
 
 def _check_channel_arguments(options: Mapping[Any, Any]) -> None:
-    """Refuse what grpc would refuse only when a connection is made."""
+    """Reject what grpcio would reject only when it connects."""
     for name, value in options.items():
         if not isinstance(name, str | bytes):
-            raise ConfigError("grpc_options", f"a name is needed, not {name!r}")
-        number = isinstance(value, Number) and not isinstance(value, int)  # grpc wants a pointer
+            raise ConfigError("grpc_options", f"each name must be a string; got {name!r}")
+        number = isinstance(value, Number) and not isinstance(value, int)  # not a pointer
         if number or not isinstance(value, str | bytes | SupportsInt):
-            raise ConfigError("grpc_options", f"{name!r}: an int or a str is needed, not {value!r}")
+            raise ConfigError("grpc_options", f"{name!r} must be an int or a str; got {value!r}")
         if isinstance(value, int) and not -(2**31) <= value < 2**31:
             raise ConfigError("grpc_options", f"{name!r}: {value} is too large")

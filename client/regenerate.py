@@ -23,8 +23,6 @@ HEAD: Final = (
 
 TOKENS: Final = {
     "AsyncServiceChannel": "ServiceChannel",
-    "async_iterating": "iterating",
-    "awaiting": "blocking",
     "aclosing": "closing",
     "async_background": "background",
     "async_signals": "signals",
@@ -34,6 +32,7 @@ TOKENS: Final = {
 
 CODE: Final = {
     "Generator[bytes, None]": "Iterator[bytes]",
+    "Generator[Response, None]": "Iterator[Response]",
     "import Generator,": "import Iterator,",
     "import Generator\n": "import Iterator\n",
     "import Awaitable, Callable": "import Callable",

@@ -22,6 +22,9 @@ class Rpc(Generic[Request, Reply]):
     client_streaming: bool = False
     server_streaming: bool = False
 
+    def __repr__(self) -> str:
+        return f"<Rpc {self.path}>"
+
     @property
     def name(self) -> str:
         """The method's own name, e.g. ``Range``."""

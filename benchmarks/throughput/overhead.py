@@ -20,6 +20,8 @@ from benchmarks.throughput.worker import KEYS, VALUE
 from etcd_pinwheel.balancers import Consistency
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
+from etcd_pinwheel.client.aio.drivers.streams import AsyncCore
+from etcd_pinwheel.client.aio.kv import AsyncKV
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
@@ -27,9 +29,9 @@ from etcd_pinwheel.client.channel.runtime import SubchannelChanged
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.methods import awaiting, blocking
-from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
+from etcd_pinwheel.client.sync.drivers.streams import SyncCore
+from etcd_pinwheel.client.sync.kv import KV
 from etcd_pinwheel.protos.etcdserverpb import (
     PutRequest,
     PutResponse,
@@ -107,28 +109,16 @@ def connect(
         report_change(subchannel, ConnectivityState.READY, "")
 
 
-class SyncClient:
-    """The part of ``Client`` that is measured, without a network."""
-
-    def __init__(self) -> None:
-        runtime = InstantRuntime(Config())
-        self._call = assemble(Config(), runtime)
-        self._run = runtime.run
-
-    put = blocking(kv.put)
-    get = blocking(kv.get)
+def sync_client() -> KV:
+    """Return the part of ``Client`` that is measured, without a network."""
+    runtime = InstantRuntime(Config())
+    return KV(SyncCore(runtime, assemble(Config(), runtime)))
 
 
-class AioClient:
-    """The part of ``AsyncClient`` that is measured."""
-
-    def __init__(self) -> None:
-        runtime = InstantAioRuntime(Config())
-        self._call = assemble(Config(), runtime)
-        self._run = runtime.run
-
-    put = awaiting(kv.put)
-    get = awaiting(kv.get)
+def aio_client() -> AsyncKV:
+    """Return the part of ``AsyncClient`` that is measured, without a network."""
+    runtime = InstantAioRuntime(Config())
+    return AsyncKV(AsyncCore(runtime, assemble(Config(), runtime)))
 
 
 def bare_calls(connection: InstantConnection) -> tuple[Callable[[], Any], Callable[[], Any]]:
@@ -164,7 +154,7 @@ async def cost_aio_us(call: Callable[[], Awaitable[Any]]) -> float:
 
 async def measure_aio() -> list[tuple[str, float, float]]:
     put, get = bare_calls(InstantAioConnection())
-    etcd = AioClient()
+    etcd = aio_client()
     return [
         (
             "put, asyncio",
@@ -177,7 +167,7 @@ async def measure_aio() -> list[tuple[str, float, float]]:
 
 def measure() -> list[tuple[str, float, float]]:
     put, get = bare_calls(InstantConnection())
-    etcd = SyncClient()
+    etcd = sync_client()
     return [
         ("put, threads", cost_us(put), cost_us(lambda: etcd.put(KEY, VALUE))),
         ("get, threads", cost_us(get), cost_us(lambda: etcd.get(KEY))),

@@ -37,13 +37,13 @@ def disarm(session: Session, words: tuple[str, ...]) -> None:
         request = pb.AlarmRequest(
             action=pb.AlarmRequest.DEACTIVATE, memberID=each.memberID, alarm=each.alarm
         )
-        disarmed.alarms.extend(session.api.request(rpcs.MAINTENANCE_ALARM, request).alarms)
+        disarmed.alarms.extend(session.etcd.call(rpcs.MAINTENANCE_ALARM, request).alarms)
     _show(session, disarmed)
 
 
 def _active(session: Session) -> pb.AlarmResponse:
     request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
-    return session.api.request(rpcs.MAINTENANCE_ALARM, request)
+    return session.etcd.call(rpcs.MAINTENANCE_ALARM, request)
 
 
 def _show(session: Session, reply: pb.AlarmResponse) -> None:

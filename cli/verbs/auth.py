@@ -29,14 +29,14 @@ def enable(session: Session, words: tuple[str, ...]) -> None:
     """
     check_count(words, 0, 0, "auth enable command does not accept any arguments")
     try:
-        session.api.request(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest())
+        session.etcd.call(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest())
     except Refused as refused:
         if refused.text != _ROOT_HAS_NO_ROLE:
             raise
-        session.api.request(rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name="root"))
+        session.etcd.call(rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name="root"))
         grant = pb.AuthUserGrantRoleRequest(user="root", role="root")
-        session.api.request(rpcs.AUTH_USER_GRANT_ROLE, grant)
-        session.api.request(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest())
+        session.etcd.call(rpcs.AUTH_USER_GRANT_ROLE, grant)
+        session.etcd.call(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest())
     session.out.line("Authentication Enabled")
 
 
@@ -46,7 +46,7 @@ def enable(session: Session, words: tuple[str, ...]) -> None:
 def disable(session: Session, words: tuple[str, ...]) -> None:
     """Let everybody in again. Users and roles stay."""
     check_count(words, 0, 0, "auth disable command does not accept any arguments")
-    session.api.request(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest())
+    session.etcd.call(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest())
     session.out.line("Authentication Disabled")
 
 
@@ -56,7 +56,7 @@ def disable(session: Session, words: tuple[str, ...]) -> None:
 def status(session: Session, words: tuple[str, ...]) -> None:
     """Show whether the cluster asks for users, and how often users and roles have changed."""
     check_count(words, 0, 0, "auth status command does not accept any arguments")
-    reply = session.api.request(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest())
+    reply = session.etcd.call(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest())
 
     def simple() -> None:
         session.out.line(f"Authentication Status: {str(reply.enabled).lower()}")

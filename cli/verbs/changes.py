@@ -22,6 +22,6 @@ def change(
     A format that the reply does not have is refused before anything is changed.
     """
     session.out.refuse_missing(rpc.reply)
-    reply = session.api.request(rpc, request)
+    reply = session.etcd.call(rpc, request)
     text = told if isinstance(told, str) else told(reply)
     session.out.reply(reply, lambda: session.out.text(text))

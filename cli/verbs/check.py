@@ -170,7 +170,7 @@ def _load_of(name: str) -> str:
 def _memory(session: Session, when: str) -> float:
     from ..load.memory import resident_bytes
 
-    endpoints = session.config.endpoints or session.api.sync_endpoints()
+    endpoints = session.config.endpoints or session.etcd.sync_endpoints()
     found = resident_bytes(session.config, endpoints[0])
     if found is None:
         text = f"FAIL: Could not read process_resident_memory_bytes {when} the put operations."
@@ -187,7 +187,7 @@ def _own_keys(
         raise BadArguments("--prefix must not be empty: all keys that begin with it are deleted")
     start = bytes_of(prefix)
     end = prefix_end(start)
-    found = session.api.request(
+    found = session.etcd.call(
         rpcs.KV_RANGE, pb.RangeRequest(key=start, range_end=end, keys_only=True, limit=1)
     )
     if found.kvs:
@@ -197,12 +197,12 @@ def _own_keys(
         yield
     finally:
         removal = pb.DeleteRangeRequest(key=start, range_end=end)
-        reply = session.api.request(rpcs.KV_DELETE_RANGE, removal, timeout=timeout)
+        reply = session.etcd.call(rpcs.KV_DELETE_RANGE, removal, timeout=timeout)
     out = session.out
     if compact:
         request = pb.CompactionRequest(revision=reply.header.revision, physical=True)
         out.line(f"Compacting with revision {request.revision}")
-        session.api.request(rpcs.KV_COMPACT, request, timeout=timeout)
+        session.etcd.call(rpcs.KV_COMPACT, request, timeout=timeout)
         out.line(f"Compacted with revision {request.revision}")
     if defragment:
         members = Members(session, cluster=False)

@@ -23,5 +23,5 @@ def compaction(session: Session, words: tuple[str, ...], physical: bool) -> None
         request = CompactionRequest(revision=int(words[0]), physical=physical)
     except ValueError:
         raise Failure(f"{words[0]!r} is no revision: a number is needed") from None
-    session.api.request(KV_COMPACT, request)
+    session.etcd.call(KV_COMPACT, request)
     session.out.line(f"compacted revision {request.revision}")

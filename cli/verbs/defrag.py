@@ -61,9 +61,7 @@ def defragmented(
         begin(endpoint)
         began = time.perf_counter()
         request = pb.DefragmentRequest()
-        members.api.request(
-            rpcs.MAINTENANCE_DEFRAGMENT, request, endpoint=endpoint, timeout=timeout
-        )
+        members.etcd.call(rpcs.MAINTENANCE_DEFRAGMENT, request, endpoint=endpoint, timeout=timeout)
         return time.perf_counter() - began
 
     yield from members.ask_in_turn(ask, "defragment etcd member")

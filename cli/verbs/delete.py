@@ -35,7 +35,7 @@ def delete(session: Session, /, is_range: bool, **words_and_flags: Any) -> None:
     request = delete_request(**words_and_flags)
     if len(words_and_flags["words"]) == 2 and not is_range and sys.stderr.isatty():
         _let_cancel(request)
-    session.out.reply(session.api.request(KV_DELETE_RANGE, request))
+    session.out.reply(session.etcd.call(KV_DELETE_RANGE, request))
 
 
 def _let_cancel(request: DeleteRangeRequest) -> None:

@@ -13,9 +13,9 @@ from ...client.config import Config
 from ...client.endpoints import Endpoint, is_connection_url
 from ...client.errors import EtcdError
 from ...client.runtime.thread_pool import threads
+from ...client.sync.client import Client
 from ...protos.etcdserverpb import MemberListRequest
 from ...protos.rpcs import CLUSTER_MEMBER_LIST
-from ..api import Api
 from ..exits import Failure, in_a_line
 from ..session import Session
 from ..trust import trusting_what_is_there
@@ -30,14 +30,14 @@ class Members:
 
     def __init__(self, session: Session, *, cluster: bool) -> None:
         """``cluster``: all members of the cluster, at the URLs that they advertise."""
-        self.api: Api = session.api
+        self.etcd: Client = session.etcd
         if cluster:
             self.endpoints = _advertised(session)
-            self.api = session.api_of(config_for(session, self.endpoints))
+            self.etcd = session.client_at(config_for(session, self.endpoints))
         elif (written := session.flags.get("endpoints")) and not is_connection_url(written):
             self.endpoints = [each.strip() for each in written.split(",") if each.strip()]
         else:
-            known = session.config.endpoints or session.api.sync_endpoints()
+            known = session.config.endpoints or session.etcd.sync_endpoints()
             self.endpoints = [
                 each.url.removeprefix("http://") if each.scheme_given else each.target
                 for each in known
@@ -87,7 +87,7 @@ def config_for(session: Session, urls: list[str]) -> Config:
 def _advertised(session: Session) -> list[str]:
     """Return the client URLs of all members that have started."""
     request = MemberListRequest(linearizable=True)
-    members = session.api.request(CLUSTER_MEMBER_LIST, request).members
+    members = session.etcd.call(CLUSTER_MEMBER_LIST, request).members
     urls = list(dict.fromkeys(url for member in members for url in member.clientURLs))
     if not urls:
         raise Failure("no member of the cluster advertises a client URL")

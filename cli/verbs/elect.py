@@ -51,6 +51,6 @@ def _show(session: Session, leader: KeyValue) -> None:
     )
     reply = RangeResponse(kvs=[kv], count=1)
     if session.out.form != "simple":  # these show who has answered
-        now = session.etcd.request(KV_RANGE, RangeRequest(key=leader.key, count_only=True))
+        now = session.etcd.call(KV_RANGE, RangeRequest(key=leader.key, count_only=True))
         reply.header.CopyFrom(now.header)
     session.out.reply(reply)

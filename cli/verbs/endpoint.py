@@ -55,7 +55,7 @@ def status(session: Session, words: tuple[str, ...], cluster: bool) -> int:
     members = Members(session, cluster=cluster)
     request = pb.StatusRequest()
     found = members.ask(
-        lambda at: members.api.request(rpcs.MAINTENANCE_STATUS, request, endpoint=at),
+        lambda at: members.etcd.call(rpcs.MAINTENANCE_STATUS, request, endpoint=at),
         "get the status of endpoint",
     )
     header = (
@@ -182,7 +182,7 @@ def _health_of(members: Members, at: str) -> Health:
     began = time.perf_counter()
     problem = ""
     try:
-        members.api.request(rpcs.KV_RANGE, pb.RangeRequest(key=b"health"), endpoint=at)
+        members.etcd.call(rpcs.KV_RANGE, pb.RangeRequest(key=b"health"), endpoint=at)
     except PermissionDenied:  # a quorum was needed to find that out
         pass
     except EtcdError as error:
@@ -194,7 +194,7 @@ def _health_of(members: Members, at: str) -> Health:
 def _alarms_at(members: Members, at: str) -> str:
     request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
     try:
-        alarms = members.api.request(rpcs.MAINTENANCE_ALARM, request, endpoint=at).alarms
+        alarms = members.etcd.call(rpcs.MAINTENANCE_ALARM, request, endpoint=at).alarms
     except EtcdError:
         return "Unable to fetch the alarm list"
     names = "".join(f"{pb.AlarmType.Name(each.alarm)} " for each in alarms)
@@ -213,7 +213,7 @@ def hashkv(session: Session, words: tuple[str, ...], rev: int, cluster: bool) ->
     members = Members(session, cluster=cluster)
     request = pb.HashKVRequest(revision=rev)
     found = members.ask(
-        lambda at: members.api.request(rpcs.MAINTENANCE_HASH_KV, request, endpoint=at),
+        lambda at: members.etcd.call(rpcs.MAINTENANCE_HASH_KV, request, endpoint=at),
         "get the hash of endpoint",
     )
     show(

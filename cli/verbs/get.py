@@ -7,8 +7,10 @@ from typing import Any, Final, TypeVar
 
 import click
 
-from ...protos.etcdserverpb import RangeRequest
-from ...protos.rpcs import KV_RANGE
+from ...client.errors import CallError
+from ...protos.errors import Code
+from ...protos.etcdserverpb import RangeRequest, RangeResponse
+from ...protos.rpcs import KV_RANGE, KV_RANGE_STREAM
 from ..exits import BAD_FEATURE, BadArguments, Failure
 from ..flags import INT64, Verb, completing
 from ..output.simple import write
@@ -59,8 +61,7 @@ def get(session: Session, /, print_value_only: bool, stream: bool, **words_and_f
     if print_value_only and session.out.form != "simple":
         raise BadArguments("--print-value-only is for the format simple")
     request = range_request(**words_and_flags)
-    api = session.api
-    reply = api.stream_range(request) if stream else api.request(KV_RANGE, request)
+    reply = _stream_range(session, request) if stream else session.etcd.call(KV_RANGE, request)
     session.out.reply(reply, lambda: write(session.out, reply, only_values=print_value_only))
 
 
@@ -110,3 +111,16 @@ def _choice(flag: str, word: str, choices: Mapping[str, Choice]) -> Choice | Non
     if word and word not in choices:
         raise Failure(f"{flag} is one of {', '.join(choices)}, not {word}", BAD_FEATURE)
     return choices.get(word)
+
+
+def _stream_range(session: Session, request: RangeRequest) -> RangeResponse:
+    """Read a range with RangeStream, which etcd has since 3.7, and merge its parts."""
+    whole = RangeResponse()
+    try:
+        for part in session.etcd.stream(KV_RANGE_STREAM, request, timeout=session.config.timeout):
+            whole.MergeFrom(part.range_response)
+    except CallError as error:
+        if error.code is Code.UNIMPLEMENTED:
+            raise Failure(f"{error.text}: leave out --stream") from error
+        raise
+    return whole

@@ -45,7 +45,7 @@ def hold(session: Session, entry: Held, work: Callable[[Held], int] | None = Non
 
 def show(session: Session, key: bytes) -> None:
     """Print a key with its value."""
-    session.out.reply(session.etcd.request(KV_RANGE, RangeRequest(key=key)))
+    session.out.reply(session.etcd.call(KV_RANGE, RangeRequest(key=key)))
 
 
 def run_command(command: Sequence[str], lock: Held) -> int:

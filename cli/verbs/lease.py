@@ -34,7 +34,7 @@ def grant(session: Session, words: tuple[str, ...]) -> None:
         request = pb.LeaseGrantRequest(TTL=int(_only(words, "the seconds that it is to live")))
     except ValueError:
         raise BadArguments(f"{words[0]!r} is no number of seconds") from None
-    reply = session.api.request(rpcs.LEASE_LEASE_GRANT, request)
+    reply = session.etcd.call(rpcs.LEASE_LEASE_GRANT, request)
     text = f"lease {reply.ID:016x} granted with TTL({reply.TTL}s)"
     _show(session, reply, text, ID=reply.ID, TTL=reply.TTL, Error=reply.error)
 
@@ -46,7 +46,7 @@ def revoke(session: Session, words: tuple[str, ...]) -> None:
     """End a lease, and delete its keys."""
     session.out.refuse_table()
     request = pb.LeaseRevokeRequest(ID=_id_in(words))
-    reply = session.api.request(rpcs.LEASE_LEASE_REVOKE, request)
+    reply = session.etcd.call(rpcs.LEASE_LEASE_REVOKE, request)
     session.out.reply(reply, lambda: session.out.line(f"lease {request.ID:016x} revoked"))
 
 
@@ -58,7 +58,7 @@ def timetolive(session: Session, words: tuple[str, ...], keys: bool) -> None:
     """Print how long a lease lives, unless it is renewed."""
     session.out.refuse_table()
     request = pb.LeaseTimeToLiveRequest(ID=_id_in(words), keys=keys)
-    reply = session.api.request(rpcs.LEASE_LEASE_TIME_TO_LIVE, request)
+    reply = session.etcd.call(rpcs.LEASE_LEASE_TIME_TO_LIVE, request)
     fields = {"id": reply.ID, "ttl": reply.TTL, "granted-ttl": reply.grantedTTL}
     attached = plain(reply).get("keys")
     _show(session, reply, _state(reply, keys), **fields, keys=attached)
@@ -77,7 +77,7 @@ def _state(reply: pb.LeaseTimeToLiveResponse, keys: bool) -> str:
 def list_(session: Session) -> None:
     """Print the ids of all leases."""
     session.out.refuse_table()
-    reply = session.api.request(rpcs.LEASE_LEASE_LEASES, pb.LeaseLeasesRequest())
+    reply = session.etcd.call(rpcs.LEASE_LEASE_LEASES, pb.LeaseLeasesRequest())
     ids = [lease.ID for lease in reply.leases]
     text = "\n".join([f"found {len(ids)} leases", *(f"{each:016x}" for each in ids)])
     _show(session, reply, text, leases=[{"id": each} for each in ids])
@@ -113,7 +113,7 @@ def _show_renewal(session: Session, lease: int, ttl_seconds: int) -> None:
     reply = pb.LeaseKeepAliveResponse(ID=lease, TTL=ttl_seconds)
     if session.out.form != "simple":  # these show who has answered
         state = pb.LeaseTimeToLiveRequest(ID=lease)
-        header = session.api.request(rpcs.LEASE_LEASE_TIME_TO_LIVE, state).header
+        header = session.etcd.call(rpcs.LEASE_LEASE_TIME_TO_LIVE, state).header
         reply.header.CopyFrom(header)
     text = f"lease {lease:016x} keepalived with TTL({ttl_seconds})"
     _show(session, reply, text, ID=lease, TTL=ttl_seconds)

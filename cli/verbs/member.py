@@ -37,7 +37,7 @@ def list_(session: Session, words: tuple[str, ...], consistency: str) -> None:
     The format simple has commas between: id, status, name, peer URLs, client URLs, is learner.
     """
     request = pb.MemberListRequest(linearizable=not is_serializable(consistency))
-    reply = session.api.request(rpcs.CLUSTER_MEMBER_LIST, request)
+    reply = session.etcd.call(rpcs.CLUSTER_MEMBER_LIST, request)
     rows = [
         (
             f"{each.ID:x}",

@@ -27,7 +27,7 @@ def move_leader(session: Session, words: tuple[str, ...]) -> None:
     target = member_id(words[0])
     members = Members(session, cluster=False)
     answers = members.ask(
-        lambda at: members.api.request(rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), endpoint=at),
+        lambda at: members.etcd.call(rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), endpoint=at),
         "get the status of endpoint",
     )
     leaders = [(at, each.leader) for at, each in answers if each.leader == each.header.member_id]
@@ -35,7 +35,7 @@ def move_leader(session: Session, words: tuple[str, ...]) -> None:
         raise members.failed or _no_leader(members)
     endpoint, leader = leaders[0]
     request = pb.MoveLeaderRequest(targetID=target)
-    reply = members.api.request(rpcs.MAINTENANCE_MOVE_LEADER, request, endpoint=endpoint)
+    reply = members.etcd.call(rpcs.MAINTENANCE_MOVE_LEADER, request, endpoint=endpoint)
     text = f"Leadership transferred from {leader:x} to {target:x}"
     session.out.reply(reply, lambda: session.out.line(text))
 

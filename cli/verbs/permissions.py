@@ -45,7 +45,7 @@ def print_names(session: Session, reply: Message, names: Iterable[str]) -> None:
 
 def print_role(session: Session, name: str) -> None:
     """Print what a role may do."""
-    reply = session.api.request(rpcs.AUTH_ROLE_GET, pb.AuthRoleGetRequest(role=name))
+    reply = session.etcd.call(rpcs.AUTH_ROLE_GET, pb.AuthRoleGetRequest(role=name))
     out = session.out
     may_do = list(reply.perm)
     if name == "root" and not may_do and out.since("3.6"):

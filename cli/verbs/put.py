@@ -38,7 +38,7 @@ def put(
     if len(words) == 1 and not ignore_value:
         words = (*words, _standard_input())
     request = put_request(words, lease, prev_kv, ignore_value, ignore_lease)
-    session.out.reply(session.api.request(KV_PUT, request))
+    session.out.reply(session.etcd.call(KV_PUT, request))
 
 
 def put_request(

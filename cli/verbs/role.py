@@ -62,7 +62,7 @@ def delete(session: Session, words: tuple[str, ...]) -> None:
 def list_(session: Session, words: tuple[str, ...]) -> None:
     """List the roles."""
     check_count(words, 0, 0, "role list command requires no arguments")
-    reply = session.api.request(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest())
+    reply = session.etcd.call(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest())
     print_names(session, reply, reply.roles)
 
 

@@ -55,7 +55,7 @@ def txn(session: Session, words: tuple[str, ...], interactive: bool) -> None:
         success=part(f"success {REQUESTS}", operation),
         failure=part(f"failure {REQUESTS}", operation),
     )
-    session.out.reply(session.api.request(KV_TXN, request))
+    session.out.reply(session.etcd.call(KV_TXN, request))
 
 
 def _next_line(part: str) -> str:

@@ -90,7 +90,7 @@ def delete(session: Session, words: tuple[str, ...]) -> None:
 def list_(session: Session, words: tuple[str, ...]) -> None:
     """List the users."""
     check_count(words, 0, 0, "user list command requires no arguments")
-    reply = session.api.request(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest())
+    reply = session.etcd.call(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest())
     print_names(session, reply, reply.users)
 
 
@@ -102,7 +102,7 @@ def get(session: Session, words: tuple[str, ...], detail: bool) -> None:
     """Show a user's roles."""
     check_count(words, 1, 1, "user get command requires user name as its argument")
     out = session.out
-    reply = session.api.request(rpcs.AUTH_USER_GET, pb.AuthUserGetRequest(name=words[0]))
+    reply = session.etcd.call(rpcs.AUTH_USER_GET, pb.AuthUserGetRequest(name=words[0]))
     if not detail:
         roles = "".join(f" {role}" for role in reply.roles)
         out.reply(reply, lambda: out.text(f"User: {words[0]}\nRoles:{roles}"))

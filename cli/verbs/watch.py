@@ -89,7 +89,8 @@ def _made(
     if ends and prefix:
         raise BadArguments("`range_end` and `--prefix` are mutually exclusive")
     try:
-        changes = session.etcd.watch_responses(
+        changes = ResponseWatch.of(
+            session.etcd,
             bytes_of(key),
             bytes_of(ends[0]) if ends else None,
             prefix=prefix,
@@ -145,7 +146,7 @@ def _cancellation(session: Session, error: Compacted) -> WatchResponse:
     """Return the response for programs that read how a watch has ended."""
     response = WatchResponse(canceled=True, compact_revision=error.compact_revision or 0)
     with suppress(EtcdError):  # the user may not be allowed to
-        found = session.etcd.request(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
+        found = session.etcd.call(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
         response.header.CopyFrom(found.header)
         response.header.ClearField("revision")
     return response

@@ -5,19 +5,21 @@ from __future__ import annotations
 import signal
 import sys
 import warnings
-from collections.abc import Iterable, Mapping
+from collections.abc import AsyncGenerator, Iterable, Mapping
 from types import TracebackType
 from typing import Any, NoReturn, Self, Unpack
 from weakref import WeakSet
 
+from ...protos.rpc import Reply as Response
+from ...protos.rpc import Request, Rpc
 from ..arguments import flag, revision, seconds, whole_number
 from ..channel.endpoint_view import EndpointView
 from ..config import Config, Settings, resolve_config
 from ..endpoints import Endpoint, EndpointLike, PathLike
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike, to_bytes
-from ..methods import awaiting
-from ..operations import kv
+from ..operations import kv, raw
+from ..results import CompactResult
 from ..runtime import forks
 from ..runtime.async_signals import close_on_signal
 from ..runtime.async_waiting import closes, shielded, sleep
@@ -35,17 +37,33 @@ from .release import ReleaseAll
 
 
 class AsyncClient(AsyncNamespace):
-    """An etcd client for asyncio: every method that talks to etcd is awaited.
+    """The asyncio client.
 
-    It belongs to the event loop on which it is first used; on another one it raises
-    WrongEventLoop. It connects in the background, from the first call on or on entering ``async
-    with``; :meth:`close` ends the connections. The settings are those of :class:`Config`.
+    The client connects in the background when it is first used, or on entering ``async with``.
+    :meth:`close` closes the connections. An asyncio client belongs to the event loop on which it
+    is first used. A blocking client can be shared by any number of threads.
 
-    ``endpoints`` may be a connection URL such as ``etcd://a:2379,b:2379?balancer=round_robin``.
-    ``config`` is a :class:`Config`, a mapping of settings, or the path of a TOML file.
+    A forked child gets its own connections. With the ``grpcio`` transport, a client that was in
+    use raises ClientForked in the child instead.
 
-    Further calls are in ``members``, ``leases``, ``auth`` and ``maintenance``.
+    Example::
+
+        async with AsyncClient("10.0.0.1:2379,10.0.0.2:2379", balancer="round_robin") as etcd:
+            await etcd.put("greeting", "hello")
+
+    Args:
+        endpoints: The members' addresses, or a connection URL such as
+            ``etcd://a:2379,b:2379?balancer=round_robin``.
+        config: A :class:`Config`, a mapping of settings, or the path of a TOML file.
+        **settings: Fields of :class:`Config`, such as ``timeout``, ``interceptors`` or
+            ``retry_policy``. They override all other sources.
+
+    Raises:
+        ConfigError: A setting is invalid.
     """
+
+    _owner: AsyncClient | None = None
+    """For a view, the client whose connections it shares. The reference keeps that client open."""
 
     def __init__(
         self,
@@ -58,23 +76,35 @@ class AsyncClient(AsyncNamespace):
         if endpoints is not None:
             arguments["endpoints"] = endpoints
         self.config = resolve_config(config, arguments=arguments)
+        """The client's settings. A view shows those of its client."""
         super().__init__(AsyncCore.of(self.config))
-        self.members = AsyncMembers(self._core)
-        self.auth = AsyncAuth(self._core)
-        self.maintenance = AsyncMaintenance(self._core)
-        self.leases = AsyncLeases(self._core)
+        self._bind_services()
         _clients.add(self)
 
-    def _reset_after_fork(self) -> None:
-        """Work in a forked child, with connections of its own.
+    def _bind_services(self) -> None:
+        self.members = AsyncMembers(self._core)
+        """Cluster membership."""
+        self.auth = AsyncAuth(self._core)
+        """Users, roles and permissions."""
+        self.maintenance = AsyncMaintenance(self._core)
+        """Status, hashes, alarms, snapshots and downgrades."""
+        self.leases = AsyncLeases(self._core)
+        """Lease calls that do not keep the lease alive."""
 
-        What was open stays the parent's: watches, leases, locks and so on raise ClientForked here.
+    def _init_view(self, source: Self) -> None:
+        self._owner = source._owner or source
+        self._bind_services()
+
+    def _reset_after_fork(self) -> None:
+        """Switch to new connections in a forked child.
+
+        Open watches, leases and locks stay with the parent, and raise ClientForked in the child.
         """
         core, runtime = self._core, self._runtime
         if not core.is_forked or runtime.transport_name != "http2":
             return
         runtime.discard_connections()
-        fresh = core.anew(runtime.endpoint_set.current_config())
+        fresh = core.duplicate(runtime.endpoint_set.current_config())
         for part in list(core.parts):
             part.move(fresh)
 
@@ -84,34 +114,143 @@ class AsyncClient(AsyncNamespace):
 
     @classmethod
     def from_toml(cls, path: PathLike, **settings: Unpack[Settings]) -> Self:
-        """Make a client from a TOML file; arguments and environment variables override it."""
+        """Create a client from a TOML file.
+
+        Args:
+            path: The file. Environment variables override its settings.
+            **settings: Settings that override the file and the environment.
+
+        Returns:
+            A client that has not connected yet.
+
+        Raises:
+            ConfigError: The file cannot be read, or a setting is invalid.
+        """
         return cls(config=Config.from_toml(path, **settings))
 
-    compact = awaiting(kv.compact)
+    async def compact(
+        self, revision: int, *, physical: bool = False, timeout: float | None = None
+    ) -> CompactResult:
+        """Discard the history before a revision. Reading it then raises Compacted.
+
+        Args:
+            revision: The oldest revision to keep.
+            physical: Wait until the history is also removed from the member's database.
+            timeout: Seconds for the whole call. None uses the client's ``timeout``.
+
+        Returns:
+            The result, with the store's current revision.
+
+        Raises:
+            Compacted: This revision or a later one is already compacted.
+            FutureRevision: The revision does not exist yet.
+        """
+        return await self._core.execute(kv.compact, revision, physical=physical, timeout=timeout)
+
+    async def call(
+        self,
+        rpc: Rpc[Request, Response],
+        request: Request,
+        *,
+        endpoint: str | None = None,
+        timeout: float | None = None,
+    ) -> Response:
+        """Send any unary RPC through the interceptor chain, and return the protobuf response.
+
+        The call is balanced, authenticated and retried like any other. The request decides whether
+        it is idempotent and whether it needs a quorum.
+
+        Example::
+
+            from etcd_pinwheel.protos import etcdserverpb, rpcs
+
+            response = await etcd.call(rpcs.KV_RANGE, etcdserverpb.RangeRequest(key=b"k"))
+
+        Args:
+            rpc: An RPC from ``etcd_pinwheel.protos.rpcs``.
+            request: Its request message.
+            endpoint: Send it to this endpoint only, without failover. None lets the balancer pick.
+            timeout: Seconds for the whole call. None uses the client's ``timeout``.
+
+        Returns:
+            The response message.
+
+        Raises:
+            InvalidArgument: The RPC is streaming, or the request has the wrong type.
+            CallError: The call failed. The subclass says whether it may have been applied.
+        """
+        return await self._core.execute(raw.call, rpc, request, endpoint, timeout)
+
+    def stream(
+        self,
+        rpc: Rpc[Request, Response],
+        request: Request,
+        *,
+        endpoint: str | None = None,
+        timeout: float | None = None,
+    ) -> AsyncGenerator[Response, None]:
+        """Send one request on any streaming RPC, and iterate over the protobuf responses.
+
+        Other endpoints are tried until the first response arrives. A stream that breaks later is
+        not resumed. Close the iterator to end the stream early.
+
+        Args:
+            rpc: A streaming RPC from ``etcd_pinwheel.protos.rpcs``.
+            request: Its request message.
+            endpoint: Open the stream on this endpoint only. None lets the balancer pick.
+            timeout: Seconds for the whole stream. With None, the first response must arrive within
+                the client's ``timeout``, and the rest has no limit.
+
+        Returns:
+            An iterator over the response messages.
+
+        Raises:
+            InvalidArgument: The RPC is unary, or the request has the wrong type.
+            CallError: The stream failed. The iterator raises it.
+        """
+        from .drivers.server_stream import responses
+
+        raw.check_request(rpc, request, streaming=True)
+        return responses(self._core, rpc, request, endpoint, timeout, lambda response: response)
 
     @property
     @shielded
     def endpoints(self) -> Mapping[str, EndpointView]:
-        """The state of each endpoint, by its URL; empty before the client is first used."""
+        """The state of each endpoint, by URL. It is empty until the client is first used."""
         return self._call.channel.view()
 
     def set_endpoints(self, endpoints: EndpointLike | Iterable[EndpointLike]) -> None:
-        """Replace the endpoints, given as to the constructor.
+        """Replace the endpoints, without waiting for the new connections.
 
-        Calls in progress on a removed endpoint finish; streams on it move to another one and lose
-        nothing. Returns at once: connections are made in the background. An endpoint whose TLS
-        settings have changed is connected anew. Raises ConfigError and ClientClosed, and
-        WrongEventLoop outside the client's own loop; then nothing has changed.
+        Calls in flight on a removed endpoint finish, and its streams move without losing anything.
+        An endpoint whose TLS settings changed is reconnected. After an error, nothing has changed.
+
+        Args:
+            endpoints: The new endpoints, in any form that the constructor accepts.
+
+        Raises:
+            ConfigError: An endpoint is invalid.
+            ClientClosed: The client is closed.
+            WrongEventLoop: It was called outside the client's event loop.
         """
         self._runtime.set_endpoints(endpoints)
 
     async def sync_endpoints(self, *, timeout: float | None = None) -> tuple[Endpoint, ...]:
-        """Replace the endpoints by the cluster's members, and return them.
+        """Replace the endpoints with the cluster's voting members, or with the DNS SRV records.
 
-        Learners and members that have not started are left out. Endpoints that stay keep their TLS
-        settings, new ones get the client's. With ``discovery_srv``, DNS is asked instead, which has
-        ``connect_timeout`` seconds, not ``timeout``. Raises DiscoveryFailed, also when no member
-        answers at the addresses found, or what ``members.list`` raises; then nothing has changed.
+        Learners and members that have not started are left out. Existing endpoints keep their TLS
+        settings, and new ones get the client's. After an error, nothing has changed.
+
+        Args:
+            timeout: Seconds for the whole call. None uses the client's ``timeout``. A DNS lookup
+                for ``discovery_srv`` uses ``connect_timeout`` instead.
+
+        Returns:
+            The new endpoints.
+
+        Raises:
+            DiscoveryFailed: No usable address was found, or no member responds at any of them.
+            CallError: The member list could not be read.
         """
         found: tuple[Endpoint, ...] = await self._run(self._runtime.discovery.once(timeout))
         return found
@@ -127,40 +266,45 @@ class AsyncClient(AsyncNamespace):
         start_revision: int = 0,
         max_txn_ops: int = 128,
     ) -> recipes.AsyncMirrorMaker:
-        """Return a live copy of this cluster's keys in another cluster; ``async with`` begins it.
+        """Return a mirror that copies this cluster's keys to another. ``async with`` starts it.
 
-        ``prefix``: copy the keys that start with it; empty: all. ``dest_prefix``: what they start
-        with in the destination instead; None: the same. ``merge``: while it is behind, write
-        several revisions as one, which is much faster; the destination then skips some states.
+        Each revision becomes one revision of the destination, in order. The mirror stores its
+        progress in the destination, so any process can resume it exactly. Copied keys have no
+        lease, and are deleted when the source deletes them.
 
-        ``overwrite``: make the destination equal to the source, whatever keys with that prefix it
-        has; False: raise MirrorConflict if something other than this mirror has written some. It is
-        not for a service: started again after ``stop_mirror``, that would discard what programs
-        have written to the copy since.
+        Args:
+            destination: A client of the destination cluster.
+            prefix: Copy the keys with this prefix. The default copies all keys.
+            dest_prefix: The prefix in the destination. None keeps ``prefix``.
+            overwrite: Make the destination equal to the source, whatever it holds under the prefix.
+                Otherwise, keys that the mirror did not write raise MirrorConflict. Do not set it in
+                a service: a restart after ``stop_mirror`` would discard the writes made since.
+            merge: While the mirror is behind, write several revisions as one. This is much faster,
+                but the destination skips some states.
+            start_revision: Copy only the changes from this revision on, for a destination that was
+                restored from a snapshot. 0 copies everything. An existing mirror resumes instead.
+            max_txn_ops: The destination's limit of operations per transaction.
 
-        ``start_revision``: copy only what has changed from that revision on, to what the
-        destination has, e.g. from a snapshot; 0: everything. A mirror that is there already goes
-        on where it was. ``max_txn_ops``: how many operations a transaction of the destination may
-        have.
+        Returns:
+            The mirror, not yet started.
 
-        Each revision becomes one revision of the destination, in order. The mirror's progress is
-        kept there, too, so that it continues exactly where it was when it is started again, also by
-        another process. Keys lose their leases: they are deleted when the source deletes them.
+        Raises:
+            InvalidArgument: An argument is invalid, or the prefixes overlap within one cluster.
         """
         from ..recipes.mirroring.copying import Route
         from ..recipes.mirroring.progress import OWN_KEYS, overlap
 
         if not isinstance(destination, AsyncClient):
             wanted = type(self).__name__
-            raise InvalidArgument(f"destination: another {wanted} is needed, not {destination!r}")
+            raise InvalidArgument(f"destination must be another {wanted}; got {destination!r}")
         start = to_bytes(prefix, "prefix")
         there = start if dest_prefix is None else to_bytes(dest_prefix, "dest_prefix")
         for name, value in (("prefix", start), ("dest_prefix", there)):
             if value.startswith(OWN_KEYS):
-                raise InvalidArgument(f"{name}: keys that begin with {OWN_KEYS!r} are not copied")
-        if destination is self and overlap(start, there):
+                raise InvalidArgument(f"{name} must not start with {OWN_KEYS!r}")
+        if (destination._owner or destination) is (self._owner or self) and overlap(start, there):
             raise InvalidArgument(
-                f"dest_prefix: {there!r} overlaps with {start!r}, and both are in one cluster"
+                f"dest_prefix must not overlap prefix in one cluster; got {there!r} and {start!r}"
             )
         route = Route(start, there)
         return recipes.AsyncMirrorMaker(
@@ -176,11 +320,16 @@ class AsyncClient(AsyncNamespace):
     async def stop_mirror(
         self, dest_prefix: KeyLike = "", *, timeout: float | None = None
     ) -> recipes.MirrorProgress | None:
-        """Stop the mirror into this cluster for good, wherever it runs; return how far it was.
+        """Permanently stop the mirror into this cluster, wherever it runs.
 
-        Call it before this cluster takes over: then the mirror cannot write here any more, even if
-        it comes back later. ``dest_prefix``: that of the mirror. ``timeout``: seconds for the call;
-        None: the client's ``timeout``. Returns None if there is no such mirror.
+        Call it before this cluster takes over. The mirror can then never write here again.
+
+        Args:
+            dest_prefix: The mirror's ``dest_prefix``.
+            timeout: Seconds for the whole call. None uses the client's ``timeout``.
+
+        Returns:
+            How far the mirror got, or None if there is no such mirror.
         """
         from ..recipes.mirroring.progress import MirrorProgress, progress_key
 
@@ -190,16 +339,19 @@ class AsyncClient(AsyncNamespace):
 
     @closes
     async def close(self, *, timeout: float | None = None) -> None:
-        """Release what the client holds, and end its streams and connections.
+        """Release what the client holds, and close its streams and connections.
 
-        Leases made with :meth:`lease` are revoked, locks released, candidacies withdrawn, whichever
-        task has them. ``timeout``: seconds for that when etcd does not answer; None is 2, and 0
-        leaves everything to expire. Calls in progress, and later ones, raise ClientClosed. May be
-        called twice, also after it was cancelled.
+        Leases from :meth:`lease` are revoked, locks are released and candidacies withdrawn,
+        whichever thread or task holds them. Calls in flight and later calls raise ClientClosed,
+        also on views and namespaces. It is safe to call again, even after an interruption.
+
+        Args:
+            timeout: Seconds to spend on releasing if etcd does not respond. None means 2, and 0
+                leaves everything to expire.
         """
         allowed_seconds, now = closing_seconds(timeout), self._call.now
         deadline = now() + allowed_seconds
-        await self._core.stop_background(allowed_seconds / 2)  # and leave time for the locks
+        await self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
         held = self._core.close(ClientClosed("the client is closed"))
         try:
             if held and not self._call.channel.closed:
@@ -210,10 +362,14 @@ class AsyncClient(AsyncNamespace):
             await self._end()
 
     def close_on_signal(self, number: int = signal.SIGTERM, *, drain: float = 1.0) -> None:
-        """Close the client when the process gets a signal, and then let the process end as usual.
+        """Close the client when the process gets a signal, then let the process exit as usual.
 
-        So a program gives up everything at once: first its registrations, then, after ``drain``
-        seconds for callers to notice, its locks and leases. Call it in the main thread.
+        Service registrations are removed first. Locks and leases follow after ``drain``. Call it
+        from the main thread.
+
+        Args:
+            number: The signal.
+            drain: Seconds to wait after removing registrations, so that callers notice.
         """
         drain_seconds = seconds("drain", drain, or_zero=True) or 0.0
 
@@ -227,8 +383,8 @@ class AsyncClient(AsyncNamespace):
     async def _end(self) -> None:
         subchannels = self._call.channel.close()
         try:
-            self._runtime.stop()  # only now: until then the balancer may set a timer
-            await self._core.stop_background(RELEASE_SECONDS)  # what is left fails by now
+            self._runtime.stop()  # not earlier, because the balancer may still set a timer
+            await self._core.stop_background(RELEASE_SECONDS)  # whatever remains fails fast now
             await self._core.join()
         finally:
             await self._runtime.close_all(subchannels)
@@ -247,14 +403,18 @@ class AsyncClient(AsyncNamespace):
 
     def __del__(self) -> None:
         core = getattr(self, "_bound_core", None)  # unset when __init__ raised
-        if core is not None and core.call.channel.in_use and not sys.is_finalizing():
+        if core is None or self._owner is not None or sys.is_finalizing():
+            return
+        if core.call.channel.in_use:
             warnings.warn(f"unclosed {self!r}", ResourceWarning, source=self, stacklevel=2)
             self._runtime.abandon()
 
     def __reduce__(self) -> NoReturn:
-        """Refuse to be copied or pickled: both copies would have the same connections."""
+        """Reject copying and pickling, because both copies would use the same connections."""
         name = type(self).__name__
-        raise TypeError(f"a {name} cannot be copied: make another, {name}(config=client.config)")
+        raise TypeError(
+            f"a {name} cannot be copied; create another with {name}(config=client.config)"
+        )
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.config.balancer} over {self._runtime.endpoint_set}>"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, field
 
-from ..core.service_base import ServiceBase
+from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
 from ..operations import kv
@@ -48,7 +48,7 @@ class AsyncClientTxn(Txn):
         return await self._client.commit(self, retry=retry, timeout=timeout)
 
 
-class AsyncKV(ServiceBase[AsyncCore]):
+class AsyncKV(Configurable[AsyncCore]):
     """The key-value methods of clients and namespaces. All recipes are built on them."""
 
     async def get(

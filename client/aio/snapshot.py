@@ -7,10 +7,12 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Final
 
+from ...protos.etcdserverpb import SnapshotRequest
+from ...protos.rpcs import MAINTENANCE_SNAPSHOT
 from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
 from ..runtime.async_waiting import run_blocking
-from .drivers.snapshot_stream import chunks
+from .drivers.server_stream import responses
 from .drivers.streams import AsyncCore
 
 WRITE_BYTES: Final = 1 << 20
@@ -29,7 +31,11 @@ async def save(
     receiver = SnapshotReceiver()
     block = bytearray()
     with PartialFile(path) as file:
-        async with aclosing(chunks(core, receiver, endpoint, timeout)) as blobs:
+        async with aclosing(
+            responses(
+                core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive
+            )
+        ) as blobs:
             async for blob in blobs:
                 block += blob
                 if len(block) >= WRITE_BYTES:
@@ -48,7 +54,11 @@ async def verified_chunks(
 ) -> AsyncGenerator[bytes, None]:
     """Yield a snapshot's bytes; raise at the end if their digest is wrong."""
     receiver = SnapshotReceiver()
-    async with aclosing(chunks(core, receiver, endpoint, timeout)) as blobs:
+    async with aclosing(
+        responses(
+            core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive
+        )
+    ) as blobs:
         async for blob in blobs:
             yield blob
     receiver.finish()

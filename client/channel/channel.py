@@ -44,9 +44,9 @@ from ...balancers.api import (
 )
 from ..endpoints import Endpoint, find_url
 from ..errors import ClientClosed, ClientForked
-from ..runtime import forks
+from ..runtime import events, forks
 from ..runtime.clock import monotonic
-from ..runtime.flow import AwaitChange, Flow, T
+from ..runtime.flow import AwaitChange, Flow, Metadata, T, with_metadata
 from .actions import ActionQueue, NoTimer, Pending
 from .credentials import Tokens
 from .endpoint_view import ConnectivityState as ConnectivityState
@@ -111,6 +111,10 @@ class Channel:
         """What an interrupted close has not returned yet."""
         self.credentials: Tokens | None = None
         """The user of probes; None: they carry no token."""
+        self.metadata: Metadata = ()
+        """The client's ``metadata`` setting, which probes carry, too."""
+        self.balancer_error: Exception | None = None
+        """The last exception that the balancer raised for an event."""
         self.missing = ""
         """Why there are no endpoints yet, when they have to be discovered first."""
         self.size = 0
@@ -471,10 +475,14 @@ class Channel:
     # Driving the balancer
 
     def _handle(self, event: Event) -> None:
-        with self._lock:
-            if self._closed is not None:
-                return
-            self._update(event)
+        try:
+            with self._lock:
+                if self._closed is not None:
+                    return
+                self._update(event)
+        except Exception as error:  # events come from background work, so no caller would see it
+            self.balancer_error = error
+            events.background_error("balancer_failed", error)
         try:
             self.announce()
         finally:  # whatever a handler of the program's has raised
@@ -614,7 +622,7 @@ class Channel:
             token=self.credentials.metadata if self.credentials else (),
         )
         try:
-            self._runtime.spawn(questions, answered)
+            self._runtime.spawn(with_metadata(questions, self.metadata), answered)
         except Exception as error:
             answered(Health(serving=False, reason=cause(error), answered=False))
         except BaseException:

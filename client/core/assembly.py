@@ -1,4 +1,4 @@
-"""How a client is assembled from its settings, for both runtimes."""
+"""Assembly of a client from its settings, for both runtimes."""
 
 from __future__ import annotations
 
@@ -18,15 +18,16 @@ from ..error_handler.backoff import Backoff
 from ..error_handler.retry_limiter import RetryLimiter
 from ..interceptors.caller import Caller
 from ..interceptors.idempotency_keys import IdempotencyKeys
-from ..interceptors.telemetry import ObservedCall
+from ..interceptors.options import CallOptions, updated
 from ..operations.endpoint_discovery import Discovery
 from ..runtime.clock import clock_that_counts_sleep
 from ..telemetry.choice import select_metrics, select_tracing
+from ..telemetry.observer import Observer
 from ..transport.version_page import read_version
 
 GRACE_SECONDS: Final = 1.0
-"""How long after its own limit an attempt to connect counts as failed if grpc reports nothing. With
-threads, grpc does not report a connection that was lost as soon as it was made."""
+"""A connection attempt counts as failed this long after its timeout if grpcio reports nothing. With
+threads, grpcio does not report a connection that is lost right after it was established."""
 
 
 class ClientRuntime(Runtime, Protocol):
@@ -39,11 +40,11 @@ class ClientRuntime(Runtime, Protocol):
 
 
 def assemble(config: Config, runtime: ClientRuntime) -> Caller:
-    """Build what sends the client's calls; nothing is connected yet."""
-    chosen = policy_of(config.balancer)
+    """Build the client's channel and interceptor chain, without connecting."""
+    policy = policy_of(config.balancer)
     metrics, tracing = select_metrics(config), select_tracing(config)
     channel = Channel(
-        chosen.build(Random(), config.balancer_options),
+        policy.build(Random(), config.balancer_options),
         runtime,
         max_backoff_seconds=config.reconnect_backoff_max,
         patience_seconds=config.connect_timeout + GRACE_SECONDS,
@@ -58,24 +59,35 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         first_seconds=config.retry_backoff_first,
         most_seconds=config.retry_backoff_max,
     )
-    call = (ObservedCall if metrics or tracing else Caller)(
+    options = updated(
+        CallOptions(config.timeout),
+        {name: getattr(config, name, None) for name in CallOptions._fields},
+    )
+    channel.metadata = options.metadata
+    telemetry = None
+    if metrics or tracing:
+        from ..interceptors.telemetry import TelemetryInterceptor
+
+        telemetry = TelemetryInterceptor(metrics or Observer(), tracing, credentials)
+    call = Caller(
         channel,
-        chosen.table,
-        chosen.retry_rule(backoff),
-        timeout_seconds=config.timeout,
-        retry=config.retry,
-        slots=IdempotencyKeys(config.exactly_once_prefix.encode(), timeout_seconds=config.timeout),
+        policy.table,
+        policy.retry_rule(backoff),
+        options,
+        interceptors=config.interceptors,
+        telemetry=telemetry,
+        observer=metrics,
+        idempotency_keys=IdempotencyKeys(
+            config.exactly_once_prefix.encode(), timeout_seconds=config.timeout
+        ),
         retry_limiter=RetryLimiter(config.max_concurrent_retries, Random()),
-        first_attempt_share=chosen.first_attempt_share,
+        first_attempt_share=policy.first_attempt_share,
         receive_limited=config.max_receive_bytes < Config.max_receive_bytes,
         credentials=credentials,
     )
     call.version_page = partial(read_version, config)
     if metrics is not None:
         metrics.follow(channel)
-        call.observer = metrics
-    if isinstance(call, ObservedCall):
-        call.tracing = tracing
     runtime.discovery = Discovery(config, runtime.endpoint_set, call, Random())
     return call
 

@@ -1,4 +1,4 @@
-"""A client's streams: one for all leases, and one each for watches with and without a leader."""
+"""The state that a client shares with its namespaces and views."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import threading
 import warnings
 from copy import copy
 from random import Random
-from typing import Any, Generic, Self, TypeVar
-from weakref import WeakSet
+from typing import Any, Generic, Self, TypeAlias, TypeVar, cast
+from weakref import WeakSet, WeakValueDictionary
 
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
@@ -17,6 +17,8 @@ from ..channel.runtime import Runtime
 from ..config import Config
 from ..errors import CallError, EtcdError, NotSent, TimedOut
 from ..interceptors.caller import Caller
+from ..interceptors.options import CallOptions
+from ..metadata import override
 from ..runtime.flow import REQUIRE_LEADER, Metadata
 from ..streams.keep_alive import KeepAliveMachine
 from ..streams.pump import Pump
@@ -25,42 +27,63 @@ from ..streams.watch_machine import WatchMachine
 
 AnyPump = TypeVar("AnyPump", bound=Pump[Any, Any])
 
+_WatchKey: TypeAlias = tuple[bool, str, Metadata]
+
 
 class ClientCore(Generic[AnyPump]):
-    """Machines and their pumps, made when they are first needed."""
+    """A client's caller, its shared streams, and the leases and locks that it holds.
+
+    All leases share one stream. Watches share one stream for each combination of options that
+    applies to a whole stream. A namespace or a view has a shallow copy with its own caller.
+    """
 
     def __init__(self, runtime: Runtime, call: Caller) -> None:
         self.call = call
-        """What sends the calls of the streams' users."""
+        """Sends the calls of this client, namespace or view."""
         self._own_call = call
-        """What the streams themselves use: it names whole keys, also for users in a namespace."""
+        """Sends the calls of the shared streams, whose keys include any namespace prefix."""
         self._background = runtime
         self._lock = threading.Lock()
-        self._watches: dict[tuple[bool, str], tuple[WatchMachine, AnyPump]] = {}
+        self._watches: dict[_WatchKey, AnyPump] = {}
+        self._view_watches: WeakValueDictionary[_WatchKey, AnyPump] = WeakValueDictionary()
+        """The streams of views with their own metadata, which may differ for every request."""
         self._keep_alive: tuple[KeepAliveMachine, AnyPump] | None = None
         self.claims: dict[bytes, Any] = {}
-        """Locks and candidacies of this client that may have a key, by that whole key."""
+        """The locks and candidacies that may have a key, by its full key."""
         self.leases: set[Any] = set()
-        """Leases that this client has granted and not revoked."""
+        """The leases that this client has granted and not revoked."""
         self.parts: WeakSet[Any] = WeakSet()
-        """What calls etcd through these streams, or through those of a namespace."""
+        """The :class:`.ServiceBase` objects to rebind after a fork."""
 
     def within(self, prefix: bytes) -> Self:
-        """Return the same streams, for users whose keys lack a prefix."""
-        self.for_leases()  # made now, because the copy would not know one that is made later
-        inner = copy(self)
-        inner.call = self.call.within(prefix)
-        return inner
+        """Return the core of a namespace."""
+        return self._with_caller(self.call.within(prefix))
+
+    def with_options(self, options: CallOptions) -> Self:
+        """Return the core of a view."""
+        return self._with_caller(self.call.with_options(options))
+
+    def like(self, other: ClientCore[Any]) -> Self:
+        """Return this root core with the namespace and the options of another."""
+        prefix, options = other.call.full_key(b""), other.call.options
+        core = self.within(prefix) if prefix else self
+        return core if options == core.call.options else core.with_options(options)
+
+    def _with_caller(self, call: Caller) -> Self:
+        self.for_leases()  # created now, because the copy would not see one that is created later
+        core = copy(self)
+        core.call = call
+        return core
 
     @classmethod
     def of(cls, config: Config) -> Self:
-        """Make the streams of a new client; nothing is connected yet."""
+        """Create the core of a new client, without connecting."""
         raise NotImplementedError
 
-    def anew(self, config: Config) -> Self:
-        """Make the streams of the same client with connections of their own."""
+    def duplicate(self, config: Config) -> Self:
+        """Create another core for the same client, with its own connections."""
         with warnings.catch_warnings():
-            warnings.simplefilter("ignore", InsecurePasswordWarning)  # the first ones have warned
+            warnings.simplefilter("ignore", InsecurePasswordWarning)  # the first core has warned
             return self.of(config)
 
     def begin(self) -> None:
@@ -71,7 +94,7 @@ class ClientCore(Generic[AnyPump]):
 
     @property
     def is_forked(self) -> bool:
-        """Whether this is a forked child, in which nothing goes on in the background."""
+        """Whether this is a forked child, in which the core's background work does not run."""
         return self.call.channel.is_forked
 
     def check_process(self) -> None:
@@ -82,21 +105,26 @@ class ClientCore(Generic[AnyPump]):
     def for_watches(
         self, *, require_leader: bool, stream: str = ""
     ) -> tuple[WatchMachine, AnyPump]:
-        """Return the machine of the watches that share a stream, and its pump."""
-        name, metadata = (require_leader, stream), REQUIRE_LEADER if require_leader else ()
+        """Return the state machine and the pump of the watches that share a stream."""
+        metadata = self.call.options.metadata
+        is_view = metadata != self._own_call.options.metadata
+        pumps = self._view_watches if is_view else self._watches
+        key = (require_leader, stream, metadata)
         with self._lock:
-            if name not in self._watches:
+            pump = pumps.get(key)
+            if pump is None:
                 tokens = self.call.credentials
                 machine = WatchMachine(
                     Random(),
                     has_password=tokens is not None,
                     awaits_tokens=tokens is not None and tokens.is_external,
                 )
-                self._watches[name] = machine, self._pump(WATCH_WATCH, machine, metadata)
-            return self._watches[name]
+                metadata = override(metadata, REQUIRE_LEADER if require_leader else ())
+                pump = pumps[key] = self._pump(WATCH_WATCH, machine, metadata)
+            return cast("WatchMachine", pump.machine), pump
 
     def for_leases(self) -> tuple[KeepAliveMachine, AnyPump]:
-        """Return the machine of the leases that are kept alive, and its pump."""
+        """Return the state machine and the pump of the keep-alive stream."""
         with self._lock:
             if self._keep_alive is None:
                 machine = KeepAliveMachine(Random())
@@ -105,9 +133,9 @@ class ClientCore(Generic[AnyPump]):
             return self._keep_alive
 
     def close(self, error: EtcdError) -> list[Any]:
-        """End all streams; watches and leases get ``error``.
+        """End all streams with ``error``, and return the locks and leases to release.
 
-        Returns what has to be released. Its users have been notified of the loss by then.
+        Their users have been notified of the loss by then.
         """
         held = [*self.claims.values(), *self.leases]
         for pump in self._pumps():
@@ -121,20 +149,19 @@ class ClientCore(Generic[AnyPump]):
         waited_seconds: float,
         attempts: int,
     ) -> CallError:
-        """Return the error for a request on a stream that was not answered in time.
+        """Return the error for a request on a stream that got no response in time.
 
-        ``attempts``: how many of its requests the server may have received. The machine's current
-        phase does not show that.
+        ``attempts`` is the number of times that the server may have received it.
         """
         kind: type[CallError]
         if attempts:
             kind, code = TimedOut, Code.DEADLINE_EXCEEDED
-            text = f"not answered within {waited_seconds} s"
+            text = f"no response within {waited_seconds} s"
         else:
             kind, code = NotSent, Code.UNAVAILABLE
             text = "nothing was sent: no endpoint served the stream"
         if isinstance(machine.last_error, CallError):  # e.g. that the only endpoint is a learner
-            text = f"{text}; it ended last with: {machine.last_error.text}"
+            text = f"{text}; last error: {machine.last_error.text}"
         error = kind(
             text,
             code=code,
@@ -153,5 +180,5 @@ class ClientCore(Generic[AnyPump]):
 
     def _pumps(self) -> list[AnyPump]:
         with self._lock:
-            leases = [self._keep_alive] if self._keep_alive else []
-            return [pump for _, pump in [*self._watches.values(), *leases]]
+            leases = [self._keep_alive[1]] if self._keep_alive else []
+            return [*self._watches.values(), *self._view_watches.values(), *leases]

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Self, TypeVar, Unpack
 
 from ..interceptors.caller import Caller
+from ..interceptors.options import OptionArguments, updated
 from ..runtime import forks
 from .core import ClientCore
 
@@ -14,17 +15,16 @@ AnyCore = TypeVar("AnyCore", bound=ClientCore[Any])
 class ServiceBase(Generic[AnyCore]):
     """An object that holds nothing open, so a forked child can rebind it to its own core."""
 
-    def __init__(self, core: AnyCore) -> None:
-        self._bound_core = core
-        core.parts.add(self)
+    def __init__(self, streams: AnyCore) -> None:  # the parameter's name was released
+        self._bound_core = streams
+        streams.parts.add(self)
 
     def move(self, streams: AnyCore) -> None:
-        """Rebind this object to another core, and keep its namespace.
+        """Rebind this object to another core, and keep its namespace and options.
 
         :meta private:
         """
-        prefix = self._bound_core.call.full_key(b"")
-        self._bound_core = streams.within(prefix) if prefix else streams
+        self._bound_core = streams.like(self._bound_core)
         streams.parts.add(self)
 
     @property
@@ -37,10 +37,44 @@ class ServiceBase(Generic[AnyCore]):
         forks.notice()
         return self._bound_core.call
 
-    def _beside(self, depth: int) -> ServiceBase[AnyCore]:
-        """Return what makes a call that interrupts another one of the client's, on its thread."""
-        return ServiceBase(self._bound_core.beside(depth))  # type: ignore[attr-defined]  # threads only
-
     @property
     def _run(self) -> Any:
         return self._bound_core.run  # type: ignore[attr-defined]  # each runtime has its own
+
+
+class Configurable(ServiceBase[AnyCore]):
+    """A client or a namespace, which can create views with other options."""
+
+    def with_options(self, **options: Unpack[OptionArguments]) -> Self:
+        """Return a view with other defaults, which shares this object's connections.
+
+        Views are cheap enough to create for each request. Closing a view of a client closes the
+        client. An option that is omitted or None keeps its current value.
+
+        Example::
+
+            quick = etcd.with_options(timeout=0.5, metadata={"x-request-id": "42"})
+
+        Keyword Args:
+            timeout: The default timeout of a call, in seconds.
+            retry: The default way to handle a write whose outcome is unknown.
+            retry_policy: tenacity strategies for the delay between attempts and for when to stop.
+            metadata: gRPC metadata for calls and watches, added to the current metadata.
+            endpoint_timeout: The seconds that an attempt waits for an available endpoint before it
+                raises NotSent. By default, it waits until the call's timeout.
+
+        Returns:
+            An object of the same type.
+
+        Raises:
+            InvalidArgument: An option is invalid.
+        """
+        core = self._core
+        view = object.__new__(type(self))
+        vars(view).update(vars(self))
+        ServiceBase.__init__(view, core.with_options(updated(core.call.options, options)))
+        view._init_view(self)
+        return view
+
+    def _init_view(self, source: Self) -> None:
+        """Finish a view that was just copied from ``source``."""

@@ -1,7 +1,7 @@
-"""What happened to a call that failed, and the error to raise for it.
+"""Classification of failed attempts, and the exception for each.
 
-The :class:`Cause` is found from the status code, the text, and whether the client, grpc or the
-server wrote it. It is the same for every policy.
+The :class:`Cause` follows from the status code, the message, and whether the client, gRPC or the
+server produced it. It is the same for every balancing policy.
 """
 
 from __future__ import annotations
@@ -22,28 +22,28 @@ from ..runtime.flow import CLOSED_BEFORE_SEND, DEADLINE_TEXT, CallFailed
 
 
 class Cause(Enum):
-    """What happened to a call, as far as it matters for the next step."""
+    """Why an attempt failed, as far as it matters for the retry decision."""
 
     NOT_SENT = auto()
-    """Nothing was sent: there was no connection, or the server refused the stream unread."""
+    """Nothing was sent: there was no connection, or the server rejected the stream unread."""
     BROKEN = auto()
     """The connection was lost during the call."""
     DEADLINE_EXCEEDED = auto()
     """The call's own deadline passed."""
     SERVER_CANCELLED = auto()
-    """The server, or a proxy, cancelled it or ran out of time."""
+    """The server or a proxy canceled the request, or ran out of time."""
     SERVER_ABORTED = auto()
-    """The member accepted it and did not finish: request timed out, leader changed, stopped."""
+    """The member accepted the request but did not finish: timed out, leader changed or stopped."""
     NO_LEADER = auto()
-    """The member has no leader, or is handing over; refused before it was proposed."""
+    """The member has no leader or is transferring leadership. Nothing was proposed."""
     LEARNER = auto()
-    """The member is a learner; refused at once."""
+    """The member is a learner, and rejected the request at once."""
     TOO_BUSY = auto()
-    """Too many requests; refused before it was proposed."""
+    """The member has too many requests. Nothing was proposed."""
     REFUSED = auto()
-    """A refusal that another attempt would only repeat."""
+    """The server rejected the request, and would reject a retry as well."""
     UNKNOWN_ERROR = auto()
-    """Not an error of etcd's; whether it was carried out is unknown."""
+    """The error is not one of etcd's, so the request may have been applied."""
 
     # Former names
     NO_ANSWER = DEADLINE_EXCEEDED
@@ -59,13 +59,13 @@ class Cause(Enum):
 
 @dataclass(frozen=True, slots=True)
 class AttemptError:
-    """A failed attempt, diagnosed."""
+    """A failed attempt, classified."""
 
     cause: Cause
     failure: Failure
-    """The cause as balancers know it."""
+    """The coarser cause that balancers get."""
     code: Code
-    """What the failure means; etcd sends some refusals with a different code."""
+    """The status code that the error stands for. etcd sends some with a different one."""
     text: str
 
     @property
@@ -86,13 +86,13 @@ _OUTCOME_UNKNOWN: Final = frozenset(
         Cause.UNKNOWN_ERROR,
     }
 )
-"""Besides these, one refusal may come after the request was carried out, although a retry would
-only repeat it: that the store is full (protos/refusal_effects.py)."""
+"""One rejection can also come after the request was applied, although a retry would only repeat
+it: that the store is full (protos/refusal_effects.py)."""
 
-# The client's own transport knows whether a call was sent. With grpcio only texts of its core tell
-# it, with code Unavailable. Texts are no API, so test_what_was_sent.py provokes each with the
-# installed grpcio. A proxy built on grpc's core sends them about its own upstream; they mean the
-# same there: the call went no further.
+# The built-in transport knows whether a request was sent. With grpcio, only the messages of gRPC
+# core tell, under code Unavailable. They are not an API, so test_what_was_sent.py provokes each one
+# with the installed grpcio. A proxy built on gRPC core sends them about its own upstream, where
+# they also mean that the request went no further.
 _NEVER_LEFT: Final = (
     "failed to connect to all addresses",
     "connections to all backends failing",
@@ -102,16 +102,16 @@ _NEVER_LEFT: Final = (
     CLOSED_BEFORE_SEND,
 )
 _GONE_AWAY: Final = "GOAWAY received; "
-"""The server says that it had not read the call's stream when it closed the connection. If it had,
-the text begins with the reason for closing, and mentions the GOAWAY later."""
+"""The server had not read the call's stream when it closed the connection. If it had,
+the message begins with the reason for closing, and mentions the GOAWAY later."""
 _RESET: Final = "Received RST_STREAM with error code "
 _REFUSED_STREAM: Final = f"{_RESET}7"
-"""The server closed the stream before it did anything about it (RFC 9113, 8.7)."""
+"""The server closed the stream before processing it (RFC 9113, 8.7)."""
 
 _NO_SUCH_PAGE: Final = tuple(
     f"received http2 header with status: {status}" for status in (401, 403, 404, 405, 415)
 )
-"""How web servers answer a request for an unknown page."""
+"""The responses of web servers to a request for an unknown page."""
 
 _CAUSE_OF_TEXT: Final[Mapping[str, Cause]] = {
     table.NO_LEADER.text: Cause.NO_LEADER,
@@ -133,7 +133,7 @@ _CAUSE_OF_CODE: Final[Mapping[Code, Cause]] = {
     Code.ABORTED: Cause.UNKNOWN_ERROR,
     Code.DATA_LOSS: Cause.UNKNOWN_ERROR,
 }
-"""For texts that are not etcd's; any other code counts as a refusal."""
+"""Applies to messages that are not etcd's. Any other code counts as a rejection."""
 
 _FAILURE_OF_CAUSE: Final[Mapping[Cause, Failure]] = {
     Cause.NOT_SENT: Failure.NOT_SENT,
@@ -159,7 +159,7 @@ _TIMEOUT_TEXTS: Final = frozenset(
 
 
 GO_DEADLINE_TEXT: Final = "context deadline exceeded"
-"""What etcd may answer, with code Unknown, when the caller's own deadline is just passing."""
+"""etcd may return this, with code Unknown, just as the call's own deadline passes."""
 
 
 TOKEN_REJECTIONS: Final = frozenset(
@@ -172,39 +172,42 @@ TOKEN_REJECTIONS: Final = frozenset(
         table.STORE_USER_EMPTY.text,
     }
 )
-"""The refusals of a token that has expired, is older than the last change of users and roles, or
-was not sent; all of them come before anything is carried out."""
+"""The errors for a token that expired, predates the last change of users or roles, or is missing.
+etcd returns all of them before it applies anything."""
 
 UNKNOWN_TOKEN: Final = frozenset(
     {table.INVALID_AUTH_TOKEN.text, table.STORE_INVALID_AUTH_TOKEN.text}
 )
-"""Of these, the ones that a member also has for a token that it does not know yet."""
+"""The token errors that a member also returns for a token that has not replicated to it yet."""
 
 OUTDATED: Final = frozenset({table.AUTH_OLD_REVISION.text, table.STORE_AUTH_OLD_REVISION.text})
-"""Of these, the ones that clients with a certificate get, too, when users or roles change while a
-call waits in the server. etcd looks up the user for each call, so the next attempt succeeds."""
+"""The token errors that clients with a certificate also get, when users or roles change while a
+call is queued in the server. etcd looks up the user for each call, so a retry succeeds."""
 
 
 def classify(
     failed: CallFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None = None
 ) -> AttemptError:
-    """Find out what happened. ``time_left``: whether the call's own deadline is still ahead.
+    """Classify a failed attempt.
 
-    ``rpc``: what was called; None if no refusal has a special meaning for it.
+    Args:
+        failed: The transport's error.
+        time_left: Whether the call's own deadline is still ahead.
+        rpc: The RPC, or None if no rejection has a special meaning for it.
     """
     if not time_left and _reports_deadline(failed):
         return AttemptError(
             Cause.DEADLINE_EXCEEDED, Failure.TIMED_OUT, Code.DEADLINE_EXCEEDED, DEADLINE_TEXT
         )
     if failed.delivery is not None and failed.delivery is not Delivery.ANSWERED:
-        return _unanswered(failed.code, failed.text, failed.delivery)
+        return _classify_by_delivery(failed.code, failed.text, failed.delivery)
     row = table.BY_TEXT.get(failed.text)
     code = failed.code if row is None else row.code
     if row is not None:
-        cause = _cause_of_refusal(row, rpc)
+        cause = _cause_of_rejection(row, rpc)
     elif code is Code.UNAVAILABLE:
-        tells = failed.delivery is None and _was_not_read(failed.text)
-        cause = Cause.NOT_SENT if tells else Cause.BROKEN
+        was_unread = failed.delivery is None and _was_not_read(failed.text)
+        cause = Cause.NOT_SENT if was_unread else Cause.BROKEN
     elif failed.text.lower().startswith(_NO_SUCH_PAGE):
         cause = Cause.REFUSED
     elif _unwrapped(failed.text).startswith(_RESET):  # grpc derives the code from a reset stream
@@ -225,12 +228,12 @@ def _reports_deadline(failed: CallFailed) -> bool:
         return False
     if failed.code is Code.CANCELLED:
         return failed.delivery is Delivery.UNKNOWN or _unwrapped(failed.text).startswith(_RESET)
-    etcds_errors = (GO_DEADLINE_TEXT, table.TIMEOUT.text)
-    return failed.code is Code.DEADLINE_EXCEEDED or failed.text in etcds_errors
+    etcd_errors = (GO_DEADLINE_TEXT, table.TIMEOUT.text)
+    return failed.code is Code.DEADLINE_EXCEEDED or failed.text in etcd_errors
 
 
-def _unanswered(code: Code, text: str, delivery: Delivery) -> AttemptError:
-    """Return what happened to a call whose transport knows how far it got."""
+def _classify_by_delivery(code: Code, text: str, delivery: Delivery) -> AttemptError:
+    """Classify an attempt whose transport knows how far it got."""
     if delivery is not Delivery.UNKNOWN:
         cause = Cause.NOT_SENT
     elif code is Code.UNAVAILABLE:
@@ -248,17 +251,17 @@ def _was_not_read(text: str) -> bool:
 
 
 def _unwrapped(text: str) -> str:
-    """Remove what newer releases of grpc's core put around its own texts."""
+    """Remove the wrappers that newer releases of gRPC core put around its messages."""
     return text.removeprefix("Stream removed (").removeprefix("RST_STREAM (").rstrip(")")
 
 
 def _is_reply_too_large(text: str) -> bool:
-    """Whether the client refused a large reply; the server's similar text is about the request."""
+    """Return whether the client rejected a large response. The server has a similar message."""
     about_size = "received message larger than max" in text.lower()
     return about_size and not text.startswith("grpc: ")  # the Go server's text
 
 
-def _cause_of_refusal(row: table.Refusal, rpc: Rpc[Any, Any] | None) -> Cause:
+def _cause_of_rejection(row: table.Refusal, rpc: Rpc[Any, Any] | None) -> Cause:
     if rpc is not None and (rpc, row) in PERHAPS_CARRIED_OUT_BY:
         return Cause.SERVER_ABORTED
     cause = _CAUSE_OF_TEXT.get(row.text)
@@ -268,7 +271,7 @@ def _cause_of_refusal(row: table.Refusal, rpc: Rpc[Any, Any] | None) -> Cause:
 
 
 def is_about_token(error: object) -> bool:
-    """Whether an error asks for another token, not for another password."""
+    """Return whether a new token could fix an error, as opposed to another password."""
     return isinstance(error, errors.CallError) and error.text in TOKEN_REJECTIONS
 
 
@@ -278,11 +281,10 @@ for its end."""
 
 
 def nothing_came_of(error: object, requests: int) -> bool:
-    """Whether a stream ended without carrying out any request that it has not answered.
+    """Return whether a stream ended without applying any request that it has not responded to.
 
-    ``requests``: how many were written to it. If one could not be written, the earlier ones were,
-    and may have been carried out. Other refusals can end a stream at any time, e.g. when a member
-    loses its leader.
+    ``requests`` is the number of requests written to it. If one write failed, the earlier ones may
+    have been applied. Other rejections, such as "no leader", can end a stream at any time.
     """
     if isinstance(error, errors.NotSent | errors.NotEtcd | errors.Unauthenticated):
         return True
@@ -326,38 +328,38 @@ _ERROR_OF_CAUSE: Final[Mapping[Cause, type[errors.CallError]]] = {
 }
 
 
-def error_class(trouble: AttemptError) -> type[errors.CallError]:
+def error_class(failure: AttemptError) -> type[errors.CallError]:
     """Return the error class that says what the caller may assume."""
-    by_text = _ERROR_OF_TEXT.get(trouble.text)
-    is_refusal = trouble.cause is not Cause.SERVER_ABORTED  # then it may have been carried out
-    if by_text and is_refusal:
+    by_text = _ERROR_OF_TEXT.get(failure.text)
+    is_rejection = failure.cause is not Cause.SERVER_ABORTED  # which may have been applied
+    if by_text and is_rejection:
         return by_text
-    if trouble.code is Code.DEADLINE_EXCEEDED:
+    if failure.code is Code.DEADLINE_EXCEEDED:
         return errors.TimedOut
-    if _is_reply_too_large(trouble.text):
+    if _is_reply_too_large(failure.text):
         return errors.ReplyTooLarge
-    if "received message larger than max" in trouble.text.lower():
+    if "received message larger than max" in failure.text.lower():
         return errors.RequestTooLarge
-    if "http2 header with status" in trouble.text:
-        return errors.OutcomeUnknown if trouble.may_have_been_applied else errors.NotEtcd
-    if by_cause := _ERROR_OF_CAUSE.get(trouble.cause):
+    if "http2 header with status" in failure.text:
+        return errors.OutcomeUnknown if failure.may_have_been_applied else errors.NotEtcd
+    if by_cause := _ERROR_OF_CAUSE.get(failure.cause):
         return by_cause
-    return _ERROR_OF_CODE.get(trouble.code, errors.Refused)
+    return _ERROR_OF_CODE.get(failure.code, errors.Refused)
 
 
-# What the texts of servers and transports do not say
+# Advice to add to the messages of servers and transports
 
-MAY_HAVE_HAPPENED: Final = "the write may have been carried out, or may still be"
+MAY_HAVE_BEEN_APPLIED: Final = "the write may have been applied, or may still be"
 ASK_DOCTOR: Final = "'pinwheel doctor' shows whether the cluster has a quorum"
 
 
-def advice(trouble: AttemptError, *, is_write: bool) -> str:
-    """Return what the caller of a failed call has to know besides the text; empty: nothing."""
-    in_doubt = trouble.may_have_been_applied and trouble.text != table.NO_SPACE.text
-    said = [MAY_HAVE_HAPPENED] if is_write and in_doubt else []
-    if trouble.failure is Failure.TIMED_OUT or trouble.cause is Cause.NO_LEADER:
-        said.append(ASK_DOCTOR)
-    return "; ".join(said)
+def advice(failure: AttemptError, *, is_write: bool) -> str:
+    """Return the advice for a failed call, or an empty string."""
+    is_ambiguous = failure.may_have_been_applied and failure.text != table.NO_SPACE.text
+    parts = [MAY_HAVE_BEEN_APPLIED] if is_write and is_ambiguous else []
+    if failure.failure is Failure.TIMED_OUT or failure.cause is Cause.NO_LEADER:
+        parts.append(ASK_DOCTOR)
+    return "; ".join(parts)
 
 
 # Former names, which applications and pickles still use

@@ -1,10 +1,11 @@
-"""What to do about a call that failed, decided from data and without waiting.
+"""The decision to retry, fail over or raise, as a table.
 
-diagnosis.py finds the :class:`.Cause`; each balancing policy has an :class:`ErrorTable`,
-which gives the verdict for it: one column for RPCs that may be repeated, one for the others.
+classification.py finds the :class:`.Cause` of a failed attempt. Each balancing policy has an
+:class:`ErrorTable` with a row for each cause, and a column each for idempotent and non-idempotent
+calls.
 
-Rule 1: a write whose outcome is unknown is never sent again, unless its caller asks for that
-(retries.py).
+Rule 1: a write whose outcome is unknown is never resent, unless the application opts in with a
+retry mode (retry_modes.py).
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from .classification import OUTDATED, TOKEN_REJECTIONS, AttemptError, Cause
 
 
 class Idempotency(Enum):
-    """Whether an RPC may be repeated: whether carrying it out twice is the same as once."""
+    """Whether applying a request twice has the same effect as applying it once."""
 
     IDEMPOTENT = auto()
     NON_IDEMPOTENT = auto()
@@ -36,7 +37,7 @@ IDEMPOTENT_RPCS: Final[frozenset[Rpc[Any, Any]]] = frozenset(
     {
         rpcs.KV_RANGE,
         rpcs.LEASE_LEASE_GRANT,  # a second grant leaves a lease that expires
-        rpcs.LEASE_LEASE_REVOKE,  # the second answer may be "requested lease not found"
+        rpcs.LEASE_LEASE_REVOKE,  # the second response may be "requested lease not found"
         rpcs.LEASE_LEASE_TIME_TO_LIVE,
         rpcs.LEASE_LEASE_LEASES,
         rpcs.CLUSTER_MEMBER_LIST,
@@ -52,7 +53,7 @@ IDEMPOTENT_RPCS: Final[frozenset[Rpc[Any, Any]]] = frozenset(
         rpcs.AUTH_AUTHENTICATE,  # an unused token expires
     }
 )
-"""As in clientv3 since 3.2.10, except for Authenticate; no other unary RPC is repeatable."""
+"""As in clientv3 since 3.2.10, except for Authenticate; no other unary RPC is idempotent."""
 
 IDEMPOTENT_WRITES: Final[frozenset[Rpc[Any, Any]]] = frozenset(
     {
@@ -62,7 +63,7 @@ IDEMPOTENT_WRITES: Final[frozenset[Rpc[Any, Any]]] = frozenset(
         rpcs.MAINTENANCE_MOVE_LEADER,
     }
 )
-"""The repeatable RPCs that change something."""
+"""The idempotent RPCs that change the cluster."""
 
 READ_ONLY: Final[frozenset[Rpc[Any, Any]]] = (IDEMPOTENT_RPCS - IDEMPOTENT_WRITES) | {
     rpcs.AUTH_AUTH_STATUS,
@@ -76,25 +77,25 @@ READ_ONLY: Final[frozenset[Rpc[Any, Any]]] = (IDEMPOTENT_RPCS - IDEMPOTENT_WRITE
 
 
 def kind_of(rpc: Rpc[Any, Any]) -> Idempotency:
-    """Classify an RPC; an operation may know better from its request."""
+    """Return the idempotency of an RPC. An operation may override it for a request."""
     return Idempotency.IDEMPOTENT if rpc in IDEMPOTENT_RPCS else Idempotency.NON_IDEMPOTENT
 
 
 class RetryDecision(Enum):
-    """What to do about a failed attempt."""
+    """The error handler's decision about a failed attempt."""
 
     RAISE = auto()
     """Raise the error."""
     RETRY = auto()
-    """Try again, on the endpoint that the balancer picks."""
+    """Retry on the endpoint that the balancer picks."""
     RETRY_ELSEWHERE = auto()
-    """Try again if there is another endpoint, else raise the error."""
+    """Retry if there is another endpoint, or else raise the error."""
     FAIL_OVER = auto()
-    """Report to the balancer that the endpoint failed, and try again."""
+    """Report to the balancer that the endpoint failed, and retry."""
     FAIL_OVER_AND_RAISE = auto()
     """Report to the balancer that the endpoint failed, and raise the error."""
     REFRESH_TOKEN = auto()
-    """Get a new token and try again: without a valid one nothing was carried out."""
+    """Get a new token and retry. Nothing is applied without a valid token."""
 
     # Former names
     RETURN = RAISE
@@ -102,27 +103,36 @@ class RetryDecision(Enum):
 
 
 Row: TypeAlias = tuple[RetryDecision, RetryDecision]
-"""Verdicts for RPCs that may be repeated, and for the others."""
+"""The decisions for an idempotent and for a non-idempotent call."""
 
 
 @dataclass(frozen=True)
 class ErrorTable:
-    """What a policy does about each cause."""
+    """The decisions of a balancing policy for each cause of failure."""
 
     rows: Mapping[Cause, Row]
-    """One for each cause; an unknown text or code has a cause, too (see :func:`classify`)."""
+    """A row for each cause. Unknown messages and codes have a cause, too."""
     exceptions: Mapping[str | Code, Row] = field(default_factory=dict)
-    """Rows that take precedence: by etcd's text, or else by the code."""
+    """Rows that take precedence: by etcd's message, or else by status code."""
     repeatable: frozenset[Rpc[Any, Any]] = IDEMPOTENT_RPCS
+    """The RPCs that count as idempotent."""
     repeats_reading_txns: bool = True
-    """Whether a transaction that only reads may be repeated."""
+    """Whether a read-only transaction counts as idempotent."""
     refreshed: frozenset[Rpc[Any, Any]] | None = None
-    """Which RPCs are retried with a new token; None: all."""
+    """The RPCs that are retried with a new token, or None for all."""
     streams_fail_over: bool = True
-    """Whether the balancer is told when a broken stream asks for a failover."""
+    """Whether a broken stream can trigger a failover."""
 
     def kind_of(self, rpc: Rpc[Any, Any], of_request: Idempotency | None = None) -> Idempotency:
-        """Classify a call; ``of_request`` is what its operation knows from the request."""
+        """Return the column that applies to a call.
+
+        Args:
+            rpc: The RPC.
+            of_request: The idempotency that follows from the request, if any.
+
+        Returns:
+            Whether this table treats the call as idempotent.
+        """
         if of_request is Idempotency.NON_IDEMPOTENT:
             return of_request
         if of_request is Idempotency.IDEMPOTENT and self.repeats_reading_txns:
@@ -137,33 +147,52 @@ class ErrorTable:
         *,
         has_password: bool = True,
     ) -> RetryDecision:
-        """Return what to do about a failed attempt.
+        """Decide what to do about a failed attempt.
 
-        ``has_password``: whether the client uses tokens; otherwise it has a certificate or no user.
+        Args:
+            trouble: The classified failure.
+            rpc: The RPC.
+            kind: The call's idempotency, from :meth:`kind_of`.
+            has_password: Whether the client uses tokens, as opposed to a certificate or no user.
+
+        Returns:
+            The decision.
         """
         row = self.exceptions.get(trouble.text) or self.exceptions.get(trouble.code)
-        verdict = _of_kind(row or self.rows[trouble.cause], kind)
-        if verdict is RetryDecision.REFRESH_TOKEN and not has_password and trouble.text in OUTDATED:
+        decision = _of_kind(row or self.rows[trouble.cause], kind)
+        if (
+            decision is RetryDecision.REFRESH_TOKEN
+            and not has_password
+            and trouble.text in OUTDATED
+        ):
             return RetryDecision.RETRY
-        if verdict is RetryDecision.REFRESH_TOKEN and self.refreshed and rpc not in self.refreshed:
+        if decision is RetryDecision.REFRESH_TOKEN and self.refreshed and rpc not in self.refreshed:
             return RetryDecision.RAISE
-        return verdict
+        return decision
 
     def verdict(self, cause: Cause, kind: Idempotency) -> RetryDecision:
-        """Return what to do about a cause, without the exceptions."""
+        """Look up a cause in ``rows``, ignoring ``exceptions``.
+
+        Args:
+            cause: The cause of the failure.
+            kind: The call's idempotency.
+
+        Returns:
+            The decision.
+        """
         return _of_kind(self.rows[cause], kind)
 
 
 def _of_kind(row: Row, kind: Idempotency) -> RetryDecision:
-    repeatable, other = row
-    return repeatable if kind is Idempotency.IDEMPOTENT else other
+    idempotent, other = row
+    return idempotent if kind is Idempotency.IDEMPOTENT else other
 
 
 _RAISE, _RETRY, _REFRESH = RetryDecision.RAISE, RetryDecision.RETRY, RetryDecision.REFRESH_TOKEN
 
 ROUND_ROBIN_TABLE: Final = ErrorTable(
     {
-        #                (repeatable, the others)
+        #                (idempotent, non-idempotent)
         Cause.NOT_SENT: (_RETRY, _RETRY),
         Cause.BROKEN: (_RETRY, _RAISE),
         Cause.DEADLINE_EXCEEDED: (_RAISE, _RAISE),
@@ -184,11 +213,11 @@ ROUND_ROBIN_TABLE: Final = ErrorTable(
     },
     repeats_reading_txns=False,
 )
-"""The rules of clientv3's retry interceptor (since 3.4), except where clientv3 breaks rule 1.
+"""The rules of clientv3's retry interceptor (3.4 and later), except where it breaks rule 1.
 
-clientv3 retries any RPC, writes included, that the server cancels or has no time for (CUT_SHORT),
-and a grant of a lease with an id chosen by the caller. This table also recognises refused tokens by
-the auth store's own texts."""
+clientv3 retries any RPC that the server cancels or times out (SERVER_CANCELLED), even a write. It
+also retries a lease grant with a chosen ID. In addition, this table recognizes the auth store's own
+messages for a rejected token."""
 
 
 # Former names, which applications and pickles still use

@@ -1,29 +1,29 @@
-"""The error table and the retry pace of ``health_aware``."""
+"""The error table of ``health_aware``."""
 
 from __future__ import annotations
 
 from typing import Final
 
 from ...protos import errors as table
-from .backoff import Backoff
+from .backoff import FailoverPace as FailoverPace  # its former import path
 from .classification import TOKEN_REJECTIONS, Cause
 from .decision import ErrorTable, RetryDecision
 
 FIRST_ATTEMPT_SHARE: Final = 0.4
-"""How much of its call's time a first attempt gets at most; attempt_limits.py has the others."""
+"""The largest share of a call's timeout that its first attempt gets; see attempt_timeouts.py."""
 
 _RAISE, _RETRY, _ELSEWHERE = RetryDecision.RAISE, RetryDecision.RETRY, RetryDecision.RETRY_ELSEWHERE
 _FAIL_OVER, _REFRESH = RetryDecision.FAIL_OVER, RetryDecision.REFRESH_TOKEN
 
 HEALTH_AWARE_TABLE: Final = ErrorTable(
     {
-        #                (repeatable, the others)
+        #                (idempotent, non-idempotent)
         Cause.NOT_SENT: (_FAIL_OVER, _FAIL_OVER),
         Cause.BROKEN: (_FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE),
         Cause.DEADLINE_EXCEEDED: (_RAISE, _RAISE),
         Cause.SERVER_CANCELLED: (_RETRY, _RAISE),
         Cause.SERVER_ABORTED: (_RETRY, _RAISE),
-        # Refused before they were proposed: writes too may go elsewhere
+        # Rejected before the proposal, so writes may go elsewhere as well
         Cause.NO_LEADER: (_FAIL_OVER, _FAIL_OVER),
         Cause.LEARNER: (_ELSEWHERE, _ELSEWHERE),
         Cause.TOO_BUSY: (_RETRY, _RETRY),
@@ -31,21 +31,10 @@ HEALTH_AWARE_TABLE: Final = ErrorTable(
         Cause.UNKNOWN_ERROR: (_ELSEWHERE, _RAISE),
     },
     exceptions={
-        # The leader drops proposals while it hands over; it is still healthy
+        # The leader drops proposals during a leadership transfer, but is still healthy
         table.PROPOSAL_DROPPED.text: (_RETRY, _RETRY),
         **dict.fromkeys(TOKEN_REJECTIONS, (_REFRESH, _REFRESH)),
     },
 )
-"""What was certainly not carried out is retried elsewhere, writes included. What may have been is
-retried only if it may be repeated (rule 1 of error_handler.py)."""
-
-
-class FailoverPace:
-    """Each endpoint once without a pause; then growing pauses with jitter."""
-
-    def __init__(self, backoff: Backoff) -> None:
-        self._backoff = backoff
-
-    def seconds_before_retry(self, failures: int, endpoints: int) -> float:
-        round_ = failures - endpoints + 1
-        return self._backoff.seconds(round_) if round_ > 0 else 0.0
+"""A call that was certainly not applied is retried elsewhere, even a write. A call that may have
+been applied is retried only if it is idempotent."""

@@ -1,5 +1,26 @@
-"""One unary call from its deadline to its result: token, pick, send, retry.
+"""The interceptor chain, through which every call passes::
 
-Begin with call.py, which holds the retry loop; exactly_once.py has the writes that must not
-happen twice.
+    namespace > user (per call) > exactly-once > telemetry > retry > auth > pick
+              > user (per attempt) > send
+
+:class:`.Caller` builds the chain, and leaves out the interceptors that a client does not need.
+This module exports what an application needs to write its own.
 """
+
+from ...http2.delivery import Delivery
+from ...protos.errors import Code
+from ..runtime.flow import CallFailed, Flow
+from .api import Interceptor, Proceed
+from .call import Call
+from .options import CallOptions
+
+__all__ = [
+    "Call",
+    "CallFailed",
+    "CallOptions",
+    "Code",
+    "Delivery",
+    "Flow",
+    "Interceptor",
+    "Proceed",
+]

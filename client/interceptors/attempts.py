@@ -1,82 +1,94 @@
-"""What has happened to a call that did not succeed at once, and the error that it ends with."""
+"""The record of a call's failed attempts, and the error that sums them up."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NoReturn
 
 from ...protos.errors import LEASE_NOT_FOUND, Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_REVOKE
 from ..channel.credentials import TokenRejections
 from ..channel.subchannel import Subchannel
-from ..error_handler.classification import AttemptError, Cause, advice, error_class
-from ..error_handler.decision import READ_ONLY, Idempotency
-from ..errors import CallError, NotSent
+from ..error_handler.classification import (
+    MAY_HAVE_BEEN_APPLIED,
+    AttemptError,
+    Cause,
+    advice,
+    error_class,
+)
+from ..error_handler.decision import READ_ONLY, Idempotency, RetryDecision
+from ..errors import CallError, InvalidArgument, NotSent, OutcomeUnknown, Refused
 from ..runtime import events
 
 
-@dataclass(slots=True)
 class CallState:
     """The attempts of one call so far."""
 
-    rpc: Rpc[Any, Any]
-    kind: Idempotency
-    started: float
-    deadline: float
-    attempts: int = 0
-    unanswered: int = 0
-    """How many of them had no answer in time."""
-    has_waited: bool = False
-    """Whether no endpoint was available at first."""
-    tried: list[str] = field(default_factory=list)
-    last: AttemptError | None = None
-    last_endpoint: str | None = None
-    ambiguous_failures: list[AttemptError] = field(default_factory=list)
-    """The failures after which the call may have been carried out."""
-    is_repeated_write: bool = False
-    """Whether it changes something, and is retried even if it may have been carried out."""
-    only_reads: bool = False
-    """Whether its request says so, where the RPC does not."""
-    refusals: TokenRejections = field(default_factory=TokenRejections)
-    """Of its tokens."""
+    def __init__(
+        self, rpc: Rpc[Any, Any], kind: Idempotency, started: float, deadline: float
+    ) -> None:
+        self.rpc = rpc
+        self.kind = kind
+        self.started = started
+        self.deadline = deadline
+        self.attempts = 0
+        self.timeouts = 0
+        """The number of attempts that timed out."""
+        self.has_waited = False
+        """Whether the call had to wait for an available endpoint."""
+        self.tried: list[str] = []
+        self.last: AttemptError | None = None
+        self.last_endpoint: str | None = None
+        self.decision = RetryDecision.RAISE
+        """The error handler's decision about the last attempt."""
+        self.ambiguous_failures: list[AttemptError] = []
+        """The failed attempts that may have been applied."""
+        self.is_retried_write = False
+        """Whether the call is a write that is retried even if it may have been applied."""
+        self.only_reads = False
+        """Whether the request is read-only although its RPC can write."""
+        self.token_rejections = TokenRejections()
 
-    def add(self, subchannel: Subchannel, trouble: AttemptError) -> None:
+    def add(self, subchannel: Subchannel, failure: AttemptError) -> None:
         """Record a failed attempt."""
         self.attempts += 1
         self.tried.append(subchannel.url)
-        self.last, self.last_endpoint = trouble, subchannel.url
-        if trouble.may_have_been_applied:
-            self.ambiguous_failures.append(trouble)
+        self.last, self.last_endpoint = failure, subchannel.url
+        if failure.may_have_been_applied:
+            self.ambiguous_failures.append(failure)
 
-    def goes_to(self, subchannel: Subchannel) -> None:
-        """Report an event if the next attempt uses another endpoint than the last one."""
-        left, to = self.last_endpoint, subchannel.url
-        if left is not None and left != to and self.last is not None:
-            events.call_moved(self.rpc.path, left, to, self.last.cause.label)
+    def log_move(self, subchannel: Subchannel) -> None:
+        """Log an event if the next attempt goes to another endpoint."""
+        old, new = self.last_endpoint, subchannel.url
+        if old is not None and old != new and self.last is not None:
+            events.call_moved(self.rpc.path, old, new, self.last.cause.label)
+
+    @property
+    def may_have_written(self) -> bool:
+        """Whether a failed attempt may have changed the cluster."""
+        return bool(self.ambiguous_failures) and self._is_write
 
     def error(self, now: float, reasons: dict[str, str]) -> CallError:
-        """Make the error to raise.
+        """Return the error to raise if the call ends now.
 
-        It is NotSent only if no attempt was ever sent. And a retried write does not end with a
-        refusal, which would mean that nothing has changed, if an earlier attempt may have changed
-        something. One exception: "lease not found" is true whichever attempt revoked the lease.
+        The error is NotSent only if no attempt was sent. A write that an earlier attempt may have
+        applied never ends with a rejection, which would promise that nothing changed. The exception
+        is "lease not found" for a revocation, which is true whichever attempt revoked the lease.
         """
-        trouble = self.last
-        if trouble is None or trouble.cause is Cause.NOT_SENT or self._hides(trouble):
-            trouble = self.ambiguous_failures[-1] if self.ambiguous_failures else trouble
-        if trouble is None or trouble.cause is Cause.NOT_SENT:
-            made: type[CallError] = NotSent
+        failure = self.last
+        if failure is None or failure.cause is Cause.NOT_SENT or self._would_mislead(failure):
+            failure = self.ambiguous_failures[-1] if self.ambiguous_failures else failure
+        if failure is None or failure.cause is Cause.NOT_SENT:
+            error_type: type[CallError] = NotSent
             text, code = "nothing was sent: no endpoint could be reached", Code.UNAVAILABLE
             hint = ""
         else:
-            made, text, code = error_class(trouble), trouble.text, trouble.code
+            error_type, text, code = error_class(failure), failure.text, failure.code
             reasons = {}
-            is_write = self.rpc not in READ_ONLY and not self.only_reads
-            hint = advice(trouble, is_write=is_write)
-            if self._may_change and self.last is not None and trouble is not self.last:
+            hint = advice(failure, is_write=self.rpc not in READ_ONLY and not self.only_reads)
+            if self._is_write and self.last is not None and failure is not self.last:
                 text = f"{text}; later: {self.last.text}"
-        return made(
+        return error_type(
             text,
             code=code,
             rpc=self.rpc.path,
@@ -87,15 +99,52 @@ class CallState:
             advice=hint,
         )
 
-    def _hides(self, last: AttemptError) -> bool:
-        """Whether the last failure alone would wrongly mean that nothing has changed."""
+    def _would_mislead(self, last: AttemptError) -> bool:
+        """Return whether the last failure alone could wrongly promise that nothing changed."""
         is_gone = self.rpc is LEASE_LEASE_REVOKE and last.text == LEASE_NOT_FOUND.text
-        return self._may_change and not is_gone
+        return self._is_write and not is_gone
 
     @property
-    def _may_change(self) -> bool:
-        """Whether the call may change something.
+    def _is_write(self) -> bool:
+        # A custom error table may retry non-idempotent calls, so those count as well
+        return self.is_retried_write or self.kind is Idempotency.NON_IDEMPOTENT
 
-        A user's own policy may retry a call that is not repeatable; it counts, too.
-        """
-        return self.is_repeated_write or self.kind is Idempotency.NON_IDEMPOTENT
+
+def promises_no_change(error: BaseException) -> bool:
+    """Return whether an error tells the application that nothing was written."""
+    return isinstance(error, NotSent | Refused | InvalidArgument)
+
+
+def admits_write(error: BaseException, rpc: Rpc[Any, Any]) -> bool:
+    """Return whether the error of a write says that it may have been applied."""
+    if isinstance(error, CallError):
+        return not promises_no_change(error)
+    return _note(rpc) in getattr(error, "__notes__", ())
+
+
+def _note(rpc: Rpc[Any, Any]) -> str:
+    return f"{rpc.path}: {MAY_HAVE_BEEN_APPLIED}"
+
+
+def raise_after_write(
+    error: Exception, rpc: Rpc[Any, Any], endpoint: str | None, attempts: int, seconds: float
+) -> NoReturn:
+    """Raise an error that occurred after a write may have been applied, and make it say so.
+
+    An error that promises that nothing changed becomes the cause of an OutcomeUnknown. Any other
+    keeps its type, so that the application can catch its own exceptions, and gets a note.
+    """
+    if promises_no_change(error):
+        later = error.text if isinstance(error, CallError) else str(error)
+        raise OutcomeUnknown(
+            f"an earlier attempt was sent; later: {later}",
+            code=Code.UNKNOWN,
+            rpc=rpc.path,
+            endpoint=endpoint,
+            attempts=attempts,
+            elapsed_seconds=seconds,
+            advice=MAY_HAVE_BEEN_APPLIED,
+        ) from error
+    if not admits_write(error, rpc):
+        error.add_note(_note(rpc))
+    raise error

@@ -1,9 +1,4 @@
-"""A unary call, from its deadline to its result.
-
-Each attempt has the same stages: get the token, wait for a turn (retries only), pick an endpoint,
-send. When it fails, the error handler decides whether there is another attempt, and the retry rule
-when. The :class:`CallState` is made at the first failure, for most calls have none.
-"""
+"""The entry to the interceptor chain, which every operation uses."""
 
 from __future__ import annotations
 
@@ -11,221 +6,202 @@ import math
 from collections.abc import Callable, Sequence
 from copy import copy
 from random import Random
-from typing import Any, Final, TypeVar, overload
+from typing import Any, TypeVar, overload
 
 from google.protobuf.message import Message
 
 from ...balancers.api import Consistency, Failure
-from ...http2.delivery import Delivery
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
-from .. import arguments
-from ..balancing import RetryRule
-from ..channel.channel import MIN_POLL_SECONDS, Channel
+from ..balancing import RetryRule, as_wait_strategy
+from ..channel.channel import Channel
 from ..channel.credentials import Credentials, Token
 from ..channel.preissued_token import PreissuedToken
 from ..channel.subchannel import Subchannel
-from ..endpoints import Endpoint, find_url
-from ..error_handler.advice import advice_on
+from ..endpoints import Endpoint
 from ..error_handler.attempt_timeouts import AttemptTimeouts
-from ..error_handler.classification import TOKEN_REJECTIONS, UNKNOWN_TOKEN, AttemptError, classify
-from ..error_handler.decision import IDEMPOTENT_WRITES, ErrorTable, Idempotency, RetryDecision
+from ..error_handler.classification import TOKEN_REJECTIONS, AttemptError, classify
+from ..error_handler.decision import ErrorTable, Idempotency, RetryDecision
 from ..error_handler.retry_limiter import RetryLimiter
 from ..error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry
-from ..errors import CallError, ConfigError, EtcdError, InvalidArgument, Refused, Unauthenticated
-from ..runtime import events
+from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
+from ..errors import EtcdError
+from ..metadata import Metadata, override
 from ..runtime.clock import monotonic
-from ..runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep
+from ..runtime.flow import CallFailed, Flow
 from ..telemetry.observer import Observer
+from .api import Interceptor, Proceed, chain
 from .attempts import CallState
+from .auth import AuthInterceptor
+from .call import Call
+from .exactly_once import ExactlyOnceInterceptor
 from .idempotency_keys import IdempotencyKeys
-from .login import NEED_NO_TOKEN, Login, NoToken
-from .namespace import KeyPrefix
+from .login import Login
+from .namespace import NamespaceInterceptor
+from .options import CallOptions, to_timeout
+from .pick import PickInterceptor, send
+from .retry import RetryInterceptor
+from .tracker import AttemptTracker
 
 Request = TypeVar("Request", bound=Message)
 Reply = TypeVar("Reply", bound=Message)
 Result = TypeVar("Result")
 
-_step = tuple.__new__
-"""A named tuple's own constructor takes twice as long, and every call makes one."""
-
-_ENDS: Final = frozenset(
-    {RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE, RetryDecision.REFRESH_TOKEN}
-)
-"""Verdicts that end the call; the last one when there is no password to get another token with."""
-
-MIN_ATTEMPT_SECONDS: Final = 0.001
-"""With less time left than this, an attempt is not worth sending."""
-ENDLESS_SECONDS: Final = 1e9
-"""This much counts as no timeout: grpc's clock ends in 2262, and later deadlines end at once."""
-
-
-def _limited(seconds: float) -> float:
-    return seconds if seconds < ENDLESS_SECONDS else math.inf
-
 
 class Caller:
-    """Sends the requests of one client; every operation uses it."""
+    """Builds a client's interceptor chain, and starts calls and streams with its options.
 
-    observer: Observer = Observer()
-    """Is told of the client's streams, leases and locks; and of its calls, if it is measured."""
+    A namespace or a view has a shallow copy, which shares the channel, the token and the limits.
+    """
+
     version_page: Callable[[Endpoint], str] | None = None
-    """Reads the version of a member that does not tell this user its status; it blocks."""
+    """A blocking function that reads a member's version, for users who may not call Status."""
 
     def __init__(
         self,
         channel: Channel,
         table: ErrorTable,
         retry_rule: RetryRule,
+        options: CallOptions,
         *,
-        timeout_seconds: float,
-        retry: Retry = "safe",
+        interceptors: Sequence[Interceptor] = (),
+        telemetry: Interceptor | None = None,
+        observer: Observer | None = None,
         retry_limiter: RetryLimiter | None = None,
-        slots: IdempotencyKeys | None = None,
+        idempotency_keys: IdempotencyKeys | None = None,
         first_attempt_share: float = 1.0,
         receive_limited: bool = False,
         credentials: Credentials | PreissuedToken | None = None,
         clock: Callable[[], float] = monotonic,
     ) -> None:
         self.channel = channel
-        self._table = table
-        self._retry_rule = retry_rule
-        self.timeout_seconds = _limited(timeout_seconds)
-        self.retry: Retry = retry
-        """What to do about a write whose outcome is unknown, unless its operation says so."""
-        self._turns = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
-        self.slots = slots or IdempotencyKeys(timeout_seconds=timeout_seconds)
-        """The marker keys of writes that are carried out exactly once."""
-        self._limits = AttemptTimeouts(first_attempt_share)
+        self.options = options
+        self.observer = observer or Observer()
+        """Receives the events of the client's streams, leases and locks."""
         self.receive_limited = receive_limited
-        """Whether the size of received messages was limited."""
+        """Whether ``max_receive_bytes`` is below its default."""
         self.credentials = credentials
-        """The client's user; None: calls carry no token."""
-        self._login: Login | None = None
-        if credentials is not None:
-            self._login = Login(credentials, channel, self._authenticate, clock)
+        self.key_prefix: NamespaceInterceptor | None = None
         self._clock = clock
-        self.key_prefix: KeyPrefix | None = None
-        """What all keys begin with on the server, and not in requests; None: nothing."""
+        self._user_interceptors = interceptors
+        self._telemetry = telemetry
+        self._keys = idempotency_keys or IdempotencyKeys(timeout_seconds=options.timeout)
+        self._marker_prefix = self._keys.prefix
+        self._tracker = AttemptTracker(channel, table, uses_tokens=credentials is not None)
+        limiter = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
+        self._retry = RetryInterceptor(self._tracker, as_wait_strategy(retry_rule), limiter)
+        self._auth: AuthInterceptor | None = None
+        if credentials is not None:
+            login = Login(credentials, channel, self._authenticate, clock)
+            self._auth = AuthInterceptor(self._tracker, credentials, login)
+        self._pick = PickInterceptor(self._tracker, AttemptTimeouts(first_attempt_share))
+        self._chain = self._build_chain()
+
+    def _build_chain(self) -> Proceed:
+        """Link the interceptors that this client needs, outermost first."""
+        interceptors = [
+            self.key_prefix,
+            self._user_link(per_attempt=False),
+            ExactlyOnceInterceptor(self._keys),
+            self._telemetry,  # below exactly-once, so that it measures the RPCs that etcd sees
+            self._retry,
+            self._auth,
+            self._pick,  # above the application's interceptors, so that they see the endpoint
+            self._user_link(per_attempt=True),
+        ]
+        return chain([each for each in interceptors if each is not None], send)
+
+    def _user_link(self, *, per_attempt: bool) -> Interceptor | None:
+        own = [each for each in self._user_interceptors if bool(each.per_attempt) is per_attempt]
+        if not own:
+            return None
+        from .user import UserInterceptors
+
+        return UserInterceptors(own, per_attempt=per_attempt)
+
+    # Namespaces and views
 
     def within(self, prefix: bytes) -> Caller:
-        """Return the same, for requests and replies whose keys lack a prefix."""
+        """Return a caller for the namespace with this prefix."""
         inner = copy(self)
-        inner.key_prefix = KeyPrefix(self.full_key(prefix))
-        inner.slots = IdempotencyKeys(self.slots.prefix, timeout_seconds=self.timeout_seconds)
+        inner.key_prefix = NamespaceInterceptor(self.full_key(prefix))
+        # The markers are inside the namespace, so its user needs no other permission
+        markers = inner.full_key(self._marker_prefix)
+        inner._keys = IdempotencyKeys(markers, timeout_seconds=self.options.timeout)
+        inner._chain = inner._build_chain()
         return inner
 
+    def with_options(self, options: CallOptions) -> Caller:
+        """Return a caller with the same chain and other options."""
+        view = copy(self)
+        view.options = options
+        return view
+
     def full_key(self, key: bytes) -> bytes:
-        """Return a key as the server knows it."""
+        """Return a key as the server stores it, with the namespace prefix."""
         return self.key_prefix.prefix + key if self.key_prefix else key
 
+    # Unary calls
+
     @overload
-    def __call__(
+    def invoke(
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
         timeout: float | None = None,
         then: None = None,
         *,
-        need: Consistency = Consistency.QUORUM,
+        need: Consistency | None = None,
         kind: Idempotency | None = None,
-        repeat: bool = False,
+        retry: Retry = "safe",
         ambiguous_failures: list[AttemptError] | None = None,
-        reach_seconds: float = math.inf,
     ) -> Flow[Reply]: ...
     @overload
-    def __call__(
+    def invoke(
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
         timeout: float | None,
         then: Callable[[Reply], Result],
         *,
-        need: Consistency = Consistency.QUORUM,
+        need: Consistency | None = None,
         kind: Idempotency | None = None,
-        repeat: bool = False,
+        retry: Retry = "safe",
         ambiguous_failures: list[AttemptError] | None = None,
-        reach_seconds: float = math.inf,
     ) -> Flow[Result]: ...
-    def __call__(
+    def invoke(
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
         timeout: float | None = None,
         then: Callable[[Reply], Any] | None = None,
         *,
-        need: Consistency = Consistency.QUORUM,
+        need: Consistency | None = None,
         kind: Idempotency | None = None,
-        repeat: bool = False,
+        retry: Retry = "safe",
         ambiguous_failures: list[AttemptError] | None = None,
-        reach_seconds: float = math.inf,
     ) -> Flow[Any]:
-        """Send a request until it is answered, refused, or out of time.
+        """Send a request through the chain that :meth:`_build_chain` lists.
 
-        ``timeout``: seconds for everything, waits included; None: the client's own, ``math.inf``:
-        none. ``then`` makes the result of the reply. ``kind``: where this request differs from what
-        its RPC usually is. ``repeat``: retry it like an idempotent call, whatever the error table
-        says, because the caller can tell what a second attempt did; ``ambiguous_failures`` gets the
-        failures after which it may have been carried out. ``reach_seconds``: how long to wait for
-        an endpoint, if that is less than the timeout.
+        Args:
+            rpc: The RPC.
+            request: Its request.
+            timeout: Seconds for the whole call. None uses the default, and ``math.inf`` none.
+            then: Converts the response to the result.
+            need: What the member must provide. None requires a quorum.
+            kind: The request's idempotency, where it differs from the RPC's.
+            retry: What to do when a write may have been applied.
+            ambiguous_failures: Collects the failed attempts that may have been applied.
         """
-        if self.key_prefix is not None:
-            request = self.key_prefix.add_to(request)
-        started = self._clock()
-        allowed_seconds = self.timeout_seconds if timeout is None else self.resolve_timeout(timeout)
-        deadline = started + allowed_seconds
-        state: CallState | None = None
-        is_retry = False
-        while True:
-            token = None
-            if self.credentials is not None:  # nearly always there is a token already
-                token = self.credentials.token or (
-                    yield from self._token_for(rpc, state, started, deadline)
-                )
-            if is_retry and state is not None:
-                yield from self._await_turn(state)
-            try:
-                now = self._clock()
-                subchannel = self.channel.pick(need, now, state.tried if state else ())
-                if subchannel is None:
-                    state = state or self._begin(
-                        rpc, kind, started, deadline, repeat, ambiguous_failures
-                    )
-                    subchannel = yield from self._await_subchannel(state, need, now + reach_seconds)
-                    now = self._clock()
-                if state is not None:
-                    state.goes_to(subchannel)
-                left = deadline - now
-                seconds = self._attempt_seconds(rpc, request, kind, left, state, repeat)
-                metadata = None if token is None else token.metadata
-                try:
-                    reply: Reply = yield _step(Send, (subchannel, rpc, request, seconds, metadata))
-                except CallFailed as error:
-                    failed = error
-                except BaseException:
-                    ended = self._clock()
-                    self.channel.done(subchannel, Failure.CANCELLED, ended - now, ended)
-                    raise
-                else:
-                    ended = self._clock()
-                    self._limits.answered(rpc, request, ended - now)
-                    if token is not None:
-                        token.known_to.add(subchannel.url)
-                    self.channel.done(subchannel, None, ended - now, ended)
-                    if self.key_prefix is not None:
-                        reply = self.key_prefix.remove_from(reply)
-                    return reply if then is None else then(reply)
-            finally:
-                if is_retry:
-                    self._turns.give_back()
-            state = state or self._begin(rpc, kind, started, deadline, repeat, ambiguous_failures)
-            try:
-                yield from self._handle_failure(state, subchannel, failed, now, token)
-            except Refused as error:
-                error.advice = error.advice or advice_on(request, error)
-                raise
-            is_retry = True
+        options = self.options
+        seconds = options.timeout if timeout is None else to_timeout("timeout", timeout)
+        call = Call(rpc, request, options, self._clock, seconds)
+        if need or kind or retry != "safe" or ambiguous_failures is not None:
+            call.consistency = need or Consistency.QUORUM
+            call.idempotency, call.retry, call.ambiguous_failures = kind, retry, ambiguous_failures
+        response = yield from self._chain(call)
+        return response if then is None else then(response)
 
     def at(
         self,
@@ -234,104 +210,81 @@ class Caller:
         request: Request,
         timeout: float | None = None,
     ) -> Flow[Reply]:
-        """Send a request to that endpoint and no other, whatever the balancer says.
+        """Send a request to one endpoint, bypassing the balancer.
 
-        It is sent again only if it was refused for its token, or once if the server says that it
-        has not processed it.
+        The request is resent only after a rejected token, or once if the server did not read it.
         """
-        started = self._clock()
-        deadline = started + self.resolve_timeout(timeout)
-        subchannel = yield from self._reach(endpoint, deadline)
-        registration = self.channel.register_stream(subchannel, lambda: None)
-        state = CallState(rpc, Idempotency.NON_IDEMPOTENT, started, deadline)
-        try:
-            while True:
-                token = yield from self._token_for(rpc, state, started, deadline)
-                left = None if deadline == math.inf else deadline - self._clock()
-                metadata = None if token is None else token.metadata
-                try:
-                    reply: Reply = yield Send(subchannel, rpc, request, left, metadata)
-                    if token is not None:
-                        token.known_to.add(subchannel.url)
-                    return reply
-                except CallFailed as failed:
-                    now = self._clock()
-                    trouble = classify(failed, time_left=_is_worth_it(deadline - now), rpc=rpc)
-                    state.add(subchannel, trouble)
-                    if failed.delivery is Delivery.NOT_PROCESSED and state.attempts == 1:
-                        registration.leave()  # the server closes the connection: there is another
-                        yield Sleep(MIN_POLL_SECONDS)  # once that was reported
-                        subchannel = yield from self._reach(endpoint, deadline)
-                        registration = self.channel.register_stream(subchannel, lambda: None)
-                        continue
-                    verdict = self._table.judge(trouble, rpc, state.kind)
-                    if not (yield from self._may_log_in(state, verdict, token, now)):
-                        raise self._error(state, now) from (failed.__cause__ or failed)
-        finally:
-            registration.leave()
+        call = self._new_call(rpc, request, timeout)
+        call.target = endpoint
+        response: Reply = yield from self._chain(call)
+        return response
 
-    # Time
+    def _new_call(self, rpc: Rpc[Any, Any], request: Any, timeout: float | None) -> Call:
+        return Call(rpc, request, self.options, self._clock, self.resolve_timeout(timeout))
+
+    def _authenticate(
+        self, request: AuthenticateRequest, seconds: float
+    ) -> Flow[AuthenticateResponse]:
+        return self.invoke(AUTH_AUTHENTICATE, request, seconds)
+
+    # Defaults and deadlines
+
+    @property
+    def timeout_seconds(self) -> float:
+        """The default timeout."""
+        return self.options.timeout
 
     def now(self) -> float:
-        """Read the clock that deadlines are measured by."""
+        """Read the clock of the deadlines."""
         return self._clock()
 
     def resolve_timeout(self, timeout: float | None) -> float:
-        """Return the seconds that a timeout stands for, ``math.inf`` for no limit.
-
-        None is the client's own timeout. Raises InvalidArgument.
-        """
-        asked_seconds = arguments.seconds("timeout", timeout)
-        return self.timeout_seconds if asked_seconds is None else _limited(asked_seconds)
+        """Validate a ``timeout`` argument. Return it in seconds, or the default for None."""
+        return self.options.timeout if timeout is None else to_timeout("timeout", timeout)
 
     def deadline(self, timeout: float | None) -> float:
-        """Return when an operation of several calls has to end."""
+        """Return the deadline of an operation that makes several calls."""
         return self._clock() + self.resolve_timeout(timeout)
 
     def left(self, deadline: float) -> float:
-        """Return how many seconds the next call of an operation has; enough to fail properly."""
+        """Return the timeout of an operation's next call: at least enough to fail properly."""
         return max(deadline - self._clock(), MIN_ATTEMPT_SECONDS)
 
     def retry_of(self, retry: Retry | None) -> Retry:
-        """Return how a write is retried; None: as the client's setting says."""
+        """Validate a ``retry`` argument. Return it, or the default for None."""
         if retry is None:
-            return self.retry
+            return self.options.retry
         check_retry(retry)
         return retry
 
-    # For streams
-
-    def place(
-        self,
-        rpc: Rpc[Any, Any],
-        timeout: float | None = None,
-        *,
-        need: Consistency = Consistency.QUORUM,
-        tried: Sequence[str] = (),
-    ) -> Flow[Subchannel]:
-        """Pick the endpoint of a stream, waiting until one can serve it.
-
-        The caller reports when the stream is open, or has failed to open:
-        ``channel.done(subchannel, failure, seconds, now)``.
-        """
-        started = self._clock()
-        subchannel = self.channel.pick(need, started, tried)
-        if subchannel is None:
-            deadline = started + self.resolve_timeout(timeout)
-            state = self._begin(rpc, None, started, deadline)
-            state.tried.extend(tried)
-            subchannel = yield from self._await_subchannel(state, need)
-        return subchannel
+    # Streams
 
     def token_of_stream(
         self, rpc: Rpc[Any, Any], timeout: float | None = None
     ) -> Flow[Token | None]:
-        """Return the token that a stream is opened with; None: the client has no user."""
-        if self._login is None:
+        """Return the token for a new stream, or None if the client has no credentials."""
+        if self._auth is None:
             return None
-        started = self._clock()
-        deadline = started + self.resolve_timeout(timeout)
-        return (yield from self._fetch_token(self._login, rpc, None, started, deadline))
+        return (yield from self._auth.wait_for_token(self._new_call(rpc, None, timeout)))
+
+    def place(
+        self, rpc: Rpc[Any, Any], timeout: float | None = None, *, tried: Sequence[str] = ()
+    ) -> Flow[Subchannel]:
+        """Pick the endpoint of a stream, waiting until one is available.
+
+        The caller must report the outcome to ``channel.done`` once the stream has opened or failed.
+        """
+        call = self._new_call(rpc, None, timeout)
+        self._tracker.state_of(call).tried.extend(tried)
+        return (yield from self._pick.wait_for_endpoint(call))
+
+    def stream_metadata(self, rpc: Rpc[Any, Any], endpoint: str, own: Metadata) -> Metadata:
+        """Run the ``on_stream`` hooks for a stream that is about to open; return its metadata."""
+        call = self._new_call(rpc, None, math.inf)
+        call.endpoint, call.headers = endpoint, override(call.headers, own)
+        for interceptor in self._user_interceptors:
+            interceptor.on_stream(call)
+        return call.headers
 
     def judge_stream(
         self,
@@ -341,239 +294,24 @@ class Caller:
         started: float,
         token: Token | None = None,
     ) -> tuple[Failure, EtcdError]:
-        """Classify how a stream ended, and report it to the balancer if it says to fail over.
+        """Classify the end of a stream, and fail over or invalidate its token if necessary.
 
-        Returns what to report to ``channel.done``, and the error for the stream's users. The
-        ``token`` that it was opened with is not used again, if that was the reason.
+        Returns:
+            The failure to report to ``channel.done``, and the error for the stream's users.
         """
-        now = self._clock()
         state = CallState(rpc, Idempotency.IDEMPOTENT, started, math.inf)
-        trouble = classify(failed, time_left=False)
-        state.add(subchannel, trouble)
-        if token is not None and trouble.text in TOKEN_REJECTIONS:
-            self.reject(token, subchannel.url, trouble.text)
-        if self._table.streams_fail_over:
-            verdict = self._table.judge(trouble, rpc, state.kind)
-            if verdict in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
-                self.channel.failed_over(subchannel, trouble.failure)
-        return trouble.failure, self._error(state, now)
-
-    # Tokens
+        failure = classify(failed, time_left=False)
+        state.add(subchannel, failure)
+        if token is not None and failure.text in TOKEN_REJECTIONS:
+            self.reject(token, subchannel.url, failure.text)
+        table = self._tracker.table
+        if table.streams_fail_over:
+            decision = table.judge(failure, rpc, state.kind)
+            if decision in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
+                self.channel.failed_over(subchannel, failure.failure)
+        return failure.failure, self._tracker.error(state, self._clock())
 
     def reject(self, token: Token, endpoint: str, text: str = "") -> None:
-        """Stop using a token that a server refused, unless it may be news to that server.
-
-        ``text``: of the refusal; empty: it is not known.
-        """
-        is_news = not text or text in UNKNOWN_TOKEN
-        if is_news and token.may_be_news_to(endpoint, self._clock()):
-            return
-        if self.credentials is not None:
-            self.credentials.reject(token)
-
-    def _authenticate(
-        self, request: AuthenticateRequest, seconds: float
-    ) -> Flow[AuthenticateResponse]:
-        return self(AUTH_AUTHENTICATE, request, seconds)
-
-    def _token_for(
-        self, rpc: Rpc[Any, Any], state: CallState | None, started: float, deadline: float
-    ) -> Flow[Token | None]:
-        """Return the token that a call carries, waiting for one if it needs it; None: no token."""
-        if self._login is None or self.credentials is None:
-            return None
-        token = self.credentials.token
-        if token is not None or rpc in NEED_NO_TOKEN:
-            return token
-        return (yield from self._fetch_token(self._login, rpc, state, started, deadline))
-
-    def _fetch_token(
-        self,
-        login: Login,
-        rpc: Rpc[Any, Any],
-        state: CallState | None,
-        started: float,
-        deadline: float,
-    ) -> Flow[Token]:
-        """Wait for a token. Raises why there is none, or that the call's outcome is unknown."""
-        try:
-            return (yield from login.token(deadline))
-        except (CallError, NoToken) as without:
-            now = self._clock()
-            if state is not None and state.ambiguous_failures:
-                raise self._error(state, now) from without
-            if isinstance(without, CallError):
-                without.rpc = without.rpc or rpc.path  # a ready token was refused by no login
-                raise
-            raise without.not_sent(rpc, state.attempts if state else 0, now - started) from (
-                without.trouble
-            )
-
-    def _may_log_in(
-        self, state: CallState, verdict: RetryDecision, token: Token | None, now: float
-    ) -> Flow[bool]:
-        """Return whether to send a call again that was refused for its token, once there is one.
-
-        Policies do not know two cases: that a call carried no token, because it did not wait for
-        it, and that its token was news to the member.
-        """
-        text, endpoint = (state.last.text, state.tried[-1]) if state.last else ("", "")
-        if token is None:
-            is_refusal = text in TOKEN_REJECTIONS
-        else:
-            is_refusal = text in UNKNOWN_TOKEN and token.may_be_news_to(endpoint, now)
-        if (
-            self._login is None
-            or state.rpc is AUTH_AUTHENTICATE
-            or not (is_refusal or verdict is RetryDecision.REFRESH_TOKEN)
-        ):
-            state.refusals.clear()
-            return False
-        if token is not None:
-            self.reject(token, endpoint, text)
-        is_worth_it = state.refusals.add(now)
-        pause = state.refusals.pause_seconds
-        if not is_worth_it or now + pause > state.deadline - MIN_ATTEMPT_SECONDS:
-            return False
-        events.call_retried(state.rpc.path, endpoint, "token", text, state.attempts)
-        if pause:
-            yield Sleep(pause)
-        try:
-            present = yield from self._fetch_token(
-                self._login, state.rpc, state, state.started, state.deadline
-            )
-        except Unauthenticated:
-            if isinstance(
-                self.credentials, PreissuedToken
-            ):  # there is no other: this refusal stands
-                return False
-            raise
-        if isinstance(self.credentials, Credentials) and present is not token:
-            state.tried.clear()  # the member that issued it knows it, and may be any of them
-            state.refusals.count = 0
-        return True
-
-    # Attempts
-
-    def _begin(
-        self,
-        rpc: Rpc[Any, Any],
-        kind: Idempotency | None,
-        started: float,
-        deadline: float,
-        repeat: bool = False,
-        ambiguous_failures: list[AttemptError] | None = None,
-    ) -> CallState:
-        is_write = (repeat and kind is not Idempotency.IDEMPOTENT) or rpc in IDEMPOTENT_WRITES
-        only_reads = kind is Idempotency.IDEMPOTENT
-        kind = Idempotency.IDEMPOTENT if repeat else self._table.kind_of(rpc, kind)
-        state = CallState(
-            rpc, kind, started, deadline, is_repeated_write=is_write, only_reads=only_reads
-        )
-        if ambiguous_failures is not None:
-            state.ambiguous_failures = ambiguous_failures
-        return state
-
-    def _await_turn(self, state: CallState) -> Flow[None]:
-        """Wait until few enough calls are being retried; raise when time is up."""
-        looks = 0
-        while not self._turns.take():
-            looks += 1
-            now = self._clock()
-            left = state.deadline - now - MIN_ATTEMPT_SECONDS
-            if left <= 0:
-                raise self._error(state, now)
-            yield Sleep(min(self._turns.seconds_before_look(looks), left))
-
-    def _await_subchannel(
-        self, state: CallState, need: Consistency, latest: float = math.inf
-    ) -> Flow[Subchannel]:
-        """Wait until the balancer picks an endpoint; raise when time is up, or at ``latest``."""
-        while True:
-            seen = self.channel.version
-            now = self._clock()
-            subchannel = self.channel.pick(need, now, state.tried)
-            if subchannel is not None:
-                return subchannel
-            left = min(state.deadline, latest) - now
-            if left < MIN_ATTEMPT_SECONDS:
-                raise self._error(state, now)
-            state.has_waited = True
-            yield AwaitChange(seen, self.channel.seconds_to_wait(left))
-
-    def _attempt_seconds(
-        self,
-        rpc: Rpc[Any, Any],
-        request: Message,
-        kind: Idempotency | None,
-        left: float,
-        state: CallState | None,
-        repeat: bool,
-    ) -> float | None:
-        """Return how long the next attempt may take; None: without a limit.
-
-        A read that has waited for an endpoint has all its time for the first attempt there: many
-        others have waited, too, and are sent at the same moment.
-        """
-        unanswered = state.unanswered if state else 0
-        is_early = unanswered or not (state and state.has_waited)
-        if self.channel.size > 1 and (
-            repeat or (is_early and self._table.kind_of(rpc, kind) is Idempotency.IDEMPOTENT)
-        ):
-            left = self._limits.seconds(rpc, request, left, unanswered, asked=repeat)
-        return None if left == math.inf else left
-
-    def _reach(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
-        try:
-            url = find_url(endpoint, self.channel.view())
-            return (yield from self.channel.reached(url, deadline))
-        except ConfigError as error:
-            raise InvalidArgument(f"endpoint: {error.problem}") from error
-        except KeyError:
-            problem = f"endpoint: {endpoint} is not among the client's endpoints"
-            raise InvalidArgument(problem) from None
-
-    def _handle_failure(
-        self,
-        state: CallState,
-        subchannel: Subchannel,
-        failed: CallFailed,
-        sent: float,
-        token: Token | None,
-    ) -> Flow[None]:
-        """Raise, or return when it is time for the next attempt."""
-        now = self._clock()
-        trouble = classify(failed, time_left=_is_worth_it(state.deadline - now), rpc=state.rpc)
-        self.channel.done(subchannel, trouble.failure, now - sent, now)
-        if trouble.failure is Failure.TIMED_OUT:
-            self._limits.spend()
-            state.unanswered += 1
-        state.add(subchannel, trouble)
-        has_password = self.credentials is not None
-        verdict = self._table.judge(trouble, state.rpc, state.kind, has_password=has_password)
-        if (yield from self._may_log_in(state, verdict, token, now)):
-            return
-        if verdict in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
-            self.channel.failed_over(subchannel, trouble.failure)
-        endpoints = self.channel.size
-        pause = self._retry_rule.seconds_before_retry(state.attempts, endpoints)
-        if (
-            verdict in _ENDS
-            or (verdict is RetryDecision.RETRY_ELSEWHERE and endpoints < 2)
-            or now + pause > state.deadline - MIN_ATTEMPT_SECONDS
-        ):
-            raise self._error(state, now) from (failed.__cause__ or failed)
-        url, cause = subchannel.url, trouble.cause.label
-        events.call_retried(state.rpc.path, url, cause, trouble.text, state.attempts)
-        if pause:
-            yield Sleep(pause)
-
-    def _error(self, state: CallState, now: float) -> EtcdError:
-        """Make the error to raise: ClientClosed if the client was closed under the call."""
-        closed = self.channel.closed
-        return closed or state.error(now, self.channel.reasons())
-
-
-def _is_worth_it(seconds_left: float) -> bool:
-    """Whether there is time for another attempt."""
-    return seconds_left > MIN_ATTEMPT_SECONDS
+        """Invalidate a token that a member rejected on a stream."""
+        if self._auth is not None:
+            self._auth.invalidate(token, endpoint, text, self._clock())

@@ -1,9 +1,8 @@
-"""The marker keys of writes that are carried out exactly once.
+"""The marker keys of exactly-once writes.
 
-A *slot* is a key of this client, on a lease. A write changes its slot in the same transaction, on
-the condition that the slot is unchanged; see exactly_once.py. A slot is used by one call at a time,
-and then by the next one. Nothing here talks to the server, and no write depends on the clock for
-its safety: the clock only ensures that a slot is replaced before its lease can expire under a call.
+A *slot* is a key that belongs to this client and is attached to a lease. One call at a time uses
+it, as guarded_write.py describes. This module does no I/O, and no write depends on its clock for
+safety. The clock only ensures that a slot is replaced before its lease can expire during a call.
 """
 
 from __future__ import annotations
@@ -20,20 +19,20 @@ from ..runtime.clock import clock_that_counts_sleep
 
 MIN_TTL_SECONDS: Final = 60
 MAX_TTL_SECONDS: Final = 3600
-"""For calls without a deadline; a longer lease would keep the slots of dead clients longer."""
-CALLS_IN_A_TTL: Final = 4
-"""How many calls of the longest kind fit into a lease's time."""
+"""Applies to calls without a deadline. The slots of a dead client stay for this long."""
+CALLS_PER_TTL: Final = 4
+"""How many default timeouts fit into the TTL of a lease."""
 
 
 @dataclass(slots=True, eq=False)
 class KeyLease:
-    """A lease for slots. It is never renewed: a new one follows it."""
+    """A lease for slots. It is replaced instead of renewed."""
 
     lease_id: int
-    """Chosen by the client, so that calls which need it at the same time request the same one."""
+    """Chosen by the client, so that concurrent calls request the same lease."""
     ttl_seconds: int
-    begun: float
-    """When it was first requested; the server's count cannot have begun earlier."""
+    requested_at: float
+    """When the lease was first requested. The server's countdown cannot have started earlier."""
     is_granted: bool = False
 
 
@@ -42,9 +41,9 @@ class Slot:
     """A marker key that one call at a time may use."""
 
     key: bytes
-    session: KeyLease
+    lease: KeyLease
     mod_revision: int = 0
-    """Its last change, by all calls so far; 0: it has not been created."""
+    """The revision of its last change, or 0 if the key has not been created."""
 
 
 class IdempotencyKeys:
@@ -62,63 +61,63 @@ class IdempotencyKeys:
         self.clock = clock
         """The clock that leases are measured by."""
         self._random = random or SystemRandom()
-        self._ttl_seconds = max(MIN_TTL_SECONDS, _whole(CALLS_IN_A_TTL * timeout_seconds))
+        self._ttl_seconds = max(MIN_TTL_SECONDS, _whole(CALLS_PER_TTL * timeout_seconds))
         self._lock = threading.Lock()
         self._owner = b""
-        self._made = 0
-        self._session: KeyLease | None = None
+        self._created = 0
+        self._lease: KeyLease | None = None
         self._free: list[Slot] = []
-        """Invariant: all belong to the present session."""
+        """Invariant: all belong to the current lease."""
 
     def operation_id(self) -> bytes:
-        """Return an id that no other operation of any client has."""
+        """Return an ID that no other operation of any client has."""
         return self._random.randbytes(16)
 
     def take(self, now: float, seconds: float) -> Slot:
-        """Return a slot for a call of so many seconds; a new one if none is free.
+        """Return a free or new slot for a call that has ``seconds`` left.
 
-        It belongs to the call until it is given back; for good, if its state is no longer known.
+        The call owns the slot until it gives it back. A slot in an unknown state is never reused.
         """
         with self._lock:
-            session = self._session
-            if session is None or not _lasts(session, now, seconds):
-                session = self._begin(now, seconds)
+            lease = self._lease
+            if lease is None or not _lasts(lease, now, seconds):
+                lease = self._new_lease(now, seconds)
             if self._free:
                 return self._free.pop()
             self._owner = self._owner or self._random.randbytes(16).hex().encode()
-            self._made += 1
-            return Slot(b"%s%s/%d" % (self.prefix, self._owner, self._made), session)
+            self._created += 1
+            return Slot(b"%s%s/%d" % (self.prefix, self._owner, self._created), lease)
 
     def give_back(self, slot: Slot) -> None:
         """Take back a slot whose ``mod_revision`` is known to be right."""
         with self._lock:
-            if slot.session is self._session and slot.mod_revision:
+            if slot.lease is self._lease and slot.mod_revision:
                 self._free.append(slot)
 
-    def end(self, session: KeyLease) -> None:
-        """Stop using a session whose lease is gone."""
+    def end(self, lease: KeyLease) -> None:
+        """Stop using a lease that is gone."""
         with self._lock:
-            if session is self._session:
-                self._session = None
+            if lease is self._lease:
+                self._lease = None
                 self._free.clear()
 
-    def _begin(self, now: float, seconds: float) -> KeyLease:
+    def _new_lease(self, now: float, seconds: float) -> KeyLease:
         ttl = self._ttl_seconds
-        if not _lasts_long(seconds):
+        if not _is_very_long(seconds):
             ttl = max(ttl, _whole(2 * seconds))
         self._free.clear()
-        self._session = KeyLease(self._random.getrandbits(62) + 1, ttl, now)
-        return self._session
+        self._lease = KeyLease(self._random.getrandbits(62) + 1, ttl, now)
+        return self._lease
 
 
-def _lasts(session: KeyLease, now: float, seconds: float) -> bool:
-    """Whether half of a session's time is left, and enough for a call of so many seconds."""
-    left = session.begun + session.ttl_seconds - now
-    return left >= session.ttl_seconds / 2 and (_lasts_long(seconds) or left >= seconds)
+def _lasts(lease: KeyLease, now: float, seconds: float) -> bool:
+    """Return whether a lease has half of its TTL left, and at least ``seconds``."""
+    left = lease.requested_at + lease.ttl_seconds - now
+    return left >= lease.ttl_seconds / 2 and (_is_very_long(seconds) or left >= seconds)
 
 
-def _lasts_long(seconds: float) -> bool:
-    """Whether a call may take so long that no lease certainly outlives it."""
+def _is_very_long(seconds: float) -> bool:
+    """Return whether a call may take so long that no lease is sure to outlive it."""
     return seconds > MAX_TTL_SECONDS / 2
 
 

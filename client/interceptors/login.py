@@ -1,4 +1,4 @@
-"""How a client gets its token: one Authenticate for all calls that wait for it."""
+"""Fetching the token: one Authenticate call serves all the calls that wait for it."""
 
 from __future__ import annotations
 
@@ -18,45 +18,45 @@ from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
 from ..runtime.flow import AwaitChange, CallBlocking, Flow
 
 Authenticate: TypeAlias = Callable[[AuthenticateRequest, float], Flow[AuthenticateResponse]]
-"""Sends an Authenticate that may take so many seconds."""
+"""Sends an Authenticate request with a timeout in seconds."""
 
 NEED_NO_TOKEN: Final[frozenset[Rpc[Any, Any]]] = frozenset({AUTH_AUTHENTICATE, MAINTENANCE_STATUS})
-"""RPCs that do not wait for a token: the one that gets it, and the one that members still answer
-when their cluster is too ill to issue tokens."""
+"""RPCs that do not wait for a token. Members serve Status even when the cluster is too unhealthy to
+issue tokens."""
 
 _FINAL: Final = (Unauthenticated, NotEtcd)
-"""Errors of an Authenticate that every other one would end with, too."""
+"""Errors that another login would only repeat."""
 
 
 class NoToken(Exception):
-    """There was no token in time. Never leaves the client."""
+    """No token arrived in time. Applications see it as NotSent."""
 
-    def __init__(self, trouble: CallError | None) -> None:
+    def __init__(self, cause: CallError | None) -> None:
         super().__init__()
-        self.trouble = trouble
-        """The error of this call's own Authenticate; None: it waited for another call's."""
+        self.cause = cause
+        """The error of this call's own login, or None if it waited for another call's."""
 
     def not_sent(self, rpc: Rpc[Any, Any], attempts: int, elapsed_seconds: float) -> NotSent:
-        """Make the error of a call that was never sent, or refused only for its token."""
-        trouble = self.trouble
-        if trouble is None:
+        """Return the error of a call that was never sent, or rejected only for its token."""
+        cause = self.cause
+        if cause is None:
             text, code = "nothing was sent: no token came in time", Code.DEADLINE_EXCEEDED
         else:
-            text, code = f"nothing was sent: no token: {trouble.text}", trouble.code
+            text, code = f"nothing was sent: no token: {cause.text}", cause.code
         return NotSent(
             text,
             code=code,
             rpc=rpc.path,
-            endpoint=trouble.endpoint if trouble else None,
+            endpoint=cause.endpoint if cause else None,
             attempts=attempts,
             elapsed_seconds=elapsed_seconds,
-            reasons=trouble.reasons if trouble else None,
-            advice=trouble.advice if trouble else "",
+            reasons=cause.reasons if cause else None,
+            advice=cause.advice if cause else "",
         )
 
 
 class Login:
-    """Gets the token of one client, for all of its calls and streams."""
+    """Fetches the token that all calls and streams of a client share."""
 
     def __init__(
         self,
@@ -71,34 +71,37 @@ class Login:
         self._clock = clock
 
     def token(self, deadline: float) -> Flow[Token]:
-        """Return the token, fetching it or waiting for a call that does.
+        """Return the token, fetching it or waiting for the call that is fetching it.
 
-        Raises Unauthenticated when name or password are wrong, Refused, and NoToken.
+        Raises:
+            Unauthenticated: The username or the password is wrong.
+            Refused: The server rejected the login for another reason.
+            NoToken: The deadline passed, or no member could be reached.
         """
         credentials, channel = self._credentials, self._channel
-        joined = 0
+        awaited_login = 0
         while True:
             channel.check_open()  # before any lock: its holder may not exist in a forked child
             seen = channel.version
             left = deadline - self._clock()
             if left <= 0 and credentials.token is None:
-                raise self._too_late()
-            answer = credentials.ask(joined)
-            if isinstance(answer, Token):
-                return answer
-            if isinstance(answer, CallError):
-                raise _copy(answer)
-            if isinstance(answer, Fetch):
+                raise self._timed_out()
+            outcome = credentials.ask(awaited_login)
+            if isinstance(outcome, Token):
+                return outcome
+            if isinstance(outcome, CallError):
+                raise _copy(outcome)
+            if isinstance(outcome, Fetch):
                 if credentials.is_external:
-                    return (yield from self._fetch_aside(deadline))
+                    return (yield from self._fetch_in_background(deadline))
                 return (yield from self._fetch(left))
-            joined = joined or answer.login
+            awaited_login = awaited_login or outcome.login
             yield AwaitChange(seen, None if left == math.inf else left)
 
-    def _fetch_aside(self, deadline: float) -> Flow[Token]:
-        """Have the user's function called in the background, for it may block beyond the deadline.
+    def _fetch_in_background(self, deadline: float) -> Flow[Token]:
+        """Call the application's token function in the background, because it may block.
 
-        Then this call ends in time, and what the function returns later is for the next ones.
+        This call then meets its deadline, and a late token serves the next calls.
         """
         channel = self._channel
         outcomes: list[Token | BaseException] = []
@@ -114,34 +117,34 @@ class Login:
             channel.announce()
             raise
         while True:
-            channel.check_open()  # closing may have cancelled it, which is no outcome
+            channel.check_open()  # closing cancels the fetch, which then has no outcome
             seen = channel.version
             if outcomes:
                 break
             left = deadline - self._clock()
             if left <= 0:
-                raise self._too_late()
+                raise self._timed_out()
             yield AwaitChange(seen, None if left == math.inf else left)
         (outcome,) = outcomes
         if isinstance(outcome, BaseException):
             raise outcome
         return outcome
 
-    def _too_late(self) -> NoToken:
+    def _timed_out(self) -> NoToken:
         if not self._credentials.is_external:
             return NoToken(None)
         problem = "the function 'token' has not returned yet"
         return NoToken(NotSent(problem, code=Code.DEADLINE_EXCEEDED))
 
     def _fetch(self, left_seconds: float) -> Flow[Token]:
-        """Authenticate for all calls that wait, and let them know the result."""
+        """Fetch a token, and wake the calls that wait for it."""
         credentials = self._credentials
         try:
             if isinstance(credentials, PreissuedToken):
-                text = yield from _ask(credentials.source)
+                text = yield from _call_source(credentials.source)
                 return credentials.received(text, self._clock())
-            reply = yield from self._authenticate(credentials.request, left_seconds)
-            return credentials.succeeded(reply.token, self._clock())
+            response = yield from self._authenticate(credentials.request, left_seconds)
+            return credentials.succeeded(response.token, self._clock())
         except CallError as error:
             if error.text == table.AUTH_NOT_ENABLED.text:
                 return credentials.succeeded("", self._clock())
@@ -160,15 +163,15 @@ class Login:
 
 
 def _outcome(flow: Flow[Token]) -> Flow[Token | BaseException]:
-    """Return what a flow returns or raises, also ``SystemExit``: it is for the call that waits."""
+    """Return a flow's result or exception, even ``SystemExit``, for the call that waits."""
     try:
         return (yield from flow)
     except BaseException as error:
         return error
 
 
-def _ask(source: Callable[[], str]) -> Flow[Any]:
-    """Return what the user's function does. Raises NotSent if it fails: it may do better later."""
+def _call_source(source: Callable[[], str]) -> Flow[Any]:
+    """Call the application's token function. A failure may be temporary, so it is NotSent."""
     try:
         return (yield CallBlocking(source))
     except Exception as error:
@@ -177,7 +180,7 @@ def _ask(source: Callable[[], str]) -> Flow[Any]:
 
 
 def _copy(error: CallError) -> CallError:
-    """Copy an error that several calls raise: each needs a traceback of its own."""
+    """Copy an error that several calls raise, so that each has its own traceback."""
     return type(error)(
         error.text,
         code=error.code,

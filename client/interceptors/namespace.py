@@ -1,7 +1,7 @@
-"""Puts a prefix before all keys of requests, and takes it off the keys of replies.
+"""The namespace interceptor, which prefixes the keys of requests and strips those of responses.
 
-So a namespace needs no operations of its own: whatever is built on calls works in it unchanged. The
-server never sees a key without the prefix, so a user of a namespace needs no other permission.
+Everything that is built on calls therefore works in a namespace unchanged. The server never sees a
+key without the prefix, so a user needs permissions only inside the namespace.
 """
 
 from __future__ import annotations
@@ -27,20 +27,27 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.mvccpb import KeyValue
 from ..keys import FROM_KEY, prefix_end
+from ..runtime.flow import Flow
+from .api import Interceptor, Proceed
+from .call import Call
 
 M = TypeVar("M", bound=Message)
 Ranged = RangeRequest | DeleteRangeRequest | WatchCreateRequest | Compare
 
 
-class KeyPrefix:
-    """The prefix that all keys of a namespace have on the server."""
+class NamespaceInterceptor(Interceptor):
+    """Confines the keys of calls to a prefix."""
 
     def __init__(self, prefix: bytes) -> None:
         self.prefix: Final = prefix
         self._end: Final = prefix_end(prefix)
 
+    def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
+        call.request = self.add_to(call.request)
+        return self.remove_from((yield from proceed(call)))
+
     def add_to(self, request: M) -> M:
-        """Return the request as the server gets it; the one given is not changed."""
+        """Return a copy of a request with the prefix added to its keys."""
         change = _REQUESTS.get(type(request))
         if change is None:
             return request
@@ -49,20 +56,20 @@ class KeyPrefix:
         change(self, cast("Any", changed))
         return changed
 
-    def remove_from(self, reply: M) -> M:
-        """Change a reply to what the caller expects, and return it."""
-        if change := _REPLIES.get(type(reply)):
-            change(self, cast("Any", reply))
-        return reply
+    def remove_from(self, response: M) -> M:
+        """Strip the prefix from the keys of a response in place, and return the response."""
+        if change := _RESPONSES.get(type(response)):
+            change(self, cast("Any", response))
+        return response
 
     def strip(self, kv: KeyValue) -> None:
-        """Take the prefix off a key that the server sent."""
+        """Strip the prefix from a key that the server sent."""
         kv.key = kv.key[len(self.prefix) :]
 
     # Requests
 
     def _put(self, request: PutRequest) -> None:
-        if request.key:  # without one, the server refuses it, as it does outside a namespace
+        if request.key:  # the server rejects an empty key, as it does outside a namespace
             request.key = self.prefix + request.key
 
     def _range(self, request: Ranged) -> None:
@@ -90,39 +97,41 @@ class KeyPrefix:
             case "request_txn":
                 self._txn(op.request_txn)
 
-    # Replies
+    # Responses
 
     def _strip_all(self, kvs: Iterable[KeyValue]) -> None:
         for kv in kvs:
             self.strip(kv)
 
-    def _put_reply(self, reply: PutResponse) -> None:
-        if reply.HasField("prev_kv"):
-            self.strip(reply.prev_kv)
+    def _put_response(self, response: PutResponse) -> None:
+        if response.HasField("prev_kv"):
+            self.strip(response.prev_kv)
 
-    def _txn_reply(self, reply: TxnResponse) -> None:
-        for response in reply.responses:
-            if which := response.WhichOneof("response"):
-                self.remove_from(getattr(response, which))
+    def _txn_response(self, response: TxnResponse) -> None:
+        for op in response.responses:
+            if which := op.WhichOneof("response"):
+                self.remove_from(getattr(op, which))
 
-    def _lease_reply(self, reply: LeaseTimeToLiveResponse) -> None:
-        """Keep the keys in the namespace; a lease may have others."""
-        own = [key[len(self.prefix) :] for key in reply.keys if key.startswith(self.prefix)]
-        del reply.keys[:]
-        reply.keys.extend(own)
+    def _lease_response(self, response: LeaseTimeToLiveResponse) -> None:
+        """Drop the lease's keys that are outside the namespace."""
+        own = [key[len(self.prefix) :] for key in response.keys if key.startswith(self.prefix)]
+        del response.keys[:]
+        response.keys.extend(own)
 
 
-_REQUESTS: Final[dict[type[Message], Callable[[KeyPrefix, Any], None]]] = {
-    PutRequest: KeyPrefix._put,
-    RangeRequest: KeyPrefix._range,
-    DeleteRangeRequest: KeyPrefix._range,
-    WatchCreateRequest: KeyPrefix._range,
-    TxnRequest: KeyPrefix._txn,
+_REQUESTS: Final[dict[type[Message], Callable[[NamespaceInterceptor, Any], None]]] = {
+    PutRequest: NamespaceInterceptor._put,
+    RangeRequest: NamespaceInterceptor._range,
+    DeleteRangeRequest: NamespaceInterceptor._range,
+    WatchCreateRequest: NamespaceInterceptor._range,
+    TxnRequest: NamespaceInterceptor._txn,
 }
-_REPLIES: Final[dict[type[Message], Callable[[KeyPrefix, Any], None]]] = {
-    PutResponse: KeyPrefix._put_reply,
-    RangeResponse: lambda prefix, reply: prefix._strip_all(reply.kvs),
-    DeleteRangeResponse: lambda prefix, reply: prefix._strip_all(reply.prev_kvs),
-    TxnResponse: KeyPrefix._txn_reply,
-    LeaseTimeToLiveResponse: KeyPrefix._lease_reply,
+_RESPONSES: Final[dict[type[Message], Callable[[NamespaceInterceptor, Any], None]]] = {
+    PutResponse: NamespaceInterceptor._put_response,
+    RangeResponse: lambda prefix, response: prefix._strip_all(response.kvs),
+    DeleteRangeResponse: lambda prefix, response: prefix._strip_all(response.prev_kvs),
+    TxnResponse: NamespaceInterceptor._txn_response,
+    LeaseTimeToLiveResponse: NamespaceInterceptor._lease_response,
 }
+
+KeyPrefix = NamespaceInterceptor

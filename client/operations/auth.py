@@ -62,23 +62,23 @@ class Permission:
 
 def status(call: Caller, *, timeout: float | None = None) -> Flow[AuthStatus]:
     """Read the authentication status."""
-    response = yield from call(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest(), timeout)
+    response = yield from call.invoke(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest(), timeout)
     return AuthStatus(enabled=response.enabled, revision=response.authRevision)
 
 
 def enable(call: Caller, *, timeout: float | None = None) -> Flow[None]:
     """Enable authentication."""
-    yield from call(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest(), timeout)
+    yield from call.invoke(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest(), timeout)
 
 
 def disable(call: Caller, *, timeout: float | None = None) -> Flow[None]:
     """Disable authentication."""
-    yield from call(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest(), timeout)
+    yield from call.invoke(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest(), timeout)
 
 
 def users(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List the user names."""
-    response = yield from call(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest(), timeout)
+    response = yield from call.invoke(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest(), timeout)
     return tuple(response.users)
 
 
@@ -92,7 +92,7 @@ def add_user(
         password="" if password is None else _check_password(password),
         options=options,
     )
-    yield from call(rpcs.AUTH_USER_ADD, request, timeout)
+    yield from call.invoke(rpcs.AUTH_USER_ADD, request, timeout)
 
 
 def set_password(
@@ -102,19 +102,19 @@ def set_password(
     request = pb.AuthUserChangePasswordRequest(
         name=_check_name("name", name), password=_check_password(password)
     )
-    yield from call(rpcs.AUTH_USER_CHANGE_PASSWORD, request, timeout)
+    yield from call.invoke(rpcs.AUTH_USER_CHANGE_PASSWORD, request, timeout)
 
 
 def remove_user(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Remove a user."""
     request = pb.AuthUserDeleteRequest(name=_check_name("name", name))
-    yield from call(rpcs.AUTH_USER_DELETE, request, timeout)
+    yield from call.invoke(rpcs.AUTH_USER_DELETE, request, timeout)
 
 
 def roles_of(call: Caller, user: str, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List a user's roles."""
     request = pb.AuthUserGetRequest(name=_check_name("user", user))
-    response = yield from call(rpcs.AUTH_USER_GET, request, timeout)
+    response = yield from call.invoke(rpcs.AUTH_USER_GET, request, timeout)
     return tuple(response.roles)
 
 
@@ -123,7 +123,7 @@ def grant_role(call: Caller, user: str, role: str, *, timeout: float | None = No
     request = pb.AuthUserGrantRoleRequest(
         user=_check_name("user", user), role=_check_name("role", role)
     )
-    yield from call(rpcs.AUTH_USER_GRANT_ROLE, request, timeout)
+    yield from call.invoke(rpcs.AUTH_USER_GRANT_ROLE, request, timeout)
 
 
 def revoke_role(call: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
@@ -131,18 +131,18 @@ def revoke_role(call: Caller, user: str, role: str, *, timeout: float | None = N
     request = pb.AuthUserRevokeRoleRequest(
         name=_check_name("user", user), role=_check_name("role", role)
     )
-    yield from call(rpcs.AUTH_USER_REVOKE_ROLE, request, timeout)
+    yield from call.invoke(rpcs.AUTH_USER_REVOKE_ROLE, request, timeout)
 
 
 def roles(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List the role names."""
-    response = yield from call(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest(), timeout)
+    response = yield from call.invoke(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest(), timeout)
     return tuple(response.roles)
 
 
 def add_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Add a role."""
-    yield from call(
+    yield from call.invoke(
         rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name=_check_name("name", name)), timeout
     )
 
@@ -150,7 +150,7 @@ def add_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[N
 def remove_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Remove a role."""
     request = pb.AuthRoleDeleteRequest(role=_check_name("name", name))
-    yield from call(rpcs.AUTH_ROLE_DELETE, request, timeout)
+    yield from call.invoke(rpcs.AUTH_ROLE_DELETE, request, timeout)
 
 
 def permissions_of(
@@ -158,7 +158,7 @@ def permissions_of(
 ) -> Flow[tuple[Permission, ...]]:
     """List a role's permissions."""
     request = pb.AuthRoleGetRequest(role=_check_name("role", role))
-    response = yield from call(rpcs.AUTH_ROLE_GET, request, timeout)
+    response = yield from call.invoke(rpcs.AUTH_ROLE_GET, request, timeout)
     return tuple(map(Permission.of, response.perm))
 
 
@@ -188,7 +188,7 @@ def grant_permission(
         )
     permission = authpb.Permission(permType=kind, key=start, range_end=end)
     request = pb.AuthRoleGrantPermissionRequest(name=_check_name("role", role), perm=permission)
-    yield from call(rpcs.AUTH_ROLE_GRANT_PERMISSION, request, timeout)
+    yield from call.invoke(rpcs.AUTH_ROLE_GRANT_PERMISSION, request, timeout)
 
 
 def revoke_permission(
@@ -206,7 +206,7 @@ def revoke_permission(
     request = pb.AuthRoleRevokePermissionRequest(
         role=_check_name("role", role), key=start, range_end=end
     )
-    yield from call(rpcs.AUTH_ROLE_REVOKE_PERMISSION, request, timeout)
+    yield from call.invoke(rpcs.AUTH_ROLE_REVOKE_PERMISSION, request, timeout)
 
 
 def _check_name(field: str, value: str) -> str:

@@ -34,6 +34,7 @@ from ..endpoints import Endpoint
 from ..error_handler.backoff import Backoff
 from ..errors import ClientClosed, ConfigError, DiscoveryFailed, EtcdError
 from ..interceptors.caller import Caller
+from ..metadata import override
 from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.flow import AwaitChange, CallFailed, Flow, LookUp, Send
@@ -163,14 +164,14 @@ class Discovery:
         """
         registration = self._call.channel.visit(endpoint)
         seconds = min(self._config.connect_timeout, self._call.left(deadline))
-        credentials = self._call.credentials
+        token = self._call.credentials.metadata if self._call.credentials else ()
         try:
             response: StatusResponse = yield Send(
                 registration.subchannel,
                 MAINTENANCE_STATUS,
                 StatusRequest(),
                 None if seconds == math.inf else seconds,
-                (credentials.metadata or None) if credentials else None,
+                override(self._call.options.metadata, token) or None,
             )
         except CallFailed as failed:
             self._call.channel.check_open()

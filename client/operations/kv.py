@@ -1,4 +1,4 @@
-"""Reads and writes of keys."""
+"""Request builders for the KV service. :class:`.AsyncKV` documents the arguments."""
 
 from __future__ import annotations
 
@@ -19,7 +19,6 @@ from ...protos.rpcs import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE
 from ..arguments import INT64_MAX, set_flags, set_numbers, whole_number
 from ..error_handler.retry_modes import Retry
 from ..errors import CallError, FutureRevision, InvalidArgument, Refused
-from ..interceptors import exactly_once
 from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
 from ..results import CompactResult, DeleteResult, KeyValue, PutResult, RangeResult
@@ -49,27 +48,19 @@ def get(
     serializable: bool = False,
     timeout: float | None = None,
 ) -> Flow[KeyValue | None]:
-    """Read one key; return None if it does not exist.
-
-    ``revision``: read the key as of this revision; 0: now. ``serializable``: let any member answer
-    from its own data, which may be old, instead of asking a quorum. ``timeout``: seconds for the
-    whole call; None: the client's ``timeout``.
-
-    The result's ``revision`` is the store's: a watch from the next one on misses no later change.
-    Raises Compacted, FutureRevision.
-    """
+    """Read one key."""
     request = RangeRequest(key=to_bytes(key))
     if revision != 0:
         set_numbers(request, revision=revision)
     if serializable:
         request.serializable = True
-        return call(KV_RANGE, request, timeout, _first, need=Consistency.ANY_MEMBER)
-    return call(KV_RANGE, request, timeout, _first)
+        return call.invoke(KV_RANGE, request, timeout, _first, need=Consistency.ANY_MEMBER)
+    return call.invoke(KV_RANGE, request, timeout, _first)
 
 
-def _first(reply: RangeResponse) -> KeyValue | None:
-    kvs = reply.kvs
-    return KeyValue.of(kvs[0], reply.header.revision) if kvs else None
+def _first(response: RangeResponse) -> KeyValue | None:
+    kvs = response.kvs
+    return KeyValue.of(kvs[0], response.header.revision) if kvs else None
 
 
 def range_(
@@ -91,20 +82,7 @@ def range_(
     max_create_revision: int = 0,
     timeout: float | None = None,
 ) -> Flow[RangeResult]:
-    """Read the keys of a range; see ``pages`` for large ones.
-
-    The range is one key; the keys from ``key`` to ``range_end``, which is not included; all keys
-    that start with ``key`` (``prefix``); or all from ``key`` on (``from_key``).
-
-    ``limit``: return at most this many keys; 0: all. ``revision``: read as of this revision; 0:
-    now. ``sort_by``, ``order``: by default by key, ascending. ``keys_only``: leave values empty
-    (etcd from 3.7 on leaves out leases, too). ``min_mod_revision``, ``max_mod_revision``,
-    ``min_create_revision``, ``max_create_revision``: leave out keys outside these bounds; 0: no
-    bound. ``serializable``: let any member answer from its own data, which may be old, instead of
-    asking a quorum. ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-
-    Raises Compacted, FutureRevision, ReplyTooLarge.
-    """
+    """Read a range of keys."""
     request = range_request(
         key,
         range_end,
@@ -121,7 +99,7 @@ def range_(
         min_create_revision=min_create_revision,
         max_create_revision=max_create_revision,
     )
-    return call(KV_RANGE, request, timeout, RangeResult.of, need=_need(serializable))
+    return call.invoke(KV_RANGE, request, timeout, RangeResult.of, need=_need(serializable))
 
 
 def get_prefix(
@@ -136,7 +114,7 @@ def get_prefix(
     keys_only: bool = False,
     timeout: float | None = None,
 ) -> Flow[RangeResult]:
-    """Read all keys that start with a prefix; see ``range`` for the options."""
+    """Read the keys with a prefix."""
     return range_(
         call,
         to_bytes(prefix, "prefix"),
@@ -162,17 +140,12 @@ def count(
     serializable: bool = False,
     timeout: float | None = None,
 ) -> Flow[int]:
-    """Count the keys of a range without reading them; the range is given as for ``range``.
-
-    ``revision``: count as of this revision; 0: now. ``serializable``: let any member answer from
-    its own data, which may be old. ``timeout``: seconds for the whole call; None: the client's
-    ``timeout``. Raises Compacted, FutureRevision.
-    """
+    """Count the keys of a range."""
     start, end = to_range(key, range_end, prefix, from_key)
     request = RangeRequest(key=start, range_end=end, count_only=True)
     set_numbers(request, revision=revision)
     set_flags(request, serializable=serializable)
-    return call(KV_RANGE, request, timeout, attrgetter("count"), need=_need(serializable))
+    return call.invoke(KV_RANGE, request, timeout, attrgetter("count"), need=_need(serializable))
 
 
 def pages(
@@ -188,18 +161,7 @@ def pages(
     keys_only: bool = False,
     timeout: float | None = None,
 ) -> Series[RangeResult]:
-    """Iterate over a large range in pages, in the order of keys, all as of the same revision.
-
-    The range is given as for ``range``. ``page_size``: how many keys a page has. ``revision``: the
-    revision to read; 0: the one of the first page. ``keys_only``: leave values empty.
-    ``serializable``: let any member answer from its own data, which may be old; if a member has not
-    reached the revision yet, a later page is read with a quorum. ``timeout``: seconds for each
-    page; None: the client's ``timeout``.
-
-    There is always a first page; it is empty if the range is. Raises Compacted when the revision is
-    compacted before the last page: then read again from the start. Raises FutureRevision for the
-    first page only.
-    """
+    """Read a range in pages, all at the revision of the first."""
     whole_number("page_size", page_size, 1, INT64_MAX)
     start, end = to_range(key, range_end, prefix, from_key)
     read = _read_page  # the first page shows whether the revision exists
@@ -221,7 +183,7 @@ def pages(
 
 
 def _read_page(call: Caller, request: RangeRequest, timeout: float | None) -> Flow[RangeResult]:
-    return call(KV_RANGE, request, timeout, RangeResult.of, need=_need(request.serializable))
+    return call.invoke(KV_RANGE, request, timeout, RangeResult.of, need=_need(request.serializable))
 
 
 def _read_later_page(
@@ -251,18 +213,7 @@ def put(
     retry: Retry | None = None,
     timeout: float | None = None,
 ) -> Flow[PutResult]:
-    """Write one key.
-
-    ``lease``: attach the key to a lease, which deletes it when it ends; None: to none. ``ttl``:
-    seconds after which the key is deleted, unless it is written again. That grants a lease for it,
-    which is one more call; the server may keep it longer. ``prev_kv``: return the key as it was
-    before. ``ignore_value``, ``ignore_lease``: keep the present one; the key must exist. ``retry``:
-    what to do when the key may have been written already; None: as set for the client; see
-    :data:`.Retry`. ``timeout``: seconds for all of it; None: the client's ``timeout``.
-
-    Raises LeaseNotFound, KeyNotFound, NoSpace, RequestTooLarge; OutcomeUnknown when the key may
-    have been written.
-    """
+    """Write one key."""
     request = PutRequest(key=to_bytes(key), value=to_bytes(value, "value"))
     if lease is not None or prev_kv or ignore_value or ignore_lease:
         request.lease = to_lease_id(lease)
@@ -270,25 +221,23 @@ def put(
     if ttl is None:
         return _put(call, request, call.retry_of(retry), timeout)
     if lease is not None or ignore_lease:
-        raise InvalidArgument("give one of ttl, lease and ignore_lease")
+        raise InvalidArgument("ttl cannot be combined with lease or ignore_lease")
     return _put_for(call, request, leases.to_ttl(ttl), call.retry_of(retry), timeout)
 
 
-def _put(call: Caller, request: PutRequest, how: Retry, timeout: float | None) -> Flow[PutResult]:
-    if how == "exactly_once":
-        return exactly_once.put(call, request, timeout)
-    return call(KV_PUT, request, timeout, PutResult.of, repeat=how == "at_least_once")
+def _put(call: Caller, request: PutRequest, mode: Retry, timeout: float | None) -> Flow[PutResult]:
+    return call.invoke(KV_PUT, request, timeout, PutResult.of, retry=mode)
 
 
 def _put_for(
-    call: Caller, request: PutRequest, ttl: int, how: Retry, timeout: float | None
+    call: Caller, request: PutRequest, ttl: int, mode: Retry, timeout: float | None
 ) -> Flow[PutResult]:
-    """Write a key on a lease of its own, which nothing renews."""
+    """Write a key on a new lease that is never renewed."""
     deadline = call.deadline(timeout)
     request.lease = (yield from leases.grant(call, ttl, timeout=call.left(deadline))).id
     try:
-        return (yield from _put(call, request, how, call.left(deadline)))
-    except Refused:  # a program that tries again and again must not fill etcd with leases
+        return (yield from _put(call, request, mode, call.left(deadline)))
+    except Refused:  # an application that keeps retrying must not fill etcd with leases
         with suppress(CallError):  # then it expires
             yield from leases.revoke(call, request.lease, timeout=call.left(deadline))
         raise
@@ -305,20 +254,13 @@ def delete(
     retry: Retry | None = None,
     timeout: float | None = None,
 ) -> Flow[DeleteResult]:
-    """Delete one key, or a range, which is given as for ``range``. It need not exist.
-
-    ``prev_kv``: return the deleted keys. ``retry``: what to do when they may have been deleted
-    already; None: as set for the client; see :data:`.Retry`. With ``at_least_once`` the result is
-    the last attempt's, which may have found nothing. ``timeout``: seconds for the whole call; None:
-    the client's ``timeout``. Raises OutcomeUnknown when the keys may have been deleted.
-    """
+    """Delete a key or a range."""
     start, end = to_range(key, range_end, prefix, from_key)
     request = DeleteRangeRequest(key=start, range_end=end)
     set_flags(request, prev_kv=prev_kv)
-    how = call.retry_of(retry)
-    if how == "exactly_once":
-        return exactly_once.delete(call, request, timeout)
-    return call(KV_DELETE_RANGE, request, timeout, DeleteResult.of, repeat=how == "at_least_once")
+    return call.invoke(
+        KV_DELETE_RANGE, request, timeout, DeleteResult.of, retry=call.retry_of(retry)
+    )
 
 
 def delete_prefix(
@@ -329,7 +271,7 @@ def delete_prefix(
     retry: Retry | None = None,
     timeout: float | None = None,
 ) -> Flow[DeleteResult]:
-    """Delete all keys that start with a prefix; the options are those of ``delete``."""
+    """Delete the keys with a prefix."""
     start = to_bytes(prefix, "prefix")
     return delete(call, start, prefix=True, prev_kv=prev_kv, retry=retry, timeout=timeout)
 
@@ -337,16 +279,11 @@ def delete_prefix(
 def compact(
     call: Caller, revision: int, *, physical: bool = False, timeout: float | None = None
 ) -> Flow[CompactResult]:
-    """Delete the history before a revision; reading it raises Compacted from then on.
-
-    ``physical``: return only when it is deleted on disk, too. ``timeout``: seconds for the whole
-    call; None: the client's ``timeout``. Raises FutureRevision; Compacted if this or a later
-    revision was compacted before.
-    """
+    """Discard the history before a revision."""
     request = CompactionRequest()
     set_numbers(request, revision=revision)
     set_flags(request, physical=physical)
-    return call(KV_COMPACT, request, timeout, CompactResult.of)
+    return call.invoke(KV_COMPACT, request, timeout, CompactResult.of)
 
 
 def range_request(
@@ -388,7 +325,9 @@ def range_request(
 
 def _choose(name: str, value: str, choices: Mapping[str, Choice]) -> Choice:
     if not isinstance(value, str) or value not in choices:
-        raise InvalidArgument(f"{name}: one of {', '.join(choices)} is needed, not {value!r}")
+        raise InvalidArgument(
+            f"{name} must be one of {', '.join(map(repr, choices))}; got {value!r}"
+        )
     return choices[value]
 
 

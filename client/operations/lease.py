@@ -92,7 +92,7 @@ def revoke_lease(
 ) -> Flow[LeaseRevocation]:
     """Revoke a lease. ``ambiguous_failures`` collects attempts that may have been applied."""
     request = LeaseRevokeRequest(ID=to_id(lease))
-    response = yield from call(
+    response = yield from call.invoke(
         LEASE_LEASE_REVOKE, request, timeout, ambiguous_failures=ambiguous_failures
     )
     return LeaseRevocation(response.header.revision, Header.of(response.header))
@@ -104,7 +104,7 @@ def time_to_live(
     """Read a lease's remaining time to live."""
     lease_id = to_id(lease)
     request = LeaseTimeToLiveRequest(ID=lease_id, keys=flag("keys", keys))
-    response = yield from call(LEASE_LEASE_TIME_TO_LIVE, request, timeout)
+    response = yield from call.invoke(LEASE_LEASE_TIME_TO_LIVE, request, timeout)
     if response.TTL < 0:
         raise lease_not_found(LEASE_LEASE_TIME_TO_LIVE.path)
     # Before etcd 3.4.32 and 3.5.14, a newly elected leader may report 292 years.
@@ -115,7 +115,7 @@ def time_to_live(
 
 def list_(call: Caller, *, timeout: float | None = None) -> Flow[tuple[int, ...]]:
     """List the lease IDs."""
-    response = yield from call(LEASE_LEASE_LEASES, LeaseLeasesRequest(), timeout)
+    response = yield from call.invoke(LEASE_LEASE_LEASES, LeaseLeasesRequest(), timeout)
     return tuple(lease.ID for lease in response.leases)
 
 
@@ -147,7 +147,7 @@ def grant_lease(
     # With a requested ID, a retry would fail if the first attempt had already taken that ID.
     kind = Idempotency.NON_IDEMPOTENT if lease_id else None
     request = LeaseGrantRequest(TTL=to_ttl(ttl), ID=to_chosen_id(lease_id))
-    response = yield from call(
+    response = yield from call.invoke(
         LEASE_LEASE_GRANT, request, timeout, kind=kind, ambiguous_failures=ambiguous_failures
     )
     return LeaseGrant(response.ID, response.TTL, Header.of(response.header))

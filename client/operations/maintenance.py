@@ -168,7 +168,7 @@ def defragment(call: Caller, endpoint: str, *, timeout: float = 60.0) -> Flow[No
 def alarms(call: Caller, *, timeout: float | None = None) -> Flow[tuple[Alarm, ...]]:
     """List the active alarms."""
     request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
-    response = yield from call(rpcs.MAINTENANCE_ALARM, request, timeout)
+    response = yield from call.invoke(rpcs.MAINTENANCE_ALARM, request, timeout)
     return _alarms_of(response)
 
 
@@ -187,7 +187,7 @@ def disarm(
             memberID=active.member_id,
             alarm=AlarmType(active.type).value,
         )
-        response = yield from call(rpcs.MAINTENANCE_ALARM, request, call.left(deadline))
+        response = yield from call.invoke(rpcs.MAINTENANCE_ALARM, request, call.left(deadline))
         disarmed += _alarms_of(response)
     # If a response was lost, the retry may find nothing to disarm, so report what was active.
     return disarmed if alarm else chosen
@@ -231,7 +231,7 @@ def _downgrade(
 ) -> Flow[str]:
     request = pb.DowngradeRequest(action=action, version=version)
     kind = Idempotency.IDEMPOTENT if action == pb.DowngradeRequest.VALIDATE else None
-    response = yield from call(rpcs.MAINTENANCE_DOWNGRADE, request, timeout, kind=kind)
+    response = yield from call.invoke(rpcs.MAINTENANCE_DOWNGRADE, request, timeout, kind=kind)
     return response.version
 
 
@@ -272,5 +272,5 @@ def _send_to(
 ) -> Flow[Response]:
     """Send a request to the given endpoint, or to any member if ``endpoint`` is None."""
     if endpoint is None:
-        return call(rpc, request, timeout, need=Consistency.ANY_MEMBER)
+        return call.invoke(rpc, request, timeout, need=Consistency.ANY_MEMBER)
     return call.at(endpoint, rpc, request, timeout)

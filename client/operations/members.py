@@ -51,7 +51,7 @@ def list_(
     """List the cluster's members."""
     request = pb.MemberListRequest(linearizable=not serializable)
     need = Consistency.ANY_MEMBER if serializable else Consistency.QUORUM
-    response = yield from call(rpcs.CLUSTER_MEMBER_LIST, request, timeout, need=need)
+    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_LIST, request, timeout, need=need)
     return _members_of(response.members)
 
 
@@ -78,7 +78,7 @@ def promote(
 ) -> Flow[tuple[Member, ...]]:
     """Promote a learner, and return all members."""
     request = pb.MemberPromoteRequest(ID=id_of(member))
-    response = yield from call(rpcs.CLUSTER_MEMBER_PROMOTE, request, timeout)
+    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_PROMOTE, request, timeout)
     return _members_of(response.members)
 
 
@@ -87,7 +87,7 @@ def remove(
 ) -> Flow[tuple[Member, ...]]:
     """Remove a member, and return the remaining members."""
     request = pb.MemberRemoveRequest(ID=id_of(member))
-    response = yield from call(rpcs.CLUSTER_MEMBER_REMOVE, request, timeout)
+    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_REMOVE, request, timeout)
     return _members_of(response.members)
 
 
@@ -100,7 +100,7 @@ def update(
 ) -> Flow[tuple[Member, ...]]:
     """Replace a member's peer URLs, and return all members."""
     request = pb.MemberUpdateRequest(ID=id_of(member), peerURLs=_urls(peer_urls))
-    response = yield from call(rpcs.CLUSTER_MEMBER_UPDATE, request, timeout)
+    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_UPDATE, request, timeout)
     return _members_of(response.members)
 
 
@@ -108,7 +108,7 @@ def _add(
     call: Caller, peer_urls: Iterable[str] | str, learner: bool, timeout: float | None
 ) -> Flow[Member]:
     request = pb.MemberAddRequest(peerURLs=_urls(peer_urls), isLearner=learner)
-    response = yield from call(rpcs.CLUSTER_MEMBER_ADD, request, timeout)
+    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_ADD, request, timeout)
     return Member.of(response.member)
 
 

@@ -1,4 +1,4 @@
-"""Transactions: operations that depend on conditions, carried out as one revision.
+"""Transactions: conditional operations that are applied atomically, as one revision.
 
 ::
 
@@ -25,9 +25,9 @@ from ...protos.rpcs import KV_TXN
 from ..arguments import checks_arguments, set_flags
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
+from ..error_handler.request_kinds import is_serializable, reads_only
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
-from ..interceptors import exactly_once
 from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
 from ..results import TxnResult
@@ -38,7 +38,7 @@ from .until_known import until_known
 
 
 class Op:
-    """One operation of a transaction; made by :func:`put`, :func:`get`, :func:`delete`."""
+    """One operation of a transaction, from :func:`put`, :func:`get` or :func:`delete`."""
 
     __slots__ = ("_request",)
 
@@ -60,7 +60,11 @@ class Op:
         )
 
     def to_pb(self) -> RequestOp:
-        """Return the protobuf message."""
+        """Convert the operation to protobuf.
+
+        Returns:
+            The ``RequestOp`` message.
+        """
         return self._request
 
 
@@ -74,7 +78,22 @@ def put(
     ignore_value: bool = False,
     ignore_lease: bool = False,
 ) -> Op:
-    """Write one key in a transaction, as ``Client.put`` does; its response is a PutResult."""
+    """Write one key in a transaction.
+
+    Args:
+        key: The key.
+        value: The value.
+        lease: The lease to attach the key to. None detaches the key from its lease.
+        prev_kv: Return the key's previous state.
+        ignore_value: Keep the current value. The key must exist.
+        ignore_lease: Keep the current lease. The key must exist.
+
+    Returns:
+        An operation for :meth:`Txn.then` or :meth:`Txn.otherwise`. Its response is a PutResult.
+
+    Raises:
+        InvalidArgument: An argument is invalid.
+    """
     request = PutRequest(
         key=to_bytes(key), value=to_bytes(value, "value"), lease=to_lease_id(lease)
     )
@@ -101,9 +120,30 @@ def get(
     min_create_revision: int = 0,
     max_create_revision: int = 0,
 ) -> Op:
-    """Read a key or a range in a transaction, as ``Client.range`` does.
+    """Read a key or a range in a transaction.
 
-    ``count_only``: only count the keys. The response is a RangeResult.
+    Args:
+        key: The key, or the start of the range.
+        range_end: The end of the range, exclusive.
+        prefix: Select all keys that start with ``key``.
+        from_key: Select all keys from ``key`` on.
+        limit: The maximum number of keys, or 0 for all.
+        revision: The revision to read at, or 0 for the current one.
+        sort_by: The field to sort by. None sorts by key.
+        order: The sort order. None is ascending.
+        serializable: Allow a stale read. It has an effect only if all operations allow it.
+        keys_only: Omit the values.
+        count_only: Only count the keys.
+        min_mod_revision: Omit keys last modified before this revision. 0 is no bound.
+        max_mod_revision: Omit keys last modified after this revision. 0 is no bound.
+        min_create_revision: Omit keys created before this revision. 0 is no bound.
+        max_create_revision: Omit keys created after this revision. 0 is no bound.
+
+    Returns:
+        An operation for :meth:`Txn.then` or :meth:`Txn.otherwise`. Its response is a RangeResult.
+
+    Raises:
+        InvalidArgument: An argument is invalid.
     """
     request = range_request(
         key,
@@ -134,9 +174,20 @@ def delete(
     from_key: bool = False,
     prev_kv: bool = False,
 ) -> Op:
-    """Delete a key or a range in a transaction, as ``Client.delete`` does.
+    """Delete a key or a range in a transaction.
 
-    The response is a DeleteResult.
+    Args:
+        key: The key, or the start of the range.
+        range_end: The end of the range, exclusive.
+        prefix: Select all keys that start with ``key``.
+        from_key: Select all keys from ``key`` on.
+        prev_kv: Return the deleted keys.
+
+    Returns:
+        An operation for :meth:`Txn.then` or :meth:`Txn.otherwise`. Its response is a DeleteResult.
+
+    Raises:
+        InvalidArgument: An argument is invalid.
     """
     start, end = to_range(key, range_end, prefix, from_key)
     request = DeleteRangeRequest(key=start, range_end=end)
@@ -146,7 +197,7 @@ def delete(
 
 @dataclass(frozen=True, slots=True)
 class Txn:
-    """A transaction to commit, or to nest in another one, whose response is then a TxnResult."""
+    """A transaction to commit, or to nest in another. A nested one yields a TxnResult."""
 
     compares: tuple[Compare, ...] = ()
     success: tuple[Op | Txn, ...] = ()
@@ -154,7 +205,7 @@ class Txn:
 
     def __bool__(self) -> NoReturn:
         raise TypeError(
-            "this Txn was not sent: call .commit(), whose result is true if all conditions were"
+            "this Txn was not sent; call .commit(), whose result is true if all conditions held"
         )
 
     def __copy__(self) -> Self:
@@ -168,26 +219,66 @@ class Txn:
         return Txn, (self.compares, self.success, self.failure)
 
     def when(self, *compares: Compare) -> Self:
-        """Add conditions, which all have to be true."""
+        """Add conditions, all of which must hold.
+
+        Args:
+            *compares: Comparisons such as ``version("k") == 0``.
+
+        Returns:
+            A new transaction.
+
+        Raises:
+            InvalidArgument: An argument is not a comparison.
+        """
         for compare in compares:
             if not isinstance(compare, Compare):
-                raise InvalidArgument(f'a condition is like version("k") == 0, not {compare!r}')
+                raise InvalidArgument(
+                    f'a condition must be a comparison such as version("k") == 0; got {compare!r}'
+                )
         return replace(self, compares=self.compares + compares)
 
     def then(self, *ops: Operation) -> Self:
-        """Add operations to carry out if all conditions are true."""
+        """Add operations to apply if all conditions hold.
+
+        Args:
+            *ops: Operations from :func:`put`, :func:`get` and :func:`delete`, or transactions.
+
+        Returns:
+            A new transaction.
+
+        Raises:
+            InvalidArgument: An argument is not an operation.
+        """
         return replace(self, success=self.success + _checked(ops))
 
     def otherwise(self, *ops: Operation) -> Self:
-        """Add operations to carry out if a condition is false."""
+        """Add operations to apply if a condition fails.
+
+        Args:
+            *ops: Operations from :func:`put`, :func:`get` and :func:`delete`, or transactions.
+
+        Returns:
+            A new transaction.
+
+        Raises:
+            InvalidArgument: An argument is not an operation.
+        """
         return replace(self, failure=self.failure + _checked(ops))
 
     def to_pb(self) -> RequestOp:
-        """Return the protobuf message of an operation in another transaction."""
+        """Convert the transaction to a protobuf operation, for nesting.
+
+        Returns:
+            The ``RequestOp`` message.
+        """
         return RequestOp(request_txn=self.to_request())
 
     def to_request(self) -> TxnRequest:
-        """Return the protobuf message."""
+        """Convert the transaction to protobuf.
+
+        Returns:
+            The ``TxnRequest`` message.
+        """
         return TxnRequest(
             compare=[compare.to_pb() for compare in self.compares],
             success=[op.to_pb() for op in self.success],
@@ -201,83 +292,60 @@ Operation: TypeAlias = Op | Txn
 def _checked(ops: tuple[Operation, ...]) -> tuple[Operation, ...]:
     for op in ops:
         if not isinstance(op, Op | Txn):
-            raise InvalidArgument(f'an operation is like put("k", "v"), not {op!r}')
+            raise InvalidArgument(
+                f'an operation must be an Op such as put("k", "v"), or a Txn; got {op!r}'
+            )
     return ops
 
 
 def commit(
     call: Caller, txn: Txn, *, retry: Retry | None = None, timeout: float | None = None
 ) -> Flow[TxnResult]:
-    """Commit a transaction: all of it or nothing.
-
-    ``retry``: what to do when it may have been carried out already; None: as set for the client;
-    see :data:`.Retry`. ``timeout``: seconds for the whole call; None: the client's ``timeout``.
-    Raises what its operations raise; OutcomeUnknown when it may have been carried out.
-    """
+    """Commit a transaction."""
     if not isinstance(txn, Txn):
-        raise InvalidArgument(f"txn: a Txn is needed, not {txn!r}")
+        raise InvalidArgument(f"txn must be a Txn; got {txn!r}")
     request = txn.to_request()
     reads = reads_only(request)
-    how = call.retry_of(retry)
-    if how == "exactly_once" and not reads:
-        return exactly_once.commit(call, request, timeout)
     conditions_alone = bool(request.compare) and not (request.success or request.failure)
     if conditions_alone:
         _read_a_key(request)
     serializable = reads and is_serializable(request)
-    return call(
+    return call.invoke(
         KV_TXN,
         request,
         timeout,
         _of_conditions if conditions_alone else TxnResult.of,
         need=Consistency.ANY_MEMBER if serializable else Consistency.QUORUM,
         kind=Idempotency.IDEMPOTENT if reads else Idempotency.NON_IDEMPOTENT,
-        repeat=how != "safe",
+        retry=call.retry_of(retry),
     )
 
 
 def commit_until_known(call: Caller, txn: Txn, timeout: float | None = None) -> Flow[TxnResult]:
-    """Commit a transaction that may be carried out twice, until its outcome is known."""
+    """Commit an idempotent transaction, and retry until its outcome is known."""
     request = txn.to_request()
 
     def attempt(seconds: float, ambiguous_failures: list[AttemptError]) -> Flow[TxnResult]:
         kind = Idempotency.IDEMPOTENT
-        return call(
+        return call.invoke(
             KV_TXN, request, seconds, TxnResult.of, kind=kind, ambiguous_failures=ambiguous_failures
         )
 
     return until_known(attempt, call.timeout_seconds if timeout is None else timeout)
 
 
-def reads_only(request: TxnRequest) -> bool:
-    """Return whether a transaction writes nothing, whichever way it goes."""
-    return all(
-        op.HasField("request_range") or (op.HasField("request_txn") and reads_only(op.request_txn))
-        for op in (*request.success, *request.failure)
-    )
-
-
-def is_serializable(request: TxnRequest) -> bool:
-    """Return whether any member may answer a read-only transaction from its own data.
-
-    As in etcd, a nested transaction does not count as such a read: it makes the whole one go
-    through the log.
-    """
-    return all(op.request_range.serializable for op in (*request.success, *request.failure))
-
-
 def _read_a_key(request: TxnRequest) -> None:
-    """Make a transaction linearizable that has only conditions.
+    """Make a transaction without operations linearizable, by adding a read.
 
-    Without operations etcd answers from the member's own data: a member without a quorum would
-    report a lock as held that another client has by now. The key is one of the conditions', so the
-    user may read it.
+    etcd would serve it from the member's own data, so a partitioned member could report a lock as
+    held after it has passed to another client. The key comes from a condition, so the user has
+    permission to read it.
     """
     count = RangeRequest(key=request.compare[0].key, count_only=True)
     for branch in (request.success, request.failure):
         branch.append(RequestOp(request_range=count))
 
 
-def _of_conditions(reply: TxnResponse) -> TxnResult:
+def _of_conditions(response: TxnResponse) -> TxnResult:
     """Return the result without the response to the read that was added."""
-    return replace(TxnResult.of(reply), responses=())
+    return replace(TxnResult.of(response), responses=())

@@ -261,6 +261,24 @@ def settings_doubtful(what: str, reason: str) -> None:
         _log("warning", "settings_doubtful", what=what, reason=reason)
 
 
+def background_error(event: str, error: Exception) -> None:
+    """Log an exception from a balancer or an interceptor that has no caller to go to.
+
+    If logging is not configured, Python writes the event and the traceback to stderr.
+    """
+    if _throttle.admit((event, type(error).__name__), monotonic()) is not None:
+        reentrancy.defer_log(partial(_log_exception, event, error))
+
+
+def _log_exception(event: str, error: Exception) -> None:
+    with suppress(Exception):
+        if structlog := _structlog():
+            structlog.get_logger(NAME).error(event, error=repr(error), exc_info=error)
+        else:
+            extra = {"event": event, "error": repr(error)}
+            _standard_log.error("%s error=%r", event, error, exc_info=error, extra=extra)
+
+
 def _emit(level: str, event: str, key: tuple[str, ...], **fields: Any) -> None:
     """Log an event with throttling."""
     if not wanted():

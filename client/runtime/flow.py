@@ -1,18 +1,19 @@
-"""Operations as generators, which the blocking client and the asyncio client both run.
+"""Operations as generators, shared by the blocking client and the asyncio client.
 
-A :data:`Flow` yields *steps* (send this request, sleep, wait for a change) and is sent each step's
-result. It never blocks and does no I/O: a runtime carries out the steps, with threads
-(sync/drivers/runtime.py) or on an event loop (aio/drivers/runtime.py). A step that fails is thrown
-into the flow, so that tracebacks name the operation.
+A :data:`Flow` yields *steps* (send a request, sleep, wait for a change) and receives the result of
+each. It never blocks and does no I/O. A runtime executes the steps, on the calling thread
+(sync/drivers/runtime.py) or on an event loop (aio/drivers/runtime.py). When a step fails, the
+runtime throws the exception into the flow, so the traceback shows the operation.
 
 Rule 1: a flow touches shared state only between its yields.
-Rule 2: a step is plain data, so that tests can answer it.
+Rule 2: a step is plain data, so a test can play the runtime.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping
-from typing import Any, Final, NamedTuple, Protocol, TypeAlias, TypeVar
+from traceback import walk_tb
+from typing import Any, Final, NamedTuple, NoReturn, Protocol, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
@@ -20,17 +21,25 @@ from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..errors import raise_as_misuse
+from ..metadata import Metadata as Metadata
+from ..metadata import override
 
 T = TypeVar("T")
 
-Metadata: TypeAlias = tuple[tuple[str, str], ...]
-
 DEADLINE_TEXT: Final = "Deadline Exceeded"
-"""The message of a call whose deadline has passed, as gRPC words it."""
+"""gRPC's message for a call whose deadline has passed."""
+
+REQUIRE_LEADER: Final[Metadata] = (("hasleader", "true"),)
+"""Makes a member without a leader reject a call or end a stream, instead of going silent."""
+
+CLOSED_BEFORE_SEND: Final = "the connection was closed before the call was sent"
+CLOSED_UNDER_STREAM: Final = "the connection was closed under an open stream"
+
+_CHAIN_PACKAGE: Final = f"{__name__.rsplit('.', 2)[0]}.interceptors."
 
 
 class Stub(Protocol):
-    """What a request is sent on."""
+    """The part of a subchannel that sends unary requests."""
 
     @property
     def url(self) -> str: ...
@@ -39,7 +48,10 @@ class Stub(Protocol):
 
 
 class Send(NamedTuple):
-    """Send a unary request; the result is the reply. A failure is thrown as CallFailed."""
+    """A step that sends a unary request. It returns the response or raises CallFailed.
+
+    :meth:`.SyncRuntime.run` and :meth:`.AsyncRuntime.run` pass it to the transport.
+    """
 
     subchannel: Stub
     rpc: Rpc[Any, Any]
@@ -49,27 +61,27 @@ class Send(NamedTuple):
 
 
 class Sleep(NamedTuple):
-    """Wait for so many seconds."""
+    """A step that waits for a fixed time."""
 
     seconds: float
 
 
 class AwaitChange(NamedTuple):
-    """Wait until the connections' version is no longer the one seen, or until time is up."""
+    """A step that waits until the channel's version differs from ``seen_version``, or times out."""
 
     seen_version: int
     seconds: float | None
 
 
 class LookUp(NamedTuple):
-    """Look up the SRV records of a name; an error of the resolver is thrown."""
+    """A step that resolves the SRV records of a name. It raises what the resolver raises."""
 
     resolver: Callable[[str], Any]
     name: str
 
 
 class CallBlocking(NamedTuple):
-    """Call a function of the user's, which may block; an error of its own is thrown."""
+    """A step that calls a function that may block. It raises what the function raises."""
 
     function: Callable[[], Any]
 
@@ -77,10 +89,72 @@ class CallBlocking(NamedTuple):
 Step: TypeAlias = Send | Sleep | AwaitChange | LookUp | CallBlocking
 
 Flow: TypeAlias = Generator[Step, Any, T]
-"""A running operation; returns a T."""
+"""An operation in progress that returns a ``T``. Use ``yield from`` to wait for it."""
 
 Series: TypeAlias = Generator[Flow[T], T, None]
-"""Operations one after the other, each sent its own result: what an iterator is made of."""
+"""A sequence of operations that receives the result of each, such as the pages of a range."""
+
+
+class CallFailed(Exception):
+    """The failure of one attempt, before the error handler has classified it.
+
+    Per-attempt interceptors see this exception, and may raise it to inject a fault. Applications
+    get a :class:`CallError` instead.
+
+    Args:
+        code: The gRPC status code.
+        text: The status message.
+        delivery: How far the request got. With None, the code and the message decide.
+    """
+
+    # Store an instance only without its traceback, whose frames keep the connection alive.
+
+    def __init__(self, code: Code, text: str, delivery: Delivery | None = None) -> None:
+        super().__init__(text)
+        self.code = code
+        self.text = text
+        self.delivery = delivery
+
+    def __reduce__(self) -> tuple[type[CallFailed], tuple[Code, str, Delivery | None]]:
+        return type(self), (self.code, self.text, self.delivery)
+
+
+def with_metadata(flow: Flow[T], metadata: Metadata) -> Flow[T]:
+    """Add metadata to the requests of a flow that bypasses the interceptor chain."""
+    try:
+        step = next(flow)
+        while True:
+            if metadata and type(step) is Send:
+                step = step._replace(metadata=override(metadata, step.metadata or ()))
+            try:
+                outcome = yield step
+            except BaseException as error:
+                step = flow.throw(error.with_traceback(None))
+            else:
+                step = flow.send(outcome)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+
+
+def raise_from_first_step(error: Exception) -> NoReturn:
+    """Re-raise a TypeError or ValueError that a flow raised before its first step.
+
+    While the request is being built, such an error means an invalid argument. Once the request is
+    in the interceptor chain, it comes from an interceptor or a balancer and must keep its type.
+    """
+    for frame, _ in walk_tb(error.__traceback__):
+        if frame.f_globals.get("__name__", "").startswith(_CHAIN_PACKAGE):
+            raise error
+    raise_as_misuse(error)
+
+
+def reject_step(step: object) -> NoReturn:
+    """Raise TypeError for a yielded object that is not a step."""
+    raise TypeError(
+        "an interceptor must wait with 'yield from' on proceed(call), call.sleep() or"
+        f" call.run_blocking(); it yielded {step!r}"
+    )
 
 
 def first_flow(series: Series[T]) -> Flow[T] | None:
@@ -97,30 +171,3 @@ def next_flow(series: Series[T], result: T) -> Flow[T] | None:
         return series.send(result)
     except StopIteration:
         return None
-
-
-REQUIRE_LEADER: Final[Metadata] = (("hasleader", "true"),)
-"""Makes a member without a leader refuse a call and end a stream, instead of going silent."""
-
-CLOSED_BEFORE_SEND: Final = "the connection was closed before the call was sent"
-"""The error text of a call whose connection had just been closed."""
-
-CLOSED_UNDER_STREAM: Final = "the connection was closed under an open stream"
-"""The error text of a stream whose connection was closed after something may have been sent."""
-
-
-class CallFailed(Exception):
-    """A failed Send: what the transport knows, before the error handler has classified it.
-
-    Keep it only without its traceback, whose frames keep the connection alive.
-    """
-
-    def __init__(self, code: Code, text: str, delivery: Delivery | None = None) -> None:
-        """``delivery``: None if the transport does not know, so that code and text have to tell."""
-        super().__init__(text)
-        self.code = code
-        self.text = text
-        self.delivery = delivery
-
-    def __reduce__(self) -> tuple[type[CallFailed], tuple[Code, str, Delivery | None]]:
-        return type(self), (self.code, self.text, self.delivery)

@@ -12,6 +12,7 @@ from ..channel.credentials import Token
 from ..channel.subchannel import StreamRegistration, Subchannel
 from ..errors import EtcdError
 from ..interceptors.caller import Caller
+from ..metadata import override
 from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
@@ -73,8 +74,10 @@ class StreamAttempt:
             self.move()
 
     def metadata(self, own: Metadata = ()) -> Metadata:
-        """Return the stream's metadata with the token added."""
-        return own if self.token is None else own + self.token.metadata
+        """Return the metadata to open the stream with, after the ``on_stream`` hooks have run."""
+        if self.token is not None:
+            own = override(own, self.token.metadata)
+        return self._call.stream_metadata(self._rpc, self.endpoint, own)
 
     @property
     def closed_failure(self) -> CallFailed:

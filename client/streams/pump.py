@@ -9,15 +9,17 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Generic, TypeVar
 
+from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
 from ..channel.runtime import Runtime
 from ..channel.subchannel import Subchannel
-from ..errors import EtcdError, PermissionDenied
+from ..errors import EtcdError, NotSent, PermissionDenied
 from ..interceptors.caller import Caller
+from ..runtime import events
 from ..runtime.clock import clock_that_counts_sleep
-from ..runtime.flow import REQUIRE_LEADER, CallBlocking, Flow, Metadata
+from ..runtime.flow import REQUIRE_LEADER, CallBlocking, CallFailed, Flow, Metadata
 from .attempt import StreamAttempt
 from .stream import (
     Actions,
@@ -52,7 +54,7 @@ class Pump(Generic[Q, R]):
         self.call = call
         self._runtime = runtime
         self._rpc = rpc
-        self._machine = machine
+        self.machine = machine
         self._metadata = metadata
         self._clock = clock
         self._callbacks: dict[object, Callable[[], None]] = {}
@@ -84,7 +86,7 @@ class Pump(Generic[Q, R]):
 
     def close(self, error: Exception) -> None:
         """End the machine and its stream."""
-        self.update(lambda now: self._machine.close(error))
+        self.update(lambda now: self.machine.close(error))
 
     # For the subclass
 
@@ -106,17 +108,17 @@ class Pump(Generic[Q, R]):
                     self._cancel(action)
                 case ReadRevision():
                     self._runtime.spawn(
-                        read_revision(self.call), self._report(self._machine.revision_read)
+                        read_revision(self.call), self._report(self.machine.revision_read)
                     )
                 case ReadVersion(stream):
                     self._runtime.spawn(
                         read_version(self.call, self._last_endpoint),
-                        self._report(partial(self._machine.version_read, stream)),
+                        self._report(partial(self.machine.version_read, stream)),
                     )
                 case CheckPermission(subject, key, range_end):
                     self._runtime.spawn(
                         check_permission(self.call, key, range_end),
-                        self._report(partial(self._machine.permission_checked, subject)),
+                        self._report(partial(self.machine.permission_checked, subject)),
                     )
         return callbacks
 
@@ -127,7 +129,7 @@ class Pump(Generic[Q, R]):
     def _woken(self) -> None:
         """Wake the machine, at the time that it asked for."""
         try:
-            self.update(self._machine.woken)
+            self.update(self.machine.woken)
         except Exception as bug:  # better an error for all users than a stream that hangs
             self.close(bug)
             raise
@@ -137,6 +139,21 @@ class Pump(Generic[Q, R]):
         attempt.token = yield from self.call.token_of_stream(self._rpc)
         tried = [self._last_endpoint] if self._last_endpoint else []
         return (yield from self.call.place(self._rpc, tried=tried))
+
+    def _metadata_for(self, attempt: StreamAttempt) -> Metadata:
+        """Return the metadata of the next stream.
+
+        If an ``on_stream`` hook raises, the stream is opened again later. Ending it would cost
+        every watch or lease that shares it.
+        """
+        try:
+            return attempt.metadata(self._metadata)
+        except (CallFailed, EtcdError):
+            raise
+        except Exception as error:
+            events.background_error("interceptor_failed", error)
+            text = f"an interceptor failed: {error!r}"
+            raise NotSent(text, code=Code.UNKNOWN, rpc=self._rpc.path) from error
 
     # Actions that the subclass carries out
 
@@ -156,8 +173,9 @@ class Pump(Generic[Q, R]):
 def read_revision(call: Caller) -> Flow[ResponseHeader | None]:
     """Read the store's revision, linearizably; return None if that fails."""
     try:
-        reply = yield from call(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
-    except EtcdError:
+        reply = yield from call.invoke(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
+    except Exception as error:
+        _log_unexpected(error)
         return None
     return reply.header
 
@@ -171,7 +189,8 @@ def read_version(call: Caller, endpoint: str) -> Flow[str | None]:
         reply = yield from call.at(endpoint, MAINTENANCE_STATUS, StatusRequest())
     except PermissionDenied:
         return (yield from _read_version_page(call, endpoint))
-    except EtcdError:
+    except Exception as error:
+        _log_unexpected(error)
         return None
     return reply.version
 
@@ -190,9 +209,18 @@ def _read_version_page(call: Caller, endpoint: str) -> Flow[str | None]:
 def check_permission(call: Caller, key: bytes, range_end: bytes) -> Flow[EtcdError | None]:
     """Read one of the keys; return the error, or None if they may be read."""
     try:
-        yield from call(
+        yield from call.invoke(
             KV_RANGE, RangeRequest(key=key, range_end=range_end, limit=1, keys_only=True)
         )
     except EtcdError as error:
         return error
+    except Exception as error:
+        _log_unexpected(error)
+        return NotSent(f"an interceptor failed: {error!r}", code=Code.UNKNOWN, rpc=KV_RANGE.path)
     return None
+
+
+def _log_unexpected(error: Exception) -> None:
+    """Log an exception from the application's code. The machine still needs a result."""
+    if not isinstance(error, EtcdError):
+        events.background_error("interceptor_failed", error)

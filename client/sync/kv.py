@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ..core.service_base import ServiceBase
+from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
 from ..operations import kv
@@ -47,7 +47,7 @@ class ClientTxn(Txn):
         return self._client.commit(self, retry=retry, timeout=timeout)
 
 
-class KV(ServiceBase[SyncCore]):
+class KV(Configurable[SyncCore]):
     """The key-value methods of clients and namespaces. All recipes are built on them."""
 
     def get(

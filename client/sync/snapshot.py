@@ -8,10 +8,12 @@ from collections.abc import Iterator
 from contextlib import closing
 from typing import Final
 
+from ...protos.etcdserverpb import SnapshotRequest
+from ...protos.rpcs import MAINTENANCE_SNAPSHOT
 from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
 from ..runtime.waiting import run_blocking
-from .drivers.snapshot_stream import chunks
+from .drivers.server_stream import responses
 from .drivers.streams import SyncCore
 
 WRITE_BYTES: Final = 1 << 20
@@ -30,7 +32,11 @@ def save(
     receiver = SnapshotReceiver()
     block = bytearray()
     with PartialFile(path) as file:
-        with closing(chunks(core, receiver, endpoint, timeout)) as blobs:
+        with closing(
+            responses(
+                core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive
+            )
+        ) as blobs:
             for blob in blobs:
                 block += blob
                 if len(block) >= WRITE_BYTES:
@@ -47,7 +53,11 @@ def save(
 def verified_chunks(core: SyncCore, endpoint: str | None, timeout: float | None) -> Iterator[bytes]:
     """Yield a snapshot's bytes; raise at the end if their digest is wrong."""
     receiver = SnapshotReceiver()
-    with closing(chunks(core, receiver, endpoint, timeout)) as blobs:
+    with closing(
+        responses(
+            core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive
+        )
+    ) as blobs:
         for blob in blobs:
             yield blob
     receiver.finish()

@@ -12,12 +12,8 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any, Final, TypeVar
 
-from ...balancers.api import Consistency
-from ...client.error_handler.decision import Idempotency
 from ...client.errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, TimedOut
 from ...client.interceptors.caller import Caller
-from ...client.methods import blocking
-from ...client.operations.txn import is_serializable, reads_only
 from ...client.runtime.flow import Flow, Metadata
 from ...client.sync.client import Client
 from ...protos import rpcs
@@ -34,43 +30,11 @@ DEFAULT_SECONDS: Final = 60.0
 
 _OWN_STUB: Final = "needs a stub of its own, as etcdrpc.KVStub(client.channel) makes it"
 _SLOW: Final = frozenset({rpcs.KV_COMPACT, rpcs.MAINTENANCE_DEFRAGMENT, rpcs.MAINTENANCE_HASH})
-"""These take as long as the store is large, so they have no limit, and are not repeated."""
-_LOCAL: Final = frozenset(
-    {rpcs.MAINTENANCE_DEFRAGMENT, rpcs.MAINTENANCE_HASH, rpcs.MAINTENANCE_STATUS}
-)
-
-
-def send(call: Caller, rpc: Rpc[Any, Any], request: Any, timeout: float | None) -> Flow[Any]:
-    """Send a request, and return the reply."""
-    if timeout is None:
-        timeout = math.inf if rpc in _SLOW else DEFAULT_SECONDS
-    need = Consistency.ANY_MEMBER if _is_local(rpc, request) else Consistency.QUORUM
-    kind = _kind_of(rpc, request)
-    return call(rpc, request, timeout, need=need, kind=kind, reach_seconds=REACH_SECONDS)
-
-
-def _is_local(rpc: Rpc[Any, Any], request: Any) -> bool:
-    """Return whether a member answers a request from its own data."""
-    if rpc is rpcs.KV_RANGE:
-        return bool(request.serializable)
-    if rpc is rpcs.KV_TXN:
-        return reads_only(request) and is_serializable(request)
-    if rpc is rpcs.CLUSTER_MEMBER_LIST:
-        return not request.linearizable
-    return rpc in _LOCAL
-
-
-def _kind_of(rpc: Rpc[Any, Any], request: Any) -> Idempotency | None:
-    """Return whether a request may be repeated; None: as its RPC usually."""
-    if rpc is rpcs.KV_TXN:
-        return Idempotency.IDEMPOTENT if reads_only(request) else Idempotency.NON_IDEMPOTENT
-    if rpc in _SLOW or (rpc is rpcs.LEASE_LEASE_GRANT and request.ID):
-        return Idempotency.NON_IDEMPOTENT
-    return None
+"""These take longer the larger the store is, so they have no default timeout."""
 
 
 def patiently(attempt: Callable[..., T], timeout: float | None) -> T:
-    """Make a request on a stream, with the limits of :func:`send`; it may be made twice.
+    """Make a request on a stream, with the limits of a unary call; it may be made twice.
 
     Streams have only one limit, so a member that was reached and is slow gets a second attempt.
     """
@@ -103,8 +67,11 @@ def as_grpc(error: EtcdError) -> Exception:
 class Calls(Client):
     """A client that also sends requests as they are."""
 
-    _send = blocking(send)
-    _log_in = blocking(log_in)
+    def _send(self, rpc: Rpc[Any, Any], request: Any, timeout: float | None) -> Any:
+        if timeout is None:
+            timeout = math.inf if rpc in _SLOW else DEFAULT_SECONDS
+        view = self.with_options(retry="safe", endpoint_timeout=REACH_SECONDS)
+        return view.call(rpc, request, timeout=timeout)
 
     def function_of(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         """Return the function of a stub. Its calls are those of the client's own user."""
@@ -134,7 +101,7 @@ class Calls(Client):
     def metadata(self) -> Metadata | None:
         """Return the metadata with the present token; None: the client has no user."""
         try:
-            return self._log_in()
+            return self._core.execute(log_in)
         except EtcdError as error:
             raise as_grpc(error) from error
 
@@ -159,5 +126,5 @@ class Calls(Client):
 
     def __del__(self) -> None:
         """Close without a warning: programs for python-etcd3 seldom close their clients."""
-        if hasattr(self, "_bound_core") and not sys.is_finalizing():
+        if hasattr(self, "_bound_core") and self._owner is None and not sys.is_finalizing():
             self.close(timeout=0)

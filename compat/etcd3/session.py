@@ -162,7 +162,7 @@ class Session:
         """The same as ``metadata``, as credentials."""
         if not (metadata := self.metadata):
             return None
-        plugin: Any = EtcdTokenCallCredentials(dict(metadata)["token"])
+        plugin: Any = EtcdTokenCallCredentials(str(dict(metadata)["token"]))
         return grpc.metadata_call_credentials(plugin)
 
     @call_credentials.setter

@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from .client.endpoints import Endpoint as Endpoint
     from .client.endpoints import Tls as Tls
     from .client.error_handler.retry_modes import Retry as Retry
+    from .client.error_handler.retry_policy import RetryPolicy as RetryPolicy
     from .client.errors import AnswerLost as AnswerLost
     from .client.errors import CallError as CallError
     from .client.errors import ClaimLost as ClaimLost
@@ -92,6 +93,8 @@ if TYPE_CHECKING:
     from .client.errors import WatchCanceled as WatchCanceled
     from .client.errors import WatchInterrupted as WatchInterrupted
     from .client.errors import WrongEventLoop as WrongEventLoop
+    from .client.interceptors.api import Interceptor as Interceptor
+    from .client.interceptors.call import Call as Call
     from .client.keys import prefix_end as prefix_end
     from .client.operations.auth import AuthStatus as AuthStatus
     from .client.operations.auth import Permission as Permission
@@ -220,6 +223,9 @@ _NAMES = {
     "client.sync.client": "Client",
     "client.operations.compare": "Compare create_revision lease mod_revision value version",
     "client.config": "Config",
+    "client.interceptors.api": "Interceptor",
+    "client.interceptors.call": "Call",
+    "client.error_handler.retry_policy": "RetryPolicy",
     "client.endpoints": "Endpoint Tls",
     "client.errors": (
         "AnswerLost CallError ClaimLost ClientClosed ClientForked Compacted ConfigError "

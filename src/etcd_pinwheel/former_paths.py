@@ -79,7 +79,6 @@ MOVED_MODULES: Final = {
     "client.lock_queue": "client.recipes.lock_queue",
     "client.misnamed": "client.config_sources.suggestions",
     "client.operations.discovery": "client.operations.endpoint_discovery",
-    "client.operations.snapshot_source": "client.streams.snapshot_source",
     "client.periods": "client.recipes.periods",
     "client.policies.attempt_limits": "client.error_handler.attempt_timeouts",
     "client.policies.diagnosis": "client.error_handler.classification",

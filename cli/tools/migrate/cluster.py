@@ -13,11 +13,11 @@ from google.protobuf.message import Message
 
 from ....client.errors import CallError, PermissionDenied, Unauthenticated
 from ....client.runtime.thread_pool import threads
+from ....client.sync.client import Client
 from ....protos import etcdserverpb as pb
 from ....protos import rpcs
 from ....protos.errors import UNHEALTHY
 from ....protos.rpc import Rpc
-from ...api import Api
 from ...exits import Failure, in_a_line
 from ...session import Session
 from ...verbs.each_member import config_for
@@ -56,9 +56,9 @@ class Cluster:
         """Read the members at the session's endpoints. Raises the client's errors."""
         self._session = session
         self._closing = closing.enter_context(ExitStack())
-        self._api = session.api
+        self._etcd = session.etcd
         self._urls: set[str] = set()
-        listed = self._api.request(rpcs.CLUSTER_MEMBER_LIST, _LIST)
+        listed = self._etcd.call(rpcs.CLUSTER_MEMBER_LIST, _LIST)
         self._id = listed.header.cluster_id
         self.members: Sequence[pb.Member] = listed.members
 
@@ -73,13 +73,15 @@ class Cluster:
                 reason = not_yet
         raise reason
 
-    def _current_api(self) -> Api:
+    def _current_client(self) -> Client:
         urls = {url for member in self.members for url in member.clientURLs}
         if urls != self._urls:
             self._closing.close()
-            self._api = self._closing.enter_context(Api(config_for(self._session, sorted(urls))))
+            self._etcd = self._closing.enter_context(
+                Client(config=config_for(self._session, sorted(urls)))
+            )
             self._urls = urls
-        return self._api
+        return self._etcd
 
     def health(self) -> Health:
         """Ask all members that have started how they are. Raises ``NotYet``."""
@@ -151,8 +153,8 @@ class Cluster:
         reason = f"{member.name} advertises no client URL"
         for url in member.clientURLs:
             try:
-                api = self._current_api()
-                reply: Any = api.request(rpc, request, endpoint=url, timeout=timeout_seconds)
+                etcd = self._current_client()
+                reply: Any = etcd.call(rpc, request, endpoint=url, timeout=timeout_seconds)
             except CallError as error:
                 if isinstance(error, PermissionDenied | Unauthenticated):
                     raise
@@ -178,7 +180,7 @@ class Cluster:
         request: Request,
         timeout_seconds: float | None = None,
     ) -> Mapping[int, Reply]:
-        self._current_api()  # not in the threads
+        self._current_client()  # not in the threads
         ask: Callable[..., Reply] = self.ask
         with threads(len(members)) as pool:
             asked = {

@@ -15,10 +15,20 @@ from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...config import Config
 from ...endpoints import EndpointLike
-from ...errors import WrongEventLoop, raise_as_misuse
+from ...errors import WrongEventLoop
 from ...operations.endpoint_discovery import Discovery
 from ...runtime.clock import monotonic
-from ...runtime.flow import AwaitChange, CallBlocking, Flow, LookUp, Send, Sleep, Step
+from ...runtime.flow import (
+    AwaitChange,
+    CallBlocking,
+    Flow,
+    LookUp,
+    Send,
+    Sleep,
+    Step,
+    raise_from_first_step,
+    reject_step,
+)
 from ...transport.selection import select_transport
 from .transports import make_transport
 
@@ -88,7 +98,7 @@ class AsyncRuntime:
             try:
                 step = next(flow)
             except (TypeError, ValueError) as error:
-                raise_as_misuse(error)
+                raise_from_first_step(error)
             while True:
                 try:
                     if type(step) is Send:
@@ -127,6 +137,8 @@ class AsyncRuntime:
                     await asyncio.wait((changed,), timeout=seconds)
                 finally:
                     self.channel.forget(wake)
+            case _:
+                reject_step(step)
         return None
 
     async def _ask(self, function: Callable[[], T]) -> T:

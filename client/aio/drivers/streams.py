@@ -112,7 +112,7 @@ class AsyncPump(Pump[Q, R]):
         except Exception as mistake:  # a bug: report it to all users instead of hanging
             self.close(mistake)
             raise
-        self._pass_on(attempt, lambda now: self._machine.broke(error, now))
+        self._pass_on(attempt, lambda now: self.machine.broke(error, now))
 
     async def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
@@ -121,9 +121,7 @@ class AsyncPump(Pump[Q, R]):
         try:
             attempt.attach(subchannel, attempt.move)
             self._last_endpoint = attempt.endpoint
-            attempt.stream = subchannel.connection.stream(
-                self._rpc, attempt.metadata(self._metadata)
-            )
+            attempt.stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
             await self._read(attempt)
         except CallFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
@@ -136,10 +134,10 @@ class AsyncPump(Pump[Q, R]):
     async def _read(self, attempt: StreamAttempt) -> None:
         if attempt.cancelled_here:
             return
-        self._pass_on(attempt, self._machine.opened)
+        self._pass_on(attempt, self.machine.opened)
         async for message in attempt.stream:
             attempt.answered()
-            self._pass_on(attempt, partial(self._machine.received, message))
+            self._pass_on(attempt, partial(self.machine.received, message))
 
     def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:
         """Pass an event to the machine, unless it has dropped this attempt."""

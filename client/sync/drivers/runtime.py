@@ -15,11 +15,20 @@ from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...config import Config
 from ...endpoints import EndpointLike
-from ...errors import raise_as_misuse
 from ...operations.endpoint_discovery import Discovery
 from ...runtime import forks, reentrancy
 from ...runtime.clock import monotonic
-from ...runtime.flow import AwaitChange, CallBlocking, Flow, LookUp, Send, Sleep, Step
+from ...runtime.flow import (
+    AwaitChange,
+    CallBlocking,
+    Flow,
+    LookUp,
+    Send,
+    Sleep,
+    Step,
+    raise_from_first_step,
+    reject_step,
+)
 from ...runtime.interrupts import shielded, wait
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
@@ -88,7 +97,7 @@ class SyncRuntime:
             try:
                 step = next(flow)
             except (TypeError, ValueError) as error:
-                raise_as_misuse(error)
+                raise_from_first_step(error)
             while True:
                 try:
                     if type(step) is Send:
@@ -122,6 +131,8 @@ class SyncRuntime:
                     changed.wait(math.inf if seconds is None else seconds)
                 finally:
                     self.channel.forget(changed.set)
+            case _:
+                reject_step(step)
         return None
 
     @reentrancy.reentrancy_safe

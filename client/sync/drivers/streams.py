@@ -75,7 +75,7 @@ class SyncPump(Pump[Q, R]):
             call_back(callback)
         no_thread, self._no_thread = self._no_thread, None
         if no_thread is not None:
-            self.update(lambda now: self._machine.broke(no_thread, now))
+            self.update(lambda now: self.machine.broke(no_thread, now))
 
     def condition(self) -> Condition:
         """Make a condition for news of the machine; it uses the machine's lock."""
@@ -134,7 +134,7 @@ class SyncPump(Pump[Q, R]):
         finally:
             with self.lock:
                 self._threads.discard(threading.current_thread())
-        self._pass_on(attempt, lambda now: self._machine.broke(error, now))
+        self._pass_on(attempt, lambda now: self.machine.broke(error, now))
         self._timers.stand_in()
 
     def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
@@ -144,7 +144,7 @@ class SyncPump(Pump[Q, R]):
         try:
             attempt.attach(subchannel, attempt.move)
             self._last_endpoint = attempt.endpoint
-            stream = subchannel.connection.stream(self._rpc, attempt.metadata(self._metadata))
+            stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
             self._read(attempt, stream)
         except CallFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
@@ -159,10 +159,10 @@ class SyncPump(Pump[Q, R]):
             if attempt.cancelled_here:
                 stream.cancel()
                 return
-        self._pass_on(attempt, self._machine.opened)
+        self._pass_on(attempt, self.machine.opened)
         for message in stream:
             attempt.answered()
-            self._pass_on(attempt, partial(self._machine.received, message))
+            self._pass_on(attempt, partial(self.machine.received, message))
 
     def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:
         """Pass an event to the machine, unless it has dropped this attempt."""
@@ -232,17 +232,16 @@ class SyncCore(ClientCore[SyncPump[Any, Any]]):
         if others is None:
             if is_finalizing():
                 raise InvalidArgument(reentrancy.ENDING)
-            others = self._beside.setdefault(depth, self.anew(config))
+            others = self._beside.setdefault(depth, self.duplicate(config))
         elif not config.discovery_srv and others.runtime.endpoint_set.endpoints != config.endpoints:
             others.runtime.set_endpoints(config.endpoints)
-        prefix = self.call.full_key(b"")
-        return others.within(prefix) if prefix else others
+        return others.like(self)
 
     def prepare_for_shutdown(self) -> None:
         """Make the connections for calls after the end of all threads: then it is too late."""
         if self.call.channel.in_use:
             config = self.runtime.endpoint_set.current_config()
-            self._beside[reentrancy.LAST + 1] = self.anew(config)
+            self._beside[reentrancy.LAST + 1] = self.duplicate(config)
 
     def revoke_held(self) -> None:
         """Revoke the leases that the client holds, when Python ends and nothing else works."""

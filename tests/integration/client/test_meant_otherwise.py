@@ -24,7 +24,7 @@ pytestmark = pytest.mark.process
     ids=["put", "exactly once", "txn", "update"],
 )
 def test_seconds_are_no_lease(etcd: Any, write: Callable[[Any], object]) -> None:
-    with pytest.raises(LeaseNotFound, match="60 was taken for the id of a lease") as caught:
+    with pytest.raises(LeaseNotFound, match="60 is a lease ID, not a TTL") as caught:
         write(etcd)
     assert "ttl=60" in str(copy.copy(caught.value))
     assert caught.value.text == "etcdserver: requested lease not found"

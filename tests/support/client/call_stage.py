@@ -13,6 +13,7 @@ from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff, QuorumBackoff
 from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE
+from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos.errors import Code
@@ -67,7 +68,7 @@ class Stage:
             self.channel,
             ROUND_ROBIN_TABLE,
             QuorumBackoff(Backoff(Random(1))),
-            timeout_seconds=5.0,
+            CallOptions(5.0),
             clock=lambda: self.now,
         )
         self.sent: list[str] = []
@@ -107,10 +108,10 @@ class Stage:
         return None
 
     def get(self, timeout: float | None = None) -> Flow[RangeResponse]:
-        return self.call(KV_RANGE, RangeRequest(key=b"k"), timeout)
+        return self.call.invoke(KV_RANGE, RangeRequest(key=b"k"), timeout)
 
     def put(self, timeout: float | None = None) -> Flow[PutResponse]:
-        return self.call(KV_PUT, PutRequest(key=b"k"), timeout)
+        return self.call.invoke(KV_PUT, PutRequest(key=b"k"), timeout)
 
     def assert_all_paid_back(self) -> None:
         views = self.channel.view().values()

@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 from etcd_pinwheel.client.error_handler.classification import AttemptError
 from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.errors import LeaseNotFound
+from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
@@ -165,6 +166,7 @@ class StoreCall:
     key_prefix = None
     credentials = None
     is_forked = False
+    options = CallOptions(5.0)
     observer = Observer()
 
     def __init__(self) -> None:
@@ -181,7 +183,7 @@ class StoreCall:
     def resolve_timeout(self, timeout: float | None) -> float:
         return self.timeout_seconds if timeout is None else timeout
 
-    def __call__(
+    def invoke(
         self,
         rpc: Any,
         request: Message,
@@ -190,7 +192,7 @@ class StoreCall:
         *,
         need: Any = None,
         kind: Idempotency | None = None,
-        repeat: bool = False,
+        retry: str = "safe",
         ambiguous_failures: list[AttemptError] | None = None,
     ) -> Generator[Message, Any, Any]:
         self.kinds.append(kind)

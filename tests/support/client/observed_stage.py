@@ -9,7 +9,9 @@ from typing import Any
 from etcd_pinwheel.client.channel.credentials import Credentials
 from etcd_pinwheel.client.error_handler.backoff import Backoff, QuorumBackoff
 from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE
-from etcd_pinwheel.client.interceptors.telemetry import ObservedCall
+from etcd_pinwheel.client.interceptors import CallOptions
+from etcd_pinwheel.client.interceptors.caller import Caller
+from etcd_pinwheel.client.interceptors.telemetry import TelemetryInterceptor
 from etcd_pinwheel.client.runtime.flow import Send
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.client.telemetry.record import CallRecord, code_of
@@ -30,17 +32,20 @@ class Records(Observer):
 class ObservedStage(Stage):
     """A client's inside with an observer; each request takes a second."""
 
-    def __init__(self, *urls: str, credentials: Credentials | None = None, **ready: Any) -> None:
+    def __init__(
+        self, *urls: str, credentials: Credentials | None = None, tracing: Any = None, **ready: Any
+    ) -> None:
         super().__init__(*urls, **ready)
-        self.call = ObservedCall(
+        self.records = Records()
+        self.call = Caller(
             self.channel,
             ROUND_ROBIN_TABLE,
             QuorumBackoff(Backoff(Random(1))),
-            timeout_seconds=5.0,
+            CallOptions(5.0),
+            telemetry=TelemetryInterceptor(self.records, tracing, credentials),
             credentials=credentials,
             clock=lambda: self.now,
         )
-        self.records = self.call.observer = Records()
 
     def play(self, flow: Any, outcomes: Callable[[int, Send], Any]) -> Any:
         def after_a_second(count: int, step: Send) -> Any:

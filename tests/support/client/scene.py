@@ -12,6 +12,7 @@ from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
+from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 
@@ -51,9 +52,10 @@ class Scene:
             self.channel,
             chosen.table,
             chosen.retry_rule(Backoff(Random(seed))),
+            CallOptions(settings.pop("timeout_seconds", 5.0), settings.pop("retry", "safe")),
             first_attempt_share=chosen.first_attempt_share,
             clock=lambda: self.now,
-            **{"timeout_seconds": 5.0, **settings},
+            **settings,
         )
         self.sent: list[Send] = []
         self.attempt_seconds = 0.01

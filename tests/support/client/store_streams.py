@@ -73,7 +73,7 @@ class StorePump(AsyncPump[Any, Any]):
         self._loop.call_soon(self.update, event)
 
     def _open(self) -> None:
-        self.report(self._machine.opened)
+        self.report(self.machine.opened)
 
     def _cancel(self, how: CancelStream) -> None:
         self.watches.clear()
@@ -84,7 +84,7 @@ class StorePump(AsyncPump[Any, Any]):
     def _send(self, message: Any) -> None:
         if isinstance(message, LeaseKeepAliveRequest):
             answer = LeaseKeepAliveResponse(ID=message.ID, TTL=TTL)
-            self.report(partial(self._machine.received, answer))
+            self.report(partial(self.machine.received, answer))
         elif message.HasField("create_request"):
             self._create(message.create_request)
         elif message.HasField("cancel_request"):
@@ -117,7 +117,7 @@ class StorePump(AsyncPump[Any, Any]):
 
     def respond(self, response: WatchResponse) -> None:
         response.header.CopyFrom(self._store.header())
-        self.report(partial(self._machine.received, response))
+        self.report(partial(self.machine.received, response))
 
 
 @dataclass(eq=False)

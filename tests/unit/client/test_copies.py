@@ -92,6 +92,7 @@ VALUES: list[Any] = [
     public.EndpointView(
         "http://a:2379", public.LinkState.READY, "", 1, 2, 3, EndpointStatus(True, True)
     ),
+    public.RetryPolicy(),
     public.SrvRecord("a", 2379),
     public.Tls(ca="ca.pem"),
     public.Endpoint("https://a:2379", public.Tls(ca="ca.pem")),
@@ -113,9 +114,9 @@ ONE_FACE = {
     *("Party", "Registration", "Releases", "ServiceChannel", "Services", "SharedCounter"),
     *("Transaction", "Watch"),
 }
-LIVE = ONE_FACE | {f"Async{name}" for name in ONE_FACE}
+LIVE = ONE_FACE | {f"Async{name}" for name in ONE_FACE} | {"Call"}
 """What has connections cannot be had in another process."""
-NO_OBJECTS = {"Isolation", "Layout", "Retry"}
+NO_OBJECTS = {"Interceptor", "Isolation", "Layout", "Retry"}
 """Types that are only written down."""
 
 

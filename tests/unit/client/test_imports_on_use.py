@@ -33,7 +33,8 @@ NOT_AT_THE_START = (
 @pytest.mark.usefixtures("no_coverage_in_children")
 def test_a_client_loads_no_recipe_and_no_library_that_it_may_not_need() -> None:
     program = (
-        "import sys; from etcd_pinwheel import Client; Client(transport='auto').close();"
+        "import sys; sys.modules['tornado'] = None;"  # tenacity loads it, with asyncio, if it can
+        "from etcd_pinwheel import Client; Client(transport='auto').close();"
         f"assert not (loaded := {set(NOT_AT_THE_START)!r} & set(sys.modules)), loaded"
     )
     subprocess.run([sys.executable, "-c", program], check=True)

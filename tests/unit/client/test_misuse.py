@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import etcd_pinwheel
 from etcd_pinwheel import Client, EtcdError, InvalidArgument, Txn
-from etcd_pinwheel.client.operations import kv, maintenance, members, txn
+from etcd_pinwheel.client.sync import kv, maintenance, members
 
-MODULES = {each.__name__ for each in (kv, txn, members, maintenance)}
+MODULES = {each.__name__ for each in (kv, members, maintenance)}
+STREAMS = {"watch", "lease", "snapshot", "snapshot_chunks"}
 NOWHERE = "http://127.0.0.1:1"
 FITTING = {
     "key": "k",
@@ -39,8 +41,9 @@ def operations(etcd: Client) -> Iterator[tuple[str, Callable[..., Any]]]:
     """Everything whose methods are made of operations, and the functions of transactions."""
     for group in (etcd, etcd.members, etcd.maintenance):
         for name, method in inspect.getmembers(type(group), inspect.isfunction):
-            if method.__module__ in MODULES:
+            if method.__module__ in MODULES and name not in STREAMS:
                 yield name, getattr(group, name)
+    yield "compact", etcd.compact
     for name in ("put", "get", "delete", "version", "create_revision", "mod_revision", "value"):
         yield name, getattr(etcd_pinwheel, name)
 
@@ -76,7 +79,9 @@ def test_misuse_names_the_argument() -> None:
             for name, method in operations(etcd)
             for argument, given in misuses(name, method)
         ]
-    unnamed = [(call, text) for call, name, text in answers if f"{name}: " not in text]
+    unnamed = [
+        (call, text) for call, name, text in answers if not re.search(f"{name}(:| must) ", text)
+    ]
     assert not unnamed
     calls = {call for call, _, _ in answers}
     assert {"put(value=1)", "pages(page_size='1')", "commit(timeout='1')"} <= calls

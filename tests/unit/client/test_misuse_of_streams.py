@@ -45,7 +45,7 @@ WORDS = "soon"
 def test_misuse_names_the_argument(
     argument: str, misuse: Callable[[Any], Any], connect: Callable[..., Any]
 ) -> None:
-    with pytest.raises(InvalidArgument, match=f"^{argument}: "):
+    with pytest.raises(InvalidArgument, match=f"^{argument}(:| must) "):
         misuse(connect(NOWHERE, timeout=0.1))
 
 

@@ -7,13 +7,14 @@ import pytest
 
 
 @pytest.mark.usefixtures("no_coverage_in_children")
-def test_a_request_needs_no_whole_client():
+def test_a_request_loads_no_recipe_and_no_optional_library():
     unneeded = {
         *("asyncio", "getpass", "grpc", "hashlib", "shutil", "structlog"),
-        "etcd_pinwheel.client.sync.client",
+        "etcd_pinwheel.client.sync.lock",
     }
     script = (
-        "import sys; from etcd_pinwheel.cli.verbs import endpoint, get, lease, member, put, txn;"
+        "import sys; sys.modules['tornado'] = None;"  # tenacity loads it, with asyncio, if it can
+        "from etcd_pinwheel.cli.verbs import endpoint, get, lease, member, put, txn;"
         f"assert not (loaded := {unneeded!r} & set(sys.modules)), loaded"
     )
     subprocess.run([sys.executable, "-c", script], check=True)

@@ -54,11 +54,11 @@ def test_the_url_of_a_new_member_needs_its_flag(pinwheel):
 
 
 def test_alarms(pinwheel, etcd_member):
-    from etcd_pinwheel.cli.client import EtcdClient
+    from etcd_pinwheel import Client
 
     request = pb.AlarmRequest(action=pb.AlarmRequest.ACTIVATE, memberID=7, alarm=pb.NOSPACE)
-    with EtcdClient(etcd_member.endpoint) as etcd:
-        etcd.request(rpcs.MAINTENANCE_ALARM, request)
+    with Client(etcd_member.endpoint) as etcd:
+        etcd.call(rpcs.MAINTENANCE_ALARM, request)
     assert pinwheel("alarm", "list").out == "memberID:7 alarm:NOSPACE\n"
     health = pinwheel("endpoint", "health")
     assert (health.code, "Active Alarm(s): NOSPACE" in health.err) == (1, True)

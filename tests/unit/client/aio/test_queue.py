@@ -343,7 +343,7 @@ def test_proclaiming_without_the_key_raises_claim_lost() -> None:
     [
         (None, None, None, "give either ttl"),
         (5, object(), None, "give either ttl"),
-        (None, 4711, None, "kept alive is needed"),
+        (None, 4711, None, "kept-alive lease"),
         (5, None, -1.0, "timeout"),
     ],
 )

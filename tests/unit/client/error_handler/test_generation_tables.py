@@ -390,9 +390,9 @@ def test_since_3_4_the_first_pause_is_25_ms_give_or_take_a_tenth() -> None:
 @pytest.mark.parametrize(
     ("policy", "options", "problem"),
     [
-        ("pinned_multi", {"on_eror": "switch"}, "no option 'on_eror'; there are: on_error"),
+        ("pinned_multi", {"on_eror": "switch"}, "no option 'on_eror'; valid options: on_error"),
         ("pinned_multi", {"on_error": 5}, "on_error is one of stay, switch, not 5"),
-        ("pinned_single", {"hold": 5}, "no option 'hold'; there are: dial_timeout_seconds"),
+        ("pinned_single", {"hold": 5}, "no option 'hold'; valid options: dial_timeout_seconds"),
         ("pinned_single", {"dial_timeout_seconds": "5"}, "a number of seconds is needed, not '5'"),
         ("pinned_single", {"dial_timeout_seconds": -1}, "0 or more seconds are needed, not -1"),
         ("round_robin", {"seed": 1}, "round_robin has no option 'seed'"),

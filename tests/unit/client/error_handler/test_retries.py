@@ -147,14 +147,14 @@ def test_a_transaction_that_only_reads_may_end_with_a_refusal() -> None:
 @pytest.mark.parametrize("name", WRITES)
 def test_what_is_no_way_to_retry_is_a_misuse(name: str) -> None:
     scene = Scene("round_robin", A)
-    with pytest.raises(InvalidArgument, match="retry: one of safe, at_least_once"):
+    with pytest.raises(InvalidArgument, match="retry must be one of 'safe', 'at_least_once'"):
         WRITES[name](scene.call, retry="twice")
     assert scene.sent == []
 
 
 def test_the_setting_reaches_the_calls() -> None:
     client = Client("a:1", retry="at_least_once")
-    assert client._call.retry == "at_least_once"
+    assert client._call.options.retry == "at_least_once"
 
 
 @pytest.mark.parametrize("retry", ["at_least_once", "exactly_once"])

@@ -11,7 +11,7 @@ import pytest
 from etcd_pinwheel import CallError, NoSpace, Txn
 from etcd_pinwheel import get as get_op
 from etcd_pinwheel import put as put_op
-from etcd_pinwheel.client.error_handler.classification import ASK_DOCTOR, MAY_HAVE_HAPPENED
+from etcd_pinwheel.client.error_handler.classification import ASK_DOCTOR, MAY_HAVE_BEEN_APPLIED
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.runtime.flow import CallFailed, Flow
@@ -65,7 +65,7 @@ def test_what_a_failed_call_says(
     name: str, failure: CallFailed, is_in_doubt: bool, asks_doctor: bool
 ) -> None:
     told = str(error_of(name, failure))
-    assert (MAY_HAVE_HAPPENED in told) is (is_in_doubt and name not in READS)
+    assert (MAY_HAVE_BEEN_APPLIED in told) is (is_in_doubt and name not in READS)
     assert (ASK_DOCTOR in told) is asks_doctor
 
 
@@ -89,5 +89,5 @@ def test_the_servers_text_is_left_as_it_is() -> None:
     assert error.text == "Deadline Exceeded"
     assert str(copy.copy(error)) == str(error)
     assert str(error).startswith(
-        f"Deadline Exceeded; {MAY_HAVE_HAPPENED}; {ASK_DOCTOR} [/etcdserverpb.KV/Put at {A}, 1 att"
+        f"Deadline Exceeded; {MAY_HAVE_BEEN_APPLIED}; {ASK_DOCTOR} [/etcdserverpb.KV/Put at {A}, 1 att"
     )

@@ -56,7 +56,7 @@ class Site:
 
     def __init__(self, policy: str = "health_aware", seed: int = 0) -> None:
         slots = IdempotencyKeys(SLOTS, Random(seed), clock=lambda: self.scene.now)
-        self.scene = Scene(policy, A, B, C, seed=seed, slots=slots)
+        self.scene = Scene(policy, A, B, C, seed=seed, idempotency_keys=slots)
         self.store = UnreliableStore()
         self.fates: list[Fate | Callable[[], Fate]] = []
         self.draw: Callable[[], Fate] = lambda: Fate.ANSWERED
@@ -383,7 +383,7 @@ def test_with_the_slot_gone_and_an_attempt_in_doubt_it_is_not_known() -> None:
         return Fate.ANSWERED
 
     site.fates = [Fate.LOST, leases_end]
-    with pytest.raises(OutcomeUnknown, match="the marker of this write is gone"):
+    with pytest.raises(OutcomeUnknown, match="the write's marker is gone"):
         site.do(kv.put, "k", "v")
     site.do(kv.put, "k", "v")
     assert times(site.store, "k") == 1
@@ -489,7 +489,7 @@ def test_a_full_store_that_lets_no_transaction_in(
 def test_nothing_was_sent_when_no_slot_could_be_made() -> None:
     site = Site()
     site.draw = lambda: Fate.LOST
-    with pytest.raises(NotSent, match="its marker could not be made"):
+    with pytest.raises(NotSent, match="its marker could not be created"):
         site.do(kv.put, "k", "v", timeout=0.5)
     txns = [send.request for send in site.scene.sent if send.rpc is not rpcs.LEASE_LEASE_GRANT]
     assert all(op.request_put.key.startswith(SLOTS) for txn in txns for op in txn.success)
@@ -536,7 +536,7 @@ def test_a_sweeping_deletion_spares_the_slots() -> None:
 )
 def test_what_changes_the_slots_is_a_misuse(misuse: Callable[..., Flow[Any]]) -> None:
     site = Site()
-    with pytest.raises(InvalidArgument, match="cannot be made to happen exactly once"):
+    with pytest.raises(InvalidArgument, match="cannot write keys that start with"):
         site.scene.play(misuse(site.scene.call), lambda _: pytest.fail("sent"))
 
 

@@ -93,7 +93,7 @@ def test_methods_show_the_operations_name_docstring_and_signature() -> None:
         ours, theirs = getattr(Client, name), getattr(AsyncClient, name)
         assert ours.__name__ == name
         assert ours.__doc__
-        assert ours.__doc__ == theirs.__doc__
+        assert ours.__doc__ == theirs.__doc__.replace("await ", "")
         parameters = list(inspect.signature(ours).parameters)
         assert parameters[0] == "self"
         assert "timeout" in parameters

@@ -25,6 +25,7 @@ from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.error_handler.decision import Idempotency
+from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos import errors as table
@@ -79,7 +80,7 @@ class Stage:
         self.channel = Channel(chosen.balancer(Random(0), {}), self.runtime, clock)
         self.channel.set_endpoints(map(Endpoint, urls))
         rule = chosen.retry_rule(Backoff(Random(0)))
-        self.call = Caller(self.channel, chosen.table, rule, timeout_seconds=5.0, clock=clock)
+        self.call = Caller(self.channel, chosen.table, rule, CallOptions(5.0), clock=clock)
         self.sent: list[str] = []
         self.pauses: list[float] = []
         self.attempt_seconds = 0.01
@@ -120,10 +121,10 @@ class Stage:
         return None
 
     def get(self, timeout: float | None = None) -> Flow[RangeResponse]:
-        return self.call(rpcs.KV_RANGE, RangeRequest(key=b"k"), timeout)
+        return self.call.invoke(rpcs.KV_RANGE, RangeRequest(key=b"k"), timeout)
 
     def put(self, timeout: float | None = None) -> Flow[Any]:
-        return self.call(rpcs.KV_PUT, PutRequest(key=b"k"), timeout)
+        return self.call.invoke(rpcs.KV_PUT, PutRequest(key=b"k"), timeout)
 
     @property
     def pin(self) -> str | None:
@@ -309,7 +310,7 @@ def test_an_old_token_is_told_since_there_is_no_password_to_get_another(policy: 
 def test_a_transaction_that_only_reads(policy: str, attempts: int) -> None:
     """clientv3 stopped repeating it in 3.2.10 (etcd#8735)."""
     stage = Stage(policy, A, B)
-    flow = stage.call(rpcs.KV_TXN, TxnRequest(), kind=Idempotency.IDEMPOTENT)
+    flow = stage.call.invoke(rpcs.KV_TXN, TxnRequest(), kind=Idempotency.IDEMPOTENT)
     try:
         assert stage.play(flow, BROKEN, OK) is OK
     except ConnectionLost:

@@ -14,7 +14,7 @@ from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep
 def made(slots: IdempotencyKeys, now: float = 0.0, seconds: float = 5.0, revision: int = 7) -> Slot:
     """Take a slot as a call does that makes it."""
     slot = slots.take(now, seconds)
-    slot.session.is_granted = True
+    slot.lease.is_granted = True
     slot.mod_revision = slot.mod_revision or revision
     return slot
 
@@ -31,7 +31,7 @@ def test_every_slot_is_somebody_elses_until_it_is_given_back() -> None:
 
 def test_all_slots_of_a_time_share_a_lease() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
-    assert slots.take(0.0, 5.0).session is slots.take(1.0, 5.0).session
+    assert slots.take(0.0, 5.0).lease is slots.take(1.0, 5.0).lease
 
 
 def test_one_that_could_not_be_made_is_not_handed_out_again() -> None:
@@ -44,13 +44,13 @@ def test_one_that_could_not_be_made_is_not_handed_out_again() -> None:
 def test_past_half_of_its_time_a_lease_is_followed_by_another() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     old, kept = made(slots, now=100.0), made(slots, now=100.0)
-    half = old.session.ttl_seconds / 2
+    half = old.lease.ttl_seconds / 2
     slots.give_back(old)
     assert slots.take(100.0 + half, 5.0) is old
     slots.give_back(old)
     new = made(slots, now=100.1 + half)
-    assert new.session is not old.session
-    assert new.session.lease_id != old.session.lease_id
+    assert new.lease is not old.lease
+    assert new.lease.lease_id != old.lease.lease_id
     slots.give_back(kept)  # of the lease before: left to expire with it
     assert slots.take(100.1 + half, 5.0) not in (old, kept)
 
@@ -60,33 +60,33 @@ def test_past_half_of_its_time_a_lease_is_followed_by_another() -> None:
 )
 def test_a_lease_outlives_the_calls_of_a_client(timeout: float, ttl: int) -> None:
     slots = IdempotencyKeys(b"once/", Random(1), timeout_seconds=timeout)
-    assert slots.take(0.0, timeout).session.ttl_seconds == ttl
+    assert slots.take(0.0, timeout).lease.ttl_seconds == ttl
 
 
 def test_a_longer_call_than_others_gets_a_longer_lease() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     usual = made(slots)
     long = made(slots, seconds=1000.0)
-    assert long.session.ttl_seconds >= 2000
-    assert long.session is not usual.session
-    assert slots.take(0.0, 5.0).session is long.session
+    assert long.lease.ttl_seconds >= 2000
+    assert long.lease is not usual.lease
+    assert slots.take(0.0, 5.0).lease is long.lease
 
 
 def test_a_call_without_end_takes_what_there_is() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
-    assert made(slots).session is slots.take(0.0, math.inf).session
+    assert made(slots).lease is slots.take(0.0, math.inf).lease
 
 
 def test_slots_of_a_lease_that_is_gone_are_not_used_any_more() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     first, other = made(slots), made(slots)
     slots.give_back(first)
-    slots.end(first.session)
+    slots.end(first.lease)
     new = made(slots)
-    assert new.session is not first.session
+    assert new.lease is not first.lease
     slots.give_back(other)
-    slots.end(first.session)  # told once more, by a call that was late
-    assert slots.take(0.0, 5.0).session is new.session
+    slots.end(first.lease)  # told once more, by a call that was late
+    assert slots.take(0.0, 5.0).lease is new.lease
 
 
 def test_ids_differ_between_clients_and_operations() -> None:
@@ -94,7 +94,7 @@ def test_ids_differ_between_clients_and_operations() -> None:
     ids = {IdempotencyKeys().operation_id() for _ in range(10)}
     assert len(ids) == 10
     assert len({made(IdempotencyKeys()).key for _ in range(10)}) == 10
-    assert len({made(IdempotencyKeys()).session.lease_id for _ in range(10)}) == 10
+    assert len({made(IdempotencyKeys()).lease.lease_id for _ in range(10)}) == 10
 
 
 def test_a_lease_runs_out_while_the_machine_sleeps() -> None:

@@ -25,6 +25,7 @@ from etcd_pinwheel.client.channel.credentials import NEW_SECONDS, PATIENCE_SECON
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
+from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos import errors as table
@@ -95,7 +96,7 @@ class Stage:
             self.channel,
             chosen.table,
             chosen.retry_rule(Backoff(Random(1))),
-            timeout_seconds=5.0,
+            CallOptions(5.0),
             credentials=self.credentials,
             clock=clock,
         )
@@ -109,7 +110,7 @@ class Stage:
         self._issuers: dict[str, str] = {}
 
     def put(self, timeout: float | None = None) -> Flow[Any]:
-        return self.call(rpcs.KV_PUT, PutRequest(key=b"k"), timeout)
+        return self.call.invoke(rpcs.KV_PUT, PutRequest(key=b"k"), timeout)
 
     def idle(self) -> None:
         """Let so much time pass that a token is no longer new."""
@@ -321,7 +322,7 @@ def test_a_status_does_not_wait_for_a_token_but_gets_one_where_it_is_needed(
     def status() -> Any:
         if is_directed:
             return stage.play(stage.call.at(A, rpcs.MAINTENANCE_STATUS, StatusRequest()))
-        return stage.play(stage.call(rpcs.MAINTENANCE_STATUS, StatusRequest()))
+        return stage.play(stage.call.invoke(rpcs.MAINTENANCE_STATUS, StatusRequest()))
 
     status()
     assert stage.sent == [""]

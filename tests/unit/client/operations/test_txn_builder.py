@@ -142,7 +142,7 @@ class Call:
         self.request: Any = None
         self.seen: dict[str, Any] = {}
 
-    def __call__(self, rpc: Any, request: Any, timeout: Any, then: Any, **how: Any) -> Any:
+    def invoke(self, rpc: Any, request: Any, timeout: Any, then: Any, **how: Any) -> Any:
         self.request, self.seen = request, how
         return then(self.reply)
         yield

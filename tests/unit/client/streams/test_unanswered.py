@@ -108,7 +108,7 @@ def test_a_stream_that_ended_otherwise_may_have_done_something(ask: Any, end: Ca
     machine.broke(end, 0.0)
     error = error_of(machine, asked)
     assert isinstance(error, TimedOut)
-    assert error.text == f"not answered within 2.5 s; it ended last with: {end.text}"
+    assert error.text == f"no response within 2.5 s; last error: {end.text}"
 
 
 def test_a_failed_write_does_not_make_earlier_renewals_unsent() -> None:

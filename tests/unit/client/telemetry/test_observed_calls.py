@@ -10,8 +10,7 @@ from prometheus_client import CollectorRegistry
 from etcd_pinwheel import Client, ClientClosed, NotSent, TimedOut
 from etcd_pinwheel.client.channel.credentials import Credentials
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
-from etcd_pinwheel.client.interceptors.caller import Caller
-from etcd_pinwheel.client.interceptors.telemetry import ObservedCall
+from etcd_pinwheel.client.interceptors.telemetry import TelemetryInterceptor
 from etcd_pinwheel.client.runtime.flow import CallFailed, Send
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.client.telemetry.record import AttemptRecord, CallRecord, WaitRecord, code_of
@@ -120,13 +119,13 @@ def test_calls_in_a_namespace_are_recorded() -> None:
     assert len(stage.records.calls) == 1
 
 
-def test_a_client_that_is_not_measured_has_calls_of_the_usual_kind() -> None:
+def test_a_client_that_is_not_measured_has_no_telemetry_interceptor() -> None:
     """So that it pays nothing: nothing on the path of a call asks whether it is measured."""
     with Client("127.0.0.1:1") as client:
-        assert type(client._call) is Caller
+        assert client._call._telemetry is None
         assert type(client._call.observer) is Observer
     with Client("127.0.0.1:1", metrics=CollectorRegistry()) as client:
-        assert type(client._call) is ObservedCall
+        assert type(client._call._telemetry) is TelemetryInterceptor
 
 
 def test_a_call_survives_its_measurement() -> None:

@@ -43,9 +43,7 @@ def finished() -> Callable[[], tuple[ReadableSpan, ...]]:
 
 
 def stage_with(*urls: str, **options: Any) -> ObservedStage:
-    stage = ObservedStage(*urls, **options)
-    stage.call.tracing = Tracing(provider)
-    return stage
+    return ObservedStage(*urls, tracing=Tracing(provider), **options)
 
 
 def headers(step: Send) -> dict[str, str]:
@@ -106,7 +104,7 @@ def test_an_error_is_recorded_without_keys_and_values(finished: Any) -> None:
     stage = stage_with(A)
     request = PutRequest(key=b"secret key", value=b"secret value")
     with pytest.raises(TimedOut):
-        stage.play(stage.call(KV_PUT, request), lambda *_: CUT_SHORT)
+        stage.play(stage.call.invoke(KV_PUT, request), lambda *_: CUT_SHORT)
     (write,) = finished()
     assert write.attributes["error.type"] == "DEADLINE_EXCEEDED"
     assert write.status.status_code is StatusCode.ERROR
@@ -177,8 +175,7 @@ def test_a_span_ends_though_the_metrics_fail(finished: Any) -> None:
 
 
 def test_a_call_that_is_not_sampled_has_no_spans_but_sends_its_context(finished: Any) -> None:
-    stage = stage_with(A)
-    stage.call.tracing = Tracing(TracerProvider(ALWAYS_OFF, shutdown_on_exit=False))
+    stage = ObservedStage(A, tracing=Tracing(TracerProvider(ALWAYS_OFF, shutdown_on_exit=False)))
     sent: list[Send] = []
     stage.play(stage.get(), lambda _, step: sent.append(step) or OK)
     assert not finished()

@@ -139,5 +139,5 @@ def test_endless_conflicts_end_in_time(
 
 def test_misuse(etcd: Any, work: Callable[[Any], Any]) -> None:
     assert len(ISOLATIONS) == 4
-    with pytest.raises(InvalidArgument, match="isolation: one of"):
+    with pytest.raises(InvalidArgument, match="isolation must be one of"):
         etcd.transact(work(lambda tx: None), isolation="strict")

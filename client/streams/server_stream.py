@@ -1,6 +1,6 @@
-"""Where a snapshot comes from: one endpoint after the other, until one begins to send it.
+"""Streams with a single request, such as a snapshot: try endpoints until one starts to respond.
 
-A snapshot is of one member at one moment, so a stream that breaks later cannot be resumed.
+The responses show one member at one moment, so a stream that breaks later cannot be resumed.
 """
 
 from __future__ import annotations
@@ -8,10 +8,10 @@ from __future__ import annotations
 import math
 import threading
 from random import Random
-from typing import Final
+from typing import Any, Final
 
 from ...protos.errors import Code
-from ...protos.rpcs import MAINTENANCE_SNAPSHOT
+from ...protos.rpc import Rpc
 from ..channel.channel import MIN_POLL_SECONDS
 from ..channel.credentials import TokenRejections
 from ..channel.subchannel import Subchannel
@@ -41,49 +41,52 @@ _TRY_ELSEWHERE: Final = (
     LearnerCannotServe,
 )
 BEGIN_SHARE: Final = 0.4
-"""The share of the time left that an endpoint has to begin, if there are others to try."""
+"""The share of the remaining time that an endpoint gets to respond, if there are others to try."""
 MIN_BEGIN_SECONDS: Final = 0.2
-_NOT_BEGUN: Final = CallFailed(Code.DEADLINE_EXCEEDED, "no byte of the snapshot arrived in time")
+_NOT_BEGUN: Final = CallFailed(Code.DEADLINE_EXCEEDED, "no response arrived in time")
 
 
-class SnapshotAttempt(StreamAttempt):
-    """One attempt to receive a snapshot, which is cancelled if it does not begin in time."""
+class ServerStreamAttempt(StreamAttempt):
+    """One attempt, which is canceled if its first response does not arrive in time."""
 
-    _begun = _timed_out = False
+    has_begun = _timed_out = False
 
-    def __init__(self, call: Caller) -> None:
-        super().__init__(call, MAINTENANCE_SNAPSHOT)
+    def __init__(self, call: Caller, rpc: Rpc[Any, Any]) -> None:
+        super().__init__(call, rpc)
         self._lock = threading.Lock()
 
     def answered(self) -> None:
         with self._lock:
-            self._begun = True
+            self.has_begun = True
         super().answered()
 
     def cancel_unless_begun(self) -> None:
-        """Cancel it if no byte has arrived yet."""
+        """Cancel the stream if no response has arrived yet."""
         with self._lock:
-            self._timed_out = not self._begun
+            self._timed_out = not self.has_begun
         if self._timed_out:
             self.cancel()
 
     @property
     def own_failure(self) -> CallFailed | None:
-        """The failure if this client cancelled it; None: it did not."""
+        """The failure if the client canceled the stream, or else None."""
         if self._timed_out:
             return _NOT_BEGUN
         return self.closed_failure if self.cancelled_here else None
 
 
-class SnapshotSource:
+class ServerStreamSource:
     """Chooses the endpoint of each attempt, and decides whether there is another one."""
 
-    def __init__(self, call: Caller, endpoint: str | None, timeout: float | None) -> None:
+    def __init__(
+        self, call: Caller, rpc: Rpc[Any, Any], endpoint: str | None, timeout: float | None
+    ) -> None:
+        self._rpc = rpc
         self._call = call
         self._endpoint = endpoint
-        self._pauses = BackoffSequence(Random(), first_seconds=0.05, most_seconds=1.0)
+        self._backoff = BackoffSequence(Random(), first_seconds=0.05, most_seconds=1.0)
         self._tried: list[str] = []
-        self._refusals = TokenRejections()
+        self._token_rejections = TokenRejections()
         started = monotonic()
         allowed_seconds = call.resolve_timeout(timeout)
         self._begin_by = started + allowed_seconds
@@ -91,34 +94,32 @@ class SnapshotSource:
 
     @property
     def left_seconds(self) -> float | None:
-        """How long the stream may take from now on; None: without limit."""
+        """The stream's remaining time, or None for no limit."""
         left = max(0.0, self._end_by - monotonic())
         return None if left == math.inf else left
 
     @property
     def begin_seconds(self) -> float:
-        """How long the first byte may take, so that there is time to try another endpoint."""
+        """How long the first response may take, leaving time to try another endpoint."""
         left = max(MIN_BEGIN_SECONDS, self._begin_by - monotonic())
         is_only_one = self._endpoint is not None or self._call.channel.size < 2
         return left if is_only_one else max(MIN_BEGIN_SECONDS, BEGIN_SHARE * left)
 
     @property
     def is_picked(self) -> bool:
-        """Whether the balancer chooses the endpoint, not the caller."""
+        """Whether the balancer chooses the endpoint."""
         return self._endpoint is None
 
     def place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Choose the endpoint for an attempt, and get its token."""
-        attempt.token = yield from self._call.token_of_stream(
-            MAINTENANCE_SNAPSHOT, self._left_to_begin
-        )
+        attempt.token = yield from self._call.token_of_stream(self._rpc, self._left_to_begin)
         if self._endpoint is not None:
             try:
                 subchannel = yield from self._call.channel.reached(self._endpoint, self._begin_by)
             except KeyError:
                 text = f"{self._endpoint} is not among the client's endpoints"
                 raise InvalidArgument(text) from None
-            # Where the balancer keeps no connection, this one has only just been opened
+            # If the balancer keeps no connection there, this one was only just opened
             while (
                 subchannel.handle is not None
                 and not subchannel.handle.is_settled
@@ -126,9 +127,7 @@ class SnapshotSource:
             ):
                 yield Sleep(MIN_POLL_SECONDS)
             return subchannel
-        subchannel = yield from self._call.place(
-            MAINTENANCE_SNAPSHOT, self._left_to_begin, tried=self._tried
-        )
+        subchannel = yield from self._call.place(self._rpc, self._left_to_begin, tried=self._tried)
         self._tried.append(subchannel.url)
         return subchannel
 
@@ -140,17 +139,17 @@ class SnapshotSource:
     def _left_to_begin(self) -> float:
         return max(0.001, self._begin_by - monotonic())
 
-    def prepare_retry(self, error: EtcdError, received_bytes: int) -> Flow[None]:
+    def prepare_retry(self, error: EtcdError, has_begun: bool) -> Flow[None]:
         """Wait before the next attempt, or raise the error if there is none."""
         now = monotonic()
         if self._call.credentials is not None and is_about_token(error):
-            may_retry = self._refusals.add(now)
-            pause_seconds = self._refusals.pause_seconds
+            may_retry = self._token_rejections.add(now)
+            delay = self._token_rejections.pause_seconds
         else:
-            self._refusals.clear()
+            self._token_rejections.clear()
             may_retry = isinstance(error, _TRY_ELSEWHERE)
-            pause_seconds = self._pauses.next_seconds()
-        if received_bytes or not may_retry or now + pause_seconds > self._begin_by:
+            delay = self._backoff.next_seconds()
+        if has_begun or not may_retry or now + delay > self._begin_by:
             raise error
-        if pause_seconds:
-            yield Sleep(pause_seconds)
+        if delay:
+            yield Sleep(delay)

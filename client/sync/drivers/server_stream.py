@@ -1,67 +1,69 @@
-"""The stream that a snapshot arrives on."""
+"""The driver of a stream with a single request, such as a snapshot."""
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 
-from ....protos.etcdserverpb import SnapshotRequest
-from ....protos.rpcs import MAINTENANCE_SNAPSHOT
-from ...operations.snapshot import SnapshotReceiver
-from ...runtime.flow import CallFailed
+from ....protos.rpc import Reply, Request, Rpc
+from ...runtime.flow import CallFailed, T
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
-from ...streams.snapshot_source import SnapshotAttempt, SnapshotSource
+from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
 from .streams import SyncCore
 
 
-def chunks(
+def responses(
     core: SyncCore,
-    receiver: SnapshotReceiver,
+    rpc: Rpc[Request, Reply],
+    request: Request,
     endpoint: str | None,
     timeout: float | None,
-) -> ShieldedGenerator[bytes]:
-    """Yield a snapshot's bytes, from the first endpoint that begins to send them."""
-    return ShieldedGenerator(_chunks(core, receiver, endpoint, timeout))
+    convert: Callable[[Reply], T],
+) -> ShieldedGenerator[T]:
+    """Yield the converted responses of the first endpoint that starts to send them."""
+    return ShieldedGenerator(_responses(core, rpc, request, endpoint, timeout, convert))
 
 
-def _chunks(
+def _responses(
     core: SyncCore,
-    receiver: SnapshotReceiver,
+    rpc: Rpc[Request, Reply],
+    request: Request,
     endpoint: str | None,
     timeout: float | None,
-) -> Generator[bytes, None, None]:
+    convert: Callable[[Reply], T],
+) -> Generator[T, None, None]:
     core.begin()
-    source = SnapshotSource(core.call, endpoint, timeout)
+    source = ServerStreamSource(core.call, rpc, endpoint, timeout)
     while True:
-        attempt = SnapshotAttempt(core.call)
+        attempt = ServerStreamAttempt(core.call, rpc)
         subchannel = core.run(source.place(attempt))
         failed: CallFailed | None = None
-        patience = threading.Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
-        patience.daemon = True
+        timer = threading.Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
+        timer.daemon = True
         try:
             attempt.attach(subchannel, attempt.cancel_if_client_closed, picked=source.is_picked)
             attempt.stream = stream = subchannel.connection.stream(
-                MAINTENANCE_SNAPSHOT,
+                rpc,
                 attempt.metadata(),
                 source.left_seconds,
-                only=SnapshotRequest(),
+                only=request,
             )
-            patience.start()
+            timer.start()
             for response in stream:
-                _stop(patience)
+                _stop(timer)
                 attempt.answered()
-                yield receiver.receive(response)
+                yield convert(response)
         except CallFailed as error:
             failed = attempt.own_failure or error.with_traceback(None)
         finally:
-            patience.cancel()
+            timer.cancel()
             attempt.cancel()
             ended = attempt.finish(failed)
-            _stop(patience)
+            _stop(timer)
         if ended is None:
             return
-        core.run(source.prepare_retry(ended, receiver.received_bytes))
+        core.run(source.prepare_retry(ended, attempt.has_begun))
 
 
 def _stop(timer: threading.Timer) -> None:

@@ -1,0 +1,52 @@
+"""The driver of a stream with a single request, such as a snapshot."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Callable
+
+from ....protos.rpc import Reply, Request, Rpc
+from ...runtime.flow import CallFailed, T
+from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
+from .streams import AsyncCore
+
+
+async def responses(
+    core: AsyncCore,
+    rpc: Rpc[Request, Reply],
+    request: Request,
+    endpoint: str | None,
+    timeout: float | None,
+    convert: Callable[[Reply], T],
+) -> AsyncGenerator[T, None]:
+    """Yield the converted responses of the first endpoint that starts to send them."""
+    core.begin()
+    source = ServerStreamSource(core.call, rpc, endpoint, timeout)
+    while True:
+        attempt = ServerStreamAttempt(core.call, rpc)
+        subchannel = await core.run(source.place(attempt))
+        failed: CallFailed | None = None
+        loop = asyncio.get_running_loop()
+        timer = loop.call_later(source.begin_seconds, attempt.cancel_unless_begun)
+        try:
+            attempt.attach(subchannel, attempt.cancel_if_client_closed, picked=source.is_picked)
+            attempt.stream = stream = subchannel.connection.stream(
+                rpc,
+                attempt.metadata(),
+                source.left_seconds,
+                only=request,
+            )
+            async for response in stream:
+                timer.cancel()
+                attempt.answered()
+                yield convert(response)
+        except CallFailed as error:
+            failed = attempt.own_failure or error.with_traceback(None)
+        finally:
+            timer.cancel()
+            attempt.cancel()
+            attempt.stream = stream = None  # a reference would keep the gRPC channel alive
+            ended = attempt.finish(failed)
+        if ended is None:
+            return
+        await core.run(source.prepare_retry(ended, attempt.has_begun))

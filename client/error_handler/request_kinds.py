@@ -1,0 +1,64 @@
+"""What a request's content says about retrying and routing it, beyond what its RPC says."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from ...balancers.api import Consistency
+from ...protos import rpcs
+from ...protos.etcdserverpb import TxnRequest
+from ...protos.rpc import Rpc
+from .decision import READ_ONLY, Idempotency
+
+_SERVED_LOCALLY: Final = frozenset(
+    {
+        rpcs.MAINTENANCE_DEFRAGMENT,
+        rpcs.MAINTENANCE_HASH,
+        rpcs.MAINTENANCE_HASH_KV,
+        rpcs.MAINTENANCE_STATUS,
+    }
+)
+
+
+def idempotency_of(rpc: Rpc[Any, Any], request: Any) -> Idempotency | None:
+    """Return the idempotency of a request, or None if its RPC decides."""
+    if rpc is rpcs.KV_TXN:
+        return Idempotency.IDEMPOTENT if reads_only(request) else Idempotency.NON_IDEMPOTENT
+    if rpc is rpcs.LEASE_LEASE_GRANT and request.ID:  # a retry would find the ID taken
+        return Idempotency.NON_IDEMPOTENT
+    return None
+
+
+def consistency_of(rpc: Rpc[Any, Any], request: Any) -> Consistency:
+    """Return whether a request needs a quorum, or any member can serve it from its own data."""
+    if rpc is rpcs.KV_RANGE:
+        is_local = request.serializable
+    elif rpc is rpcs.KV_TXN:
+        is_local = is_serializable(request)
+    elif rpc is rpcs.CLUSTER_MEMBER_LIST:
+        is_local = not request.linearizable
+    else:
+        is_local = rpc in _SERVED_LOCALLY
+    return Consistency.ANY_MEMBER if is_local else Consistency.QUORUM
+
+
+def is_write(rpc: Rpc[Any, Any], request: Any) -> bool:
+    """Return whether a request can change the cluster."""
+    return not reads_only(request) if rpc is rpcs.KV_TXN else rpc not in READ_ONLY
+
+
+def reads_only(request: TxnRequest) -> bool:
+    """Return whether neither branch of a transaction writes."""
+    return all(
+        op.HasField("request_range") or (op.HasField("request_txn") and reads_only(op.request_txn))
+        for op in (*request.success, *request.failure)
+    )
+
+
+def is_serializable(request: TxnRequest) -> bool:
+    """Return whether a transaction consists of serializable reads.
+
+    As in etcd, a nested transaction does not count as a read. It sends the whole transaction
+    through the Raft log.
+    """
+    return all(op.request_range.serializable for op in (*request.success, *request.failure))

@@ -1,0 +1,180 @@
+"""The object that passes through the interceptor chain."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, MutableMapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from ...balancers.api import Consistency
+from ...protos.errors import Code
+from ...protos.rpc import Rpc
+from .. import arguments
+from ..error_handler.classification import AttemptError
+from ..error_handler.decision import Idempotency
+from ..error_handler.retry_modes import Retry
+from ..errors import NotSent
+from ..metadata import MetadataValue, merge_metadata
+from ..runtime.flow import CallBlocking, Flow, Sleep
+from .options import CallOptions
+
+if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
+    from ..channel.subchannel import Subchannel
+    from .attempts import CallState
+
+T = TypeVar("T")
+
+
+class Call:
+    """One call, as an interceptor sees it.
+
+    An interceptor may change or replace ``request`` and ``metadata``. The other attributes are for
+    reading.
+    """
+
+    rpc: Rpc[Any, Any]
+    """The RPC, such as ``rpcs.KV_PUT``. It has a ``name`` and a ``path``."""
+    request: Any
+    """The protobuf request, with the namespace prefix in its keys. None for a stream."""
+    options: CallOptions
+    """The options of the client or view that made the call."""
+    endpoint: str | None = None
+    """The URL of the endpoint of the current or last attempt. None until one is picked."""
+    attempt: int = 0
+    """The number of the current or last attempt, counted from 1."""
+
+    # Set by the operation. These and the following are class attributes until they are assigned,
+    # which keeps the constructor short: it runs for every call.
+
+    consistency: Consistency = Consistency.QUORUM
+    """:meta private:"""
+    idempotency: Idempotency | None = None
+    """The request's idempotency, where it differs from its RPC's. :meta private:"""
+    retry: Retry = "safe"
+    """Any mode but ``safe`` retries the call as if it were idempotent. :meta private:"""
+    target: str | None = None
+    """The only endpoint to use, bypassing the balancer. :meta private:"""
+    ambiguous_failures: list[AttemptError] | None = None
+    """Collects the failed attempts that may have been applied. :meta private:"""
+
+    # The attempt context, which the retry, auth and pick interceptors share
+
+    state: CallState | None = None
+    """Created at the first failure or wait, so most calls have none. :meta private:"""
+    subchannel: Subchannel
+    """:meta private:"""
+    attempt_timeout: float | None
+    """:meta private:"""
+    sent_at: float | None
+    """When the attempt was sent. None if an interceptor did not send it. :meta private:"""
+
+    def __init__(
+        self,
+        rpc: Rpc[Any, Any],
+        request: Any,
+        options: CallOptions,
+        clock: Callable[[], float],
+        timeout_seconds: float,
+    ) -> None:
+        self.rpc = rpc
+        self.request = request
+        self.options = options
+        self.headers = options.metadata
+        """The metadata as pairs. :meta private:"""
+        self.clock = clock
+        """:meta private:"""
+        self.started = started = clock()
+        """:meta private:"""
+        self.deadline = started + timeout_seconds
+        """:meta private:"""
+
+    @property
+    def metadata(self) -> MutableMapping[str, MetadataValue]:
+        """The gRPC metadata. Names are lowercased, and invalid entries raise InvalidArgument."""
+        return _MetadataView(self)
+
+    @metadata.setter
+    def metadata(self, metadata: Mapping[str, MetadataValue]) -> None:
+        self.headers = merge_metadata((), metadata)
+
+    @property
+    def elapsed(self) -> float:
+        """The seconds since the call started."""
+        return self.clock() - self.started
+
+    @property
+    def time_left(self) -> float:
+        """The seconds until the call's deadline, or ``math.inf`` if it has none."""
+        return self.deadline - self.clock()
+
+    def sleep(self, seconds: float) -> Flow[None]:
+        """Wait without blocking an event loop: ``yield from call.sleep(0.1)``.
+
+        Args:
+            seconds: How long to wait. Zero or less returns at once.
+
+        Raises:
+            NotSent: The wait would outlast the call's deadline. It is raised without waiting.
+        """
+        if seconds <= 0:
+            return
+        if arguments.required_seconds("seconds", seconds) >= self.time_left:
+            raise self.out_of_time(f"an interceptor's delay of {seconds:.3f} s exceeds the timeout")
+        yield Sleep(seconds)
+
+    def run_blocking(self, function: Callable[[], T]) -> Flow[T]:
+        """Call a function that may block: ``yield from call.run_blocking(read_secret)``.
+
+        :class:`AsyncClient` calls it in a worker thread. The deadline does not interrupt it.
+
+        Args:
+            function: A function without arguments.
+
+        Returns:
+            The function's result.
+        """
+        result: T = yield CallBlocking(function)
+        return result
+
+    def out_of_time(self, text: str) -> NotSent:
+        """Return the error for a deadline that was missed before sending.
+
+        :meta private:
+        """
+        return NotSent(
+            text,
+            code=Code.DEADLINE_EXCEEDED,
+            rpc=self.rpc.path,
+            endpoint=self.endpoint,
+            attempts=self.attempt,
+            elapsed_seconds=self.elapsed,
+        )
+
+    def __repr__(self) -> str:
+        return f"<Call {self.rpc.path}{f' at {self.endpoint}' if self.endpoint else ''}>"
+
+
+class _MetadataView(MutableMapping[str, MetadataValue]):
+    """A mapping over a call's metadata that validates each assignment."""
+
+    def __init__(self, call: Call) -> None:
+        self._call = call
+
+    def __getitem__(self, name: str) -> MetadataValue:
+        return dict(self._call.headers)[name.lower()]
+
+    def __setitem__(self, name: str, value: MetadataValue) -> None:
+        self._call.headers = merge_metadata(self._call.headers, {name: value})
+
+    def __delitem__(self, name: str) -> None:
+        remaining = dict(self._call.headers)
+        del remaining[name.lower()]
+        self._call.headers = tuple(remaining.items())
+
+    def __iter__(self) -> Iterator[str]:
+        return (name for name, _ in self._call.headers)
+
+    def __len__(self) -> int:
+        return len(self._call.headers)
+
+    def __repr__(self) -> str:
+        return f"<metadata {', '.join(self)}>"  # values may be credentials

@@ -1,0 +1,73 @@
+"""The requests that an exactly-once write makes on behalf of one call."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+
+from google.protobuf.message import Message
+
+from ...protos.rpc import Rpc
+from ..error_handler.classification import AttemptError
+from ..error_handler.decision import Idempotency
+from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
+from ..errors import EtcdError
+from ..runtime.flow import Flow
+from .api import Proceed
+from .call import Call
+from .idempotency_keys import IdempotencyKeys
+from .tracker import raise_for_write
+
+Request = TypeVar("Request", bound=Message)
+Reply = TypeVar("Reply", bound=Message)
+
+
+class SubRequests:
+    """Sends requests down the rest of the chain, with the call's deadline and metadata."""
+
+    def __init__(self, call: Call, proceed: Proceed, keys: IdempotencyKeys) -> None:
+        self._call = call
+        self._proceed = proceed
+        self.keys = keys
+
+    @property
+    def time_left(self) -> float:
+        """The timeout of the next request in seconds: at least enough to fail properly."""
+        return max(self._call.time_left, MIN_ATTEMPT_SECONDS)
+
+    @contextmanager
+    def after_write(self) -> Iterator[None]:
+        """Make a foreign exception in a follow-up request say that the write may be applied."""
+        try:
+            yield
+        except EtcdError:
+            raise
+        except Exception as error:
+            raise_for_write(error, self._call)
+
+    @property
+    def is_out_of_time(self) -> bool:
+        return self._call.time_left <= MIN_ATTEMPT_SECONDS
+
+    def send(
+        self,
+        rpc: Rpc[Request, Reply],
+        request: Request,
+        *,
+        retry: bool = False,
+        kind: Idempotency | None = None,
+        ambiguous_failures: list[AttemptError] | None = None,
+    ) -> Flow[Reply]:
+        """Send one request. With ``retry``, it is retried as if it were idempotent."""
+        outer = self._call
+        call = Call(rpc, request, outer.options, outer.clock, self.time_left)
+        call.headers, call.idempotency = outer.headers, kind
+        call.retry = "at_least_once" if retry else "safe"
+        call.ambiguous_failures = ambiguous_failures
+        try:
+            response: Reply = yield from self._proceed(call)
+        finally:
+            outer.endpoint = call.endpoint or outer.endpoint
+            outer.attempt += call.attempt
+        return response

@@ -1,0 +1,73 @@
+"""The bookkeeping that the retry, auth and pick interceptors share."""
+
+from __future__ import annotations
+
+from typing import NoReturn
+
+from ...balancers.api import Failure
+from ..channel.channel import Channel
+from ..error_handler.classification import AttemptError, classify
+from ..error_handler.decision import IDEMPOTENT_WRITES, ErrorTable, Idempotency
+from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
+from ..errors import EtcdError, NotSent
+from ..runtime.flow import CallFailed
+from .attempts import CallState, raise_after_write
+from .call import Call
+
+
+class AttemptTracker:
+    """Passes failed attempts to the error handler, and records them in the call's state."""
+
+    def __init__(self, channel: Channel, table: ErrorTable, *, uses_tokens: bool) -> None:
+        self.channel = channel
+        self.table = table
+        self._uses_tokens = uses_tokens
+
+    def state_of(self, call: Call) -> CallState:
+        """Return the state of a call, creating it if necessary."""
+        state = call.state
+        if state is None:
+            state = call.state = CallState(
+                call.rpc, Idempotency.NON_IDEMPOTENT, call.started, call.deadline
+            )
+            if call.ambiguous_failures is not None:
+                state.ambiguous_failures = call.ambiguous_failures
+        return state
+
+    def record(self, call: Call, failed: CallFailed, now: float) -> AttemptError:
+        """Classify a failed attempt, and record it with the error handler's decision."""
+        state = self.state_of(call)
+        # Set for each attempt, because an interceptor may have turned a read into a write
+        state.kind = self._idempotency(call)
+        state.only_reads = call.idempotency is Idempotency.IDEMPOTENT
+        state.is_retried_write = call.rpc in IDEMPOTENT_WRITES or (
+            call.retry != "safe" and not state.only_reads
+        )
+        has_time = call.deadline - now > MIN_ATTEMPT_SECONDS
+        failure = classify(failed, time_left=has_time, rpc=call.rpc)
+        state.add(call.subchannel, failure)
+        state.timeouts += failure.failure is Failure.TIMED_OUT
+        state.decision = self.table.judge(
+            failure, call.rpc, state.kind, has_password=self._uses_tokens
+        )
+        return failure
+
+    def _idempotency(self, call: Call) -> Idempotency:
+        """Return the column of the error table that applies to a call."""
+        if call.target is not None:
+            return Idempotency.NON_IDEMPOTENT
+        if call.retry != "safe":
+            return Idempotency.IDEMPOTENT
+        return self.table.kind_of(call.rpc, call.idempotency)
+
+    def error(self, state: CallState, now: float) -> EtcdError:
+        """Return the error that ends a call, or ClientClosed if the client was closed meanwhile."""
+        error = self.channel.closed or state.error(now, self.channel.reasons())
+        if isinstance(error, NotSent) and self.channel.balancer_error is not None:
+            error.__cause__ = self.channel.balancer_error
+        return error
+
+
+def raise_for_write(error: Exception, call: Call) -> NoReturn:
+    """Raise an error that occurred after the call may have been applied."""
+    raise_after_write(error, call.rpc, call.endpoint, call.attempt, call.elapsed)
