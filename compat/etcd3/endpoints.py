@@ -6,16 +6,11 @@ import re
 import time
 from collections.abc import Iterable, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from ...client import endpoints
 from ...client.endpoints import Tls
-from ...client.lazy import LazyModule
-
-if TYPE_CHECKING:
-    import grpc
-else:
-    grpc = LazyModule("grpc")
+from . import lazy_grpc as grpc
 
 Options: TypeAlias = Sequence[tuple[str, Any]]
 """grpcio's channel arguments."""

@@ -5,21 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import cached_property, wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Concatenate, Final, NoReturn, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Final, NoReturn, ParamSpec, Self, TypeVar
 
 from ...client.channel.endpoint_view import ConnectivityState
 from ...client.endpoints import PathLike, Tls
-from ...client.lazy import LazyModule
 from ...client.runtime.flow import Metadata
 from . import exceptions, stubs
+from . import lazy_grpc as grpc
 from .calls import Calls
 from .endpoints import Endpoint, grpc_options_of
 from .watch import Watcher
-
-if TYPE_CHECKING:
-    import grpc
-else:
-    grpc = LazyModule("grpc")
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -19,8 +19,9 @@ Names are imported on first use, because every run of pytest imports the plugin 
 
 from __future__ import annotations
 
-from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
+
+from ...lazy import lazy_attributes
 
 if TYPE_CHECKING:
     from .any_member import AnyMember as AnyMember
@@ -34,26 +35,16 @@ if TYPE_CHECKING:
     from .process_member import LocalMember as LocalMember
 
 _HOMES = {
-    "AnyMember": "any_member",
-    "CallFailed": "calls",
-    "FaultProxy": "fault_proxy",
-    "InProcessMember": "in_process_member",
-    "LocalCluster": "cluster",
-    "LocalMember": "process_member",
-    "LocalMemberError": "errors",
-    "MemberStatus": "calls",
-    "ReservedPorts": "ports",
+    "AnyMember": ".any_member",
+    "CallFailed": ".calls",
+    "FaultProxy": ".fault_proxy",
+    "InProcessMember": ".in_process_member",
+    "LocalCluster": ".cluster",
+    "LocalMember": ".process_member",
+    "LocalMemberError": ".errors",
+    "MemberStatus": ".calls",
+    "ReservedPorts": ".ports",
 }
 
-
-def __getattr__(name: str) -> Any:
-    home = _HOMES.get(name)
-    if home is None:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value = getattr(import_module(f".{home}", __name__), name)
-    globals()[name] = value
-    return value
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *_HOMES})
+if not TYPE_CHECKING:
+    __getattr__, __dir__ = lazy_attributes(__name__, _HOMES)

@@ -7,10 +7,10 @@ Public names are loaded on first use (PEP 562), so importing a part, such as
 from __future__ import annotations
 
 import sys
-from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from .former_paths import FormerPaths
+from .lazy import lazy_attributes
 
 __version__ = "0.2.0"
 
@@ -254,21 +254,10 @@ _NAMES = {
     "client.operations.txn": "Op Txn delete get put",
     "client.streams.watch": "EventType WatchBatch WatchEvent WatchFilter",
 }
-_HOMES = {name: home for home, names in _NAMES.items() for name in names.split()}
+_HOMES = {name: f".{home}" for home, names in _NAMES.items() for name in names.split()}
 
 sys.meta_path.append(FormerPaths())
 
-
-def __getattr__(name: str) -> Any:
-    if name == "__all__":  # for ``from etcd_pinwheel import *``
-        value: Any = sorted(_HOMES)
-    elif home := _HOMES.get(name):
-        value = getattr(import_module(f".{home}", __name__), name)
-    else:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    globals()[name] = value
-    return value
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *_HOMES})
+if not TYPE_CHECKING:
+    __all__ = sorted(_HOMES)
+    __getattr__, __dir__ = lazy_attributes(__name__, _HOMES)

@@ -1,20 +1,23 @@
-"""What programs build from keys and leases, and the types that it takes.
+"""The recipes, and the types in their signatures.
 
-Most programs use few of the recipes, so each name is imported when it is first used.
+Most applications use few recipes, so each name is imported when it is first used.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...lazy import names_from
+from ....lazy import lazy_attributes
 
 if TYPE_CHECKING:
+    from grpc import ChannelCredentials as ChannelCredentials
+
     from ...operations.stm import Isolation as Isolation
     from ...recipes.discovery.layouts import Layout as Layout
     from ...recipes.mirroring.decoding import As as As
     from ...recipes.mirroring.progress import MirrorProgress as MirrorProgress
     from ...recipes.periods import Every as Every
+    from ..drivers.service_channel import AsyncServiceChannel as AsyncServiceChannel
     from ..election import AsyncElection as AsyncElection
     from ..lock import AsyncLeadership as AsyncLeadership
     from ..lock import AsyncLock as AsyncLock
@@ -34,9 +37,11 @@ if TYPE_CHECKING:
     from .transaction import transact as transact
     from .transaction import update as update
 else:
-    __getattr__ = names_from(
+    __getattr__, __dir__ = lazy_attributes(
         __name__,
         {
+            "ChannelCredentials": "grpc",
+            "AsyncServiceChannel": "..drivers.service_channel",
             "Every": "...recipes.periods",
             "As": "...recipes.mirroring.decoding",
             "MirrorProgress": "...recipes.mirroring.progress",

@@ -7,11 +7,10 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import accumulate
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import Any, Final, Literal
 
 from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError, NoInstances
-from ...lazy import LazyModule
 from ...recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
 from ...recipes.discovery.instance import Instance
 from ...recipes.discovery.live_instances import LiveInstances
@@ -19,17 +18,9 @@ from ...results import RangeResult
 from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import run_blocking, shielded, sleep
-from .. import drivers
+from .. import recipes
 from ..drivers.streams import SyncCore
 from .live_view import Changes, LiveView
-
-if TYPE_CHECKING:
-    import grpc
-
-    from ..drivers import service_channel as channels
-else:
-    grpc = LazyModule("grpc")
-    channels = LazyModule(f"{drivers.__name__}.service_channel")
 
 START_SECONDS: Final = 1.0
 """How long a view waits for etcd if it has a local copy to start from."""
@@ -105,11 +96,11 @@ class Services(LiveView[Instance]):
 
     def grpc_channel(
         self,
-        credentials: grpc.ChannelCredentials | None = None,
+        credentials: recipes.ChannelCredentials | None = None,
         options: Sequence[tuple[str, Any]] = (),
         *,
         authority: str | None = None,
-    ) -> channels.ServiceChannel:
+    ) -> recipes.ServiceChannel:
         """Return a gRPC channel whose calls go to the live instances, in turn.
 
         It is used as any other. ``credentials``: for TLS; None: without. ``options``: gRPC's own.
@@ -118,7 +109,7 @@ class Services(LiveView[Instance]):
         with``.
         """
         service = self._contents.service
-        return channels.ServiceChannel(self._inform, service, credentials, options, authority)
+        return recipes.ServiceChannel(self._inform, service, credentials, options, authority)
 
     def _inform(
         self, listener: Callable[[Iterable[Instance]], object], seconds: float

@@ -20,6 +20,6 @@ def test_every_public_name_is_in_the_reference(package: ModuleType) -> None:
     missing = [
         name
         for name, home in package._HOMES.items()
-        if not {f"{package.__name__}.{name}", f"etcd_pinwheel.{home}"} & SHOWN
+        if not {f"{package.__name__}.{name}", f"etcd_pinwheel{home}"} & SHOWN
     ]
     assert not missing

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import ClientClosed, ConnectionLost, NotSent, TimedOut, Unavailable
-from etcd_pinwheel.balancers.api import Consistency
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Send
 from etcd_pinwheel.protos import errors as table
