@@ -6,10 +6,12 @@ import signal
 import sys
 import warnings
 from collections.abc import AsyncGenerator, Iterable, Mapping
+from functools import cached_property
 from types import TracebackType
-from typing import Any, NoReturn, Self, Unpack
+from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 from weakref import WeakSet
 
+from ...lazy import lazy_attributes
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
 from ..arguments import flag, revision, seconds, whole_number
@@ -24,16 +26,21 @@ from ..runtime import forks
 from ..runtime.async_signals import close_on_signal
 from ..runtime.async_waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
-from . import recipes
-from .auth import AsyncAuth as AsyncAuth
+from . import lazy, recipes
 from .drivers.runtime import AsyncRuntime
 from .drivers.streams import AsyncCore
 from .kv import AsyncClientTxn as AsyncClientTxn
-from .lease import AsyncLeases
-from .maintenance import AsyncMaintenance as AsyncMaintenance
-from .members import AsyncMembers as AsyncMembers
 from .namespace import AsyncNamespace
 from .release import ReleaseAll
+
+# The service classes were released under this module's path
+if TYPE_CHECKING:
+    from .auth import AsyncAuth as AsyncAuth
+    from .maintenance import AsyncMaintenance as AsyncMaintenance
+    from .members import AsyncMembers as AsyncMembers
+else:
+    _SERVICES = ("AsyncAuth", "AsyncMaintenance", "AsyncMembers")
+    __getattr__, __dir__ = lazy_attributes(__name__, dict.fromkeys(_SERVICES, ".lazy"))
 
 
 class AsyncClient(AsyncNamespace):
@@ -78,22 +85,32 @@ class AsyncClient(AsyncNamespace):
         self.config = resolve_config(config, arguments=arguments)
         """The client's settings. A view shows those of its client."""
         super().__init__(AsyncCore.of(self.config))
-        self._bind_services()
         _clients.add(self)
 
-    def _bind_services(self) -> None:
-        self.members = AsyncMembers(self._core)
+    @cached_property
+    def leases(self) -> lazy.AsyncLeases:
+        """Lease calls by ID: grant, revoke, time to live and keep-alive."""
+        return lazy.AsyncLeases(self._core)
+
+    @cached_property
+    def members(self) -> lazy.AsyncMembers:
         """Cluster membership."""
-        self.auth = AsyncAuth(self._core)
+        return lazy.AsyncMembers(self._core)
+
+    @cached_property
+    def auth(self) -> lazy.AsyncAuth:
         """Users, roles and permissions."""
-        self.maintenance = AsyncMaintenance(self._core)
+        return lazy.AsyncAuth(self._core)
+
+    @cached_property
+    def maintenance(self) -> lazy.AsyncMaintenance:
         """Status, hashes, alarms, snapshots and downgrades."""
-        self.leases = AsyncLeases(self._core)
-        """Lease calls that do not keep the lease alive."""
+        return lazy.AsyncMaintenance(self._core)
 
     def _init_view(self, source: Self) -> None:
         self._owner = source._owner or source
-        self._bind_services()
+        for service in ("leases", "members", "auth", "maintenance"):
+            vars(self).pop(service, None)  # it is bound to the options of the source
 
     def _reset_after_fork(self) -> None:
         """Switch to new connections in a forked child.

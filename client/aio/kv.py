@@ -13,12 +13,9 @@ from ..operations import txn as txn_flows
 from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
-from ..streams import lease as lease_stream
-from ..streams import watch as watch_stream
-from ..streams.watch import DEFAULT_BUFFER_EVENTS, WatchFilter
+from ..streams import DEFAULT_BUFFER_EVENTS
+from . import lazy
 from .drivers.streams import AsyncCore
-from .lease import AsyncLease
-from .watch import AsyncWatch
 
 
 @dataclass(frozen=True, slots=True)
@@ -466,7 +463,7 @@ class AsyncKV(Configurable[AsyncCore]):
         from_key: bool = False,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[WatchFilter | str] = (),
+        filters: Iterable[lazy.WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -474,7 +471,7 @@ class AsyncKV(Configurable[AsyncCore]):
         buffer_events: int = DEFAULT_BUFFER_EVENTS,
         max_outage: float | None = None,
         timeout: float | None = None,
-    ) -> AsyncWatch:
+    ) -> lazy.AsyncWatch:
         """Watch a key or a range of keys for changes.
 
         Example::
@@ -520,8 +517,10 @@ class AsyncKV(Configurable[AsyncCore]):
         Raises:
             Refused: ``key`` is empty and neither ``prefix`` nor ``from_key`` is set.
         """
+        from ..streams.watch import watch
+
         core = self._core
-        options = watch_stream.watch(
+        options = watch(
             core.call,
             key,
             range_end,
@@ -538,7 +537,7 @@ class AsyncKV(Configurable[AsyncCore]):
             max_outage=max_outage,
             timeout=timeout,
         )
-        return AsyncWatch(core, options)
+        return lazy.AsyncWatch(core, options)
 
     def lease(
         self,
@@ -546,7 +545,7 @@ class AsyncKV(Configurable[AsyncCore]):
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
         timeout: float | None = None,
-    ) -> AsyncLease:
+    ) -> lazy.AsyncLease:
         """Create a lease that is kept alive in the background.
 
         Entering the ``async with`` block grants the lease. Leaving the block revokes the lease,
@@ -570,5 +569,7 @@ class AsyncKV(Configurable[AsyncCore]):
         Raises:
             InvalidArgument: ``ttl`` is not an integer from 1 to 9,000,000,000.
         """
+        from ..streams.lease import lease
+
         core = self._core
-        return AsyncLease(core, lease_stream.lease(core.call, ttl, id=id, timeout=timeout))
+        return lazy.AsyncLease(core, lease(core.call, ttl, id=id, timeout=timeout))

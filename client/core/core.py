@@ -6,7 +6,7 @@ import threading
 import warnings
 from copy import copy
 from random import Random
-from typing import Any, Generic, Self, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, TypeVar, cast
 from weakref import WeakSet, WeakValueDictionary
 
 from ...protos.errors import Code
@@ -20,12 +20,14 @@ from ..interceptors.caller import Caller
 from ..interceptors.options import CallOptions
 from ..metadata import override
 from ..runtime.flow import REQUIRE_LEADER, Metadata
-from ..streams.keep_alive import KeepAliveMachine
-from ..streams.pump import Pump
-from ..streams.stream import Phase, StreamMachine
-from ..streams.watch_machine import WatchMachine
 
-AnyPump = TypeVar("AnyPump", bound=Pump[Any, Any])
+if TYPE_CHECKING:  # imported on first use, because many applications open no stream
+    from ..streams.keep_alive import KeepAliveMachine
+    from ..streams.pump import Pump
+    from ..streams.stream import StreamMachine
+    from ..streams.watch_machine import WatchMachine
+
+AnyPump = TypeVar("AnyPump", bound="Pump[Any, Any]")
 
 _WatchKey: TypeAlias = tuple[bool, str, Metadata]
 
@@ -47,7 +49,8 @@ class ClientCore(Generic[AnyPump]):
         self._watches: dict[_WatchKey, AnyPump] = {}
         self._view_watches: WeakValueDictionary[_WatchKey, AnyPump] = WeakValueDictionary()
         """The streams of views with their own metadata, which may differ for every request."""
-        self._keep_alive: tuple[KeepAliveMachine, AnyPump] | None = None
+        self._keep_alive: list[AnyPump] = []
+        """The keep-alive stream, once it is needed. It is in a list so that copies share it."""
         self.claims: dict[bytes, Any] = {}
         """The locks and candidacies that may have a key, by its full key."""
         self.leases: set[Any] = set()
@@ -70,7 +73,6 @@ class ClientCore(Generic[AnyPump]):
         return core if options == core.call.options else core.with_options(options)
 
     def _with_caller(self, call: Caller) -> Self:
-        self.for_leases()  # created now, because the copy would not see one that is created later
         core = copy(self)
         core.call = call
         return core
@@ -106,6 +108,8 @@ class ClientCore(Generic[AnyPump]):
         self, *, require_leader: bool, stream: str = ""
     ) -> tuple[WatchMachine, AnyPump]:
         """Return the state machine and the pump of the watches that share a stream."""
+        from ..streams.watch_machine import WatchMachine
+
         metadata = self.call.options.metadata
         is_view = metadata != self._own_call.options.metadata
         pumps = self._view_watches if is_view else self._watches
@@ -125,12 +129,14 @@ class ClientCore(Generic[AnyPump]):
 
     def for_leases(self) -> tuple[KeepAliveMachine, AnyPump]:
         """Return the state machine and the pump of the keep-alive stream."""
+        from ..streams.keep_alive import KeepAliveMachine
+
         with self._lock:
-            if self._keep_alive is None:
+            if not self._keep_alive:
                 machine = KeepAliveMachine(Random())
-                pump = self._pump(LEASE_LEASE_KEEP_ALIVE, machine, REQUIRE_LEADER)
-                self._keep_alive = machine, pump
-            return self._keep_alive
+                self._keep_alive.append(self._pump(LEASE_LEASE_KEEP_ALIVE, machine, REQUIRE_LEADER))
+            (pump,) = self._keep_alive
+            return cast("KeepAliveMachine", pump.machine), pump
 
     def close(self, error: EtcdError) -> list[Any]:
         """End all streams with ``error``, and return the locks and leases to release.
@@ -153,6 +159,8 @@ class ClientCore(Generic[AnyPump]):
 
         ``attempts`` is the number of times that the server may have received it.
         """
+        from ..streams.stream import Phase
+
         kind: type[CallError]
         if attempts:
             kind, code = TimedOut, Code.DEADLINE_EXCEEDED
@@ -180,5 +188,4 @@ class ClientCore(Generic[AnyPump]):
 
     def _pumps(self) -> list[AnyPump]:
         with self._lock:
-            leases = [self._keep_alive[1]] if self._keep_alive else []
-            return [*self._watches.values(), *self._view_watches.values(), *leases]
+            return [*self._watches.values(), *self._view_watches.values(), *self._keep_alive]

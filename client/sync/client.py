@@ -7,10 +7,12 @@ import signal
 import sys
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property
 from types import TracebackType
-from typing import Any, NoReturn, Self, Unpack
+from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 from weakref import WeakSet
 
+from ...lazy import lazy_attributes
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
 from ..arguments import flag, revision, seconds, whole_number
@@ -25,16 +27,21 @@ from ..runtime import forks
 from ..runtime.signals import close_on_signal
 from ..runtime.waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
-from . import recipes
-from .auth import Auth as Auth
+from . import lazy, recipes
 from .drivers.runtime import SyncRuntime
 from .drivers.streams import SyncCore
 from .kv import ClientTxn as ClientTxn
-from .lease import Leases
-from .maintenance import Maintenance as Maintenance
-from .members import Members as Members
 from .namespace import Namespace
 from .release import ReleaseAll
+
+# The service classes were released under this module's path
+if TYPE_CHECKING:
+    from .auth import Auth as Auth
+    from .maintenance import Maintenance as Maintenance
+    from .members import Members as Members
+else:
+    _SERVICES = ("Auth", "Maintenance", "Members")
+    __getattr__, __dir__ = lazy_attributes(__name__, dict.fromkeys(_SERVICES, ".lazy"))
 
 
 class Client(Namespace):
@@ -79,22 +86,32 @@ class Client(Namespace):
         self.config = resolve_config(config, arguments=arguments)
         """The client's settings. A view shows those of its client."""
         super().__init__(SyncCore.of(self.config))
-        self._bind_services()
         _clients.add(self)
 
-    def _bind_services(self) -> None:
-        self.members = Members(self._core)
+    @cached_property
+    def leases(self) -> lazy.Leases:
+        """Lease calls by ID: grant, revoke, time to live and keep-alive."""
+        return lazy.Leases(self._core)
+
+    @cached_property
+    def members(self) -> lazy.Members:
         """Cluster membership."""
-        self.auth = Auth(self._core)
+        return lazy.Members(self._core)
+
+    @cached_property
+    def auth(self) -> lazy.Auth:
         """Users, roles and permissions."""
-        self.maintenance = Maintenance(self._core)
+        return lazy.Auth(self._core)
+
+    @cached_property
+    def maintenance(self) -> lazy.Maintenance:
         """Status, hashes, alarms, snapshots and downgrades."""
-        self.leases = Leases(self._core)
-        """Lease calls that do not keep the lease alive."""
+        return lazy.Maintenance(self._core)
 
     def _init_view(self, source: Self) -> None:
         self._owner = source._owner or source
-        self._bind_services()
+        for service in ("leases", "members", "auth", "maintenance"):
+            vars(self).pop(service, None)  # it is bound to the options of the source
 
     def _reset_after_fork(self) -> None:
         """Switch to new connections in a forked child.

@@ -14,12 +14,9 @@ from ..operations import txn as txn_flows
 from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
-from ..streams import lease as lease_stream
-from ..streams import watch as watch_stream
-from ..streams.watch import DEFAULT_BUFFER_EVENTS, WatchFilter
+from ..streams import DEFAULT_BUFFER_EVENTS
+from . import lazy
 from .drivers.streams import SyncCore
-from .lease import Lease
-from .watch import Watch
 
 
 @dataclass(frozen=True, slots=True)
@@ -465,7 +462,7 @@ class KV(Configurable[SyncCore]):
         from_key: bool = False,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[WatchFilter | str] = (),
+        filters: Iterable[lazy.WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -473,7 +470,7 @@ class KV(Configurable[SyncCore]):
         buffer_events: int = DEFAULT_BUFFER_EVENTS,
         max_outage: float | None = None,
         timeout: float | None = None,
-    ) -> Watch:
+    ) -> lazy.Watch:
         """Watch a key or a range of keys for changes.
 
         Example::
@@ -519,8 +516,10 @@ class KV(Configurable[SyncCore]):
         Raises:
             Refused: ``key`` is empty and neither ``prefix`` nor ``from_key`` is set.
         """
+        from ..streams.watch import watch
+
         core = self._core
-        options = watch_stream.watch(
+        options = watch(
             core.call,
             key,
             range_end,
@@ -537,7 +536,7 @@ class KV(Configurable[SyncCore]):
             max_outage=max_outage,
             timeout=timeout,
         )
-        return Watch(core, options)
+        return lazy.Watch(core, options)
 
     def lease(
         self,
@@ -545,7 +544,7 @@ class KV(Configurable[SyncCore]):
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
         timeout: float | None = None,
-    ) -> Lease:
+    ) -> lazy.Lease:
         """Create a lease that is kept alive in the background.
 
         Entering the ``with`` block grants the lease. Leaving the block revokes the lease,
@@ -569,5 +568,7 @@ class KV(Configurable[SyncCore]):
         Raises:
             InvalidArgument: ``ttl`` is not an integer from 1 to 9,000,000,000.
         """
+        from ..streams.lease import lease
+
         core = self._core
-        return Lease(core, lease_stream.lease(core.call, ttl, id=id, timeout=timeout))
+        return lazy.Lease(core, lease(core.call, ttl, id=id, timeout=timeout))

@@ -1,175 +1,41 @@
-"""The streams of the blocking client.
-
-Each open stream has a thread that reads it. One more serves the timers of all streams of a client.
-The threads end when no watch and no lease has used the stream for a while.
-"""
+"""The core of the blocking client: it runs operations and background work on threads."""
 
 from __future__ import annotations
 
 import atexit
 import queue
-import threading
 from _thread import get_ident
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from sys import _getframe, is_finalizing
-from typing import Any, Concatenate, Final, ParamSpec, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
 from weakref import WeakSet
 
-from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
 from ...core.core import ClientCore
-from ...errors import ClientClosed, EtcdError, InvalidArgument, NotSent, raise_as_misuse
+from ...errors import EtcdError, InvalidArgument, raise_as_misuse
 from ...interceptors.caller import Caller
 from ...operations.lease import revoke
-from ...runtime import forks, reentrancy, uwsgi
+from ...runtime import forks, reentrancy
 from ...runtime.background import Background, Work, stop_all
-from ...runtime.callbacks import call_back
-from ...runtime.flow import CallFailed, Flow, Metadata, Series, first_flow, next_flow
-from ...runtime.interrupts import postponable, shielded, wait
-from ...runtime.threads import ClientThread
+from ...runtime.flow import Flow, Metadata, Series, first_flow, next_flow
+from ...runtime.interrupts import shielded, wait
 from ...runtime.timers import Timers
-from ...runtime.waiting import Condition
-from ...streams.attempt import StreamAttempt
-from ...streams.pump import Pump
 from ...streams.release import RELEASE_SECONDS, Backlog
-from ...streams.stream import Actions, CancelStream, Q, R, StreamMachine
 from .runtime import SyncRuntime
+
+if TYPE_CHECKING:
+    from ...streams.stream import StreamMachine
+    from .pump import SyncPump
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class SyncPump(Pump[Q, R]):
-    """Runs one stream machine with threads; any thread may call it."""
-
-    def __init__(
-        self,
-        runtime: SyncRuntime,
-        call: Caller,
-        rpc: Rpc[Any, Any],
-        machine: StreamMachine[Q, R],
-        timers: Timers,
-        metadata: Metadata,
-    ) -> None:
-        super().__init__(runtime, call, rpc, machine, metadata)
-        self.lock = threading.Lock()
-        """Held while the machine is used, and never across a wait."""
-        self._run = runtime.run
-        self._timers = timers
-        self._attempt: StreamAttempt | None = None
-        self._threads: set[threading.Thread] = set()
-        self._no_thread: NotSent | None = None
-        """Why the stream just opened has none; it is opened again later."""
-
-    # For the users of the machine
-
-    @postponable
-    def update(self, event: Callable[[float], Actions[Q]]) -> None:
-        with self.lock:
-            callbacks = self._perform(event(self._clock()))
-        for callback in callbacks:
-            call_back(callback)
-        no_thread, self._no_thread = self._no_thread, None
-        if no_thread is not None:
-            self.update(lambda now: self.machine.broke(no_thread, now))
-
-    def condition(self) -> Condition:
-        """Make a condition for news of the machine; it uses the machine's lock."""
-        return Condition(self.lock)
-
-    def join(self) -> None:
-        """Wait for the threads of a closed pump to end."""
-        with self.lock:
-            threads = list(self._threads)
-        for thread in threads:
-            if thread is not threading.current_thread():
-                wait(None, thread.join)
-
-    # Actions of the machine
-
-    def _send(self, message: Q) -> None:
-        if self._attempt is not None and self._attempt.stream is not None:
-            self._attempt.stream.send(message)
-
-    def _wake_at(self, moment: float | None) -> None:
-        with suppress(RuntimeError, MemoryError):  # the thread of a stream stands in
-            self._timers.set(self._woken, moment)
-
-    def _open(self) -> None:
-        uwsgi.check_threads()
-        attempt = StreamAttempt(self.call, self._rpc)
-        self._attempt = attempt
-        thread = ClientThread(lambda: self._serve(attempt), self._rpc.name)
-        self._threads.add(thread)
-        try:
-            thread.start()
-        except (RuntimeError, MemoryError) as error:
-            self._threads.discard(thread)
-            self._no_thread = NotSent(f"{error}", code=Code.UNAVAILABLE, rpc=self._rpc.path)
-
-    def _cancel(self, how: CancelStream) -> None:
-        attempt, self._attempt = self._attempt, None
-        if attempt is not None:
-            attempt.drop(how)
-
-    # The thread of a stream
-
-    def _serve(self, attempt: StreamAttempt) -> None:
-        """Open a stream and read it to its end. Runs on a dedicated thread."""
-        error: Exception | None
-        try:
-            error = self._open_and_read(attempt)
-        except ClientClosed as closed:
-            self.close(closed)
-            error = closed
-        except EtcdError as unplaced:
-            error = unplaced
-        except Exception as mistake:  # a bug: report it to all users instead of hanging
-            self.close(mistake)
-            raise
-        finally:
-            with self.lock:
-                self._threads.discard(threading.current_thread())
-        self._pass_on(attempt, lambda now: self.machine.broke(error, now))
-        self._timers.stand_in()
-
-    def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
-        """Open the stream and read it until it ends; return why it ended."""
-        subchannel = self._run(self._place(attempt))
-        failed: CallFailed | None = None
-        try:
-            attempt.attach(subchannel, attempt.move)
-            self._last_endpoint = attempt.endpoint
-            stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
-            self._read(attempt, stream)
-        except CallFailed as error:
-            failed = None if attempt.cancelled_here else error.with_traceback(None)
-        finally:
-            attempt.cancel()
-            ended = attempt.finish(failed)
-        return ended
-
-    def _read(self, attempt: StreamAttempt, stream: Any) -> None:
-        with self.lock:
-            attempt.stream = stream
-            if attempt.cancelled_here:
-                stream.cancel()
-                return
-        self._pass_on(attempt, self.machine.opened)
-        for message in stream:
-            attempt.answered()
-            self._pass_on(attempt, partial(self.machine.received, message))
-
-    def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:
-        """Pass an event to the machine, unless it has dropped this attempt."""
-        self.update(lambda now: event(now) if attempt.dropped is None else ())
-
-
-class SyncCore(ClientCore[SyncPump[Any, Any]]):
+class SyncCore(ClientCore["SyncPump[Any, Any]"]):
     """A client's streams, and the timers that they share."""
 
     def __init__(self, runtime: SyncRuntime, call: Caller) -> None:
@@ -184,8 +50,8 @@ class SyncCore(ClientCore[SyncPump[Any, Any]]):
         self._beside: dict[int, SyncCore] = {}
         _living.add(self)
 
-    for_watches = shielded(ClientCore[SyncPump[Any, Any]].for_watches)
-    for_leases = shielded(ClientCore[SyncPump[Any, Any]].for_leases)
+    for_watches = shielded(ClientCore["SyncPump[Any, Any]"].for_watches)
+    for_leases = shielded(ClientCore["SyncPump[Any, Any]"].for_leases)
 
     @classmethod
     def of(cls, config: Config) -> Self:
@@ -311,6 +177,8 @@ class SyncCore(ClientCore[SyncPump[Any, Any]]):
     def _pump(
         self, rpc: Rpc[Any, Any], machine: StreamMachine[Any, Any], metadata: Metadata
     ) -> SyncPump[Any, Any]:
+        from .pump import SyncPump
+
         return SyncPump(self.runtime, self._own_call, rpc, machine, self._timers, metadata)
 
 

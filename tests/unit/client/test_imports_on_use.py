@@ -58,4 +58,5 @@ def test_annotations_of_public_methods_can_be_resolved(name: str) -> None:
     owner = getattr(etcd_pinwheel, name)
     for attribute, method in inspect.getmembers(owner, inspect.isroutine):
         if not attribute.startswith("_"):
-            assert "return" in typing.get_type_hints(method), attribute
+            function = getattr(method, "func", method)  # a cached_property has one
+            assert "return" in typing.get_type_hints(function), attribute

@@ -13,12 +13,12 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.client.aio.claim import AsyncClaimLoss
-from etcd_pinwheel.client.aio.drivers.streams import AsyncPump
+from etcd_pinwheel.client.aio.drivers.pump import AsyncPump
 from etcd_pinwheel.client.aio.lease import AsyncLeaseLoss
 from etcd_pinwheel.client.runtime.timers import Timers
 from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal
 from etcd_pinwheel.client.sync.claim import ClaimLoss
-from etcd_pinwheel.client.sync.drivers.streams import SyncPump
+from etcd_pinwheel.client.sync.drivers.pump import SyncPump
 from etcd_pinwheel.client.sync.lease import LeaseLoss
 from etcd_pinwheel.protos.etcdserverpb import LeaseKeepAliveResponse
 from etcd_pinwheel.protos.rpcs import LEASE_LEASE_KEEP_ALIVE

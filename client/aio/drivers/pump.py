@@ -1,0 +1,136 @@
+"""The asyncio driver of a shared stream. A task reads each open stream."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from ....protos.rpc import Rpc
+from ...errors import ClientClosed, EtcdError
+from ...interceptors.caller import Caller
+from ...runtime.async_waiting import Condition
+from ...runtime.callbacks import call_back
+from ...runtime.flow import CallFailed, Metadata
+from ...streams.attempt import StreamAttempt
+from ...streams.pump import Pump
+from ...streams.stream import Actions, CancelStream, Notify, Q, R, StreamMachine
+from .runtime import AsyncRuntime
+
+
+class AsyncPump(Pump[Q, R]):
+    """Runs one stream machine with tasks of one event loop."""
+
+    def __init__(
+        self,
+        runtime: AsyncRuntime,
+        call: Caller,
+        rpc: Rpc[Any, Any],
+        machine: StreamMachine[Q, R],
+        metadata: Metadata,
+    ) -> None:
+        super().__init__(runtime, call, rpc, machine, metadata)
+        self._run = runtime.run
+        self._has_outlived_loop = runtime.has_outlived_loop
+        self._attempt: StreamAttempt | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._alarm: asyncio.TimerHandle | None = None
+
+    # For the users of the machine
+
+    def update(self, event: Callable[[float], Actions[Q]]) -> None:
+        for callback in self._perform(event(self._clock())):
+            call_back(callback)
+
+    def condition(self) -> Condition:
+        """Make a condition for news of the machine."""
+        return Condition()
+
+    async def join(self) -> None:
+        """Wait for the tasks of a closed pump to end."""
+        while others := self._tasks - {asyncio.current_task()}:
+            await asyncio.wait(others)
+
+    # Actions of the machine
+
+    def _perform(self, actions: Actions[Q]) -> list[Callable[[], None]]:
+        if actions and self._has_outlived_loop():  # nothing can be sent, but a loss still be told
+            actions = [each for each in actions if isinstance(each, Notify)]
+        return super()._perform(actions)
+
+    def _send(self, message: Q) -> None:
+        if self._attempt is not None and self._attempt.stream is not None:
+            self._attempt.stream.send(message)
+
+    def _wake_at(self, moment: float | None) -> None:
+        if self._alarm is not None:
+            self._alarm.cancel()
+            self._alarm = None
+        if moment is not None:
+            delay_seconds = max(0.0, moment - self._clock())
+            loop = asyncio.get_running_loop()
+            self._alarm = loop.call_later(delay_seconds, self._wake_machine)
+
+    def _wake_machine(self) -> None:
+        self._alarm = None
+        self._woken()
+
+    def _open(self) -> None:
+        attempt = StreamAttempt(self.call, self._rpc)
+        self._attempt = attempt
+        task = asyncio.get_running_loop().create_task(self._serve(attempt), name=self._rpc.name)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    def _cancel(self, how: CancelStream) -> None:
+        attempt, self._attempt = self._attempt, None
+        if attempt is not None:
+            attempt.drop(how)
+
+    # The task of a stream
+
+    async def _serve(self, attempt: StreamAttempt) -> None:
+        """Open a stream and read it until it ends, in a task of its own."""
+        error: Exception | None
+        try:
+            error = await self._open_and_read(attempt)
+        except ClientClosed as closed:
+            self.close(closed)
+            error = closed
+        except EtcdError as unplaced:
+            error = unplaced
+        except Exception as mistake:  # a bug: report it to all users instead of hanging
+            self.close(mistake)
+            raise
+        self._pass_on(attempt, lambda now: self.machine.broke(error, now))
+
+    async def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
+        """Open the stream and read it until it ends; return why it ended."""
+        subchannel = await self._run(self._place(attempt))
+        failed: CallFailed | None = None
+        try:
+            attempt.attach(subchannel, attempt.move)
+            self._last_endpoint = attempt.endpoint
+            attempt.stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
+            await self._read(attempt)
+        except CallFailed as error:
+            failed = None if attempt.cancelled_here else error.with_traceback(None)
+        finally:
+            attempt.cancel()
+            attempt.stream = None  # a call that stays referenced keeps its channel from ending
+            ended = attempt.finish(failed)
+        return ended
+
+    async def _read(self, attempt: StreamAttempt) -> None:
+        if attempt.cancelled_here:
+            return
+        self._pass_on(attempt, self.machine.opened)
+        async for message in attempt.stream:
+            attempt.answered()
+            self._pass_on(attempt, partial(self.machine.received, message))
+
+    def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:
+        """Pass an event to the machine, unless it has dropped this attempt."""
+        if attempt.dropped is None:
+            self.update(event)
