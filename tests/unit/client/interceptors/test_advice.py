@@ -89,5 +89,6 @@ def test_the_servers_text_is_left_as_it_is() -> None:
     assert error.text == "Deadline Exceeded"
     assert str(copy.copy(error)) == str(error)
     assert str(error).startswith(
-        f"Deadline Exceeded; {MAY_HAVE_BEEN_APPLIED}; {ASK_DOCTOR} [/etcdserverpb.KV/Put at {A}, 1 att"
+        "Deadline Exceeded; "
+        f"{MAY_HAVE_BEEN_APPLIED}; {ASK_DOCTOR} [/etcdserverpb.KV/Put at {A}, 1 att"
     )
