@@ -1,7 +1,7 @@
-"""Write the blocking client, client/sync, from the asyncio client, client/aio.
+"""Generate the blocking client, client/sync, from the asyncio client, client/aio.
 
-``python client/regenerate.py`` writes it; ``--check`` only says whether it is up to date. Only the
-modules in client/sync/drivers are written by hand, because threads and event loops differ there.
+Run ``python client/regenerate.py``. With ``--check``, it only reports outdated modules. The modules
+in client/sync/drivers are written by hand, because threads and event loops differ there.
 """
 
 from __future__ import annotations

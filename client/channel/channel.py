@@ -1,17 +1,17 @@
-"""The driver of the balancer: it keeps the connections that the balancer asks for.
+"""The channel: it drives the balancer, and keeps the subchannels that the balancer asks for.
 
-A :class:`.Subchannel` is one connection to one endpoint. What takes time or runs in the background
-(connecting, closing, timers) is done by the :class:`.Runtime`. This file keeps the driver's side of
-the contract in balancers/api.py:
+A :class:`.Subchannel` is one connection to one endpoint. The :class:`.Runtime` does the slow and
+background work: connecting, closing and timers. This module implements the driver's side of the
+contract in balancers/api.py:
 
-- the balancer is called under one lock, which is never held across a wait;
-- every pick is reported back once, with :meth:`Channel.done`;
-- actions are executed in order, one at a time (actions.py). One that raises (Ctrl-C, no thread
-  available) is executed again by the next caller, so doing that twice must do no harm.
+- The balancer is called under one lock, which is never held across a wait.
+- Every pick is reported back once, with :meth:`Channel.done`.
+- Actions are executed in order, one at a time (actions.py). If one raises (Ctrl-C, no thread
+  available), the next caller executes it again, so every action must be idempotent.
 
-A link connects once. When that fails, or the connection is lost, a new link takes its place after a
-pause (attempts.py), with the name resolved and the certificates read again. A connection that was
-idle for long may be dead, so it is replaced before the next call (link.py).
+A subchannel connects once. If that fails or the connection is lost, a new subchannel replaces it
+after a backoff (reconnect_backoff.py), resolving the name and reading the certificates again. A
+connection that has been idle for a long time may be dead, so it is replaced before the next call.
 """
 
 from __future__ import annotations
@@ -46,13 +46,13 @@ from ..endpoints import Endpoint, find_url
 from ..errors import ClientClosed, ClientForked
 from ..runtime import events, forks
 from ..runtime.clock import monotonic
-from ..runtime.flow import AwaitChange, Flow, Metadata, T, with_metadata
+from ..runtime.flow import AwaitChange, Flow, Metadata, T
 from .actions import ActionQueue, NoTimer, Pending
 from .credentials import Tokens
 from .endpoint_view import ConnectivityState as ConnectivityState
 from .endpoint_view import EndpointView as EndpointView
 from .failure_reason import cause
-from .probe import examine
+from .probe_runner import start_probe
 from .reconnect_backoff import ReconnectBackoff
 from .runtime import Runtime
 from .scheduler import Reconnect, Scheduler, ScheduleTimer, Task, waking
@@ -63,14 +63,14 @@ from .subchannel import StreamRegistration as StreamRegistration
 from .subchannel import Subchannel as Subchannel
 
 MIN_POLL_SECONDS: Final = 0.01
-"""How soon a call checks again whether a due attempt has begun."""
+"""The shortest delay before a call checks again whether a connection attempt has started."""
 
 LOOK_SECONDS: Final = 1.0
-"""How soon a waiting call looks again when no timer could be set."""
+"""How often a waiting call polls when no timer could be set."""
 
 
 class Channel:
-    """The links to all endpoints; the balancer decides which exist, and which serves a call."""
+    """A balancer and its subchannels. The balancer decides which exist and which serves a call."""
 
     def __init__(
         self,
@@ -84,11 +84,17 @@ class Channel:
         transport: str = "",
         changes: StateChanges | None = None,
     ) -> None:
-        """``max_backoff_seconds``: between attempts to connect to an endpoint that is down.
+        """Create a channel without endpoints.
 
-        ``patience_seconds``: how long the runtime may take to report the result of an attempt.
-        ``quiet_clock``: measures how long connections are idle, if ``clock`` stops while the
-        machine sleeps. ``transport``: its name, for people. ``changes``: reports state changes.
+        Args:
+            balancer: The client's own balancer.
+            runtime: Opens and closes connections.
+            clock: The clock of the balancer and the timers.
+            max_backoff_seconds: The longest delay between connection attempts.
+            patience_seconds: How long the runtime may take to report a connection attempt.
+            quiet_clock: Measures idle time, in case ``clock`` stops while the machine sleeps.
+            transport: The transport's name, for display.
+            changes: Logs state changes.
         """
         self._balancer = balancer
         self._runtime = runtime
@@ -101,24 +107,24 @@ class Channel:
         self._lock = threading.Lock()
         self._subchannels: dict[str, Subchannel] = {}
         self._retired: set[Subchannel] = set()
-        """Links that close after their last call or stream. Invariant: all are retired."""
+        """Subchannels that close after their last call or stream. All have ``retired`` set."""
         self._pending = ActionQueue()
         self._scheduler = Scheduler()
         self._waiting: list[Callable[[], None]] = []
         self._changes = changes or StateChanges(clock)
         self._closed: ClientClosed | None = None
         self._left: list[Subchannel] = []
-        """What an interrupted close has not returned yet."""
+        """The subchannels that an interrupted ``close`` has not returned yet."""
         self.credentials: Tokens | None = None
-        """The user of probes; None: they carry no token."""
+        """The source of the token for probes, if the client has credentials."""
         self.metadata: Metadata = ()
         """The client's ``metadata`` setting, which probes carry, too."""
         self.balancer_error: Exception | None = None
         """The last exception that the balancer raised for an event."""
         self.missing = ""
-        """Why there are no endpoints yet, when they have to be discovered first."""
+        """The reason why discovery has not found any endpoints yet."""
         self.size = 0
-        """How many endpoints there are."""
+        """The number of endpoints."""
         self.version = 0
         """Counts the changes after which a waiting call may find an endpoint."""
         _born.add(self)
@@ -126,8 +132,8 @@ class Channel:
     def set_endpoints(self, endpoints: Iterable[Endpoint]) -> None:
         """Replace the endpoints. Raises ClientClosed.
 
-        Connections to endpoints that were removed, or have other TLS settings now, get no new
-        calls: calls in progress finish, streams move.
+        A connection to an endpoint that was removed, or whose TLS settings changed, gets no new
+        calls. Its calls in flight finish, and its streams move.
         """
         wanted = {endpoint.url: endpoint for endpoint in endpoints}
         with self._lock:
@@ -176,9 +182,9 @@ class Channel:
     # For calls
 
     def pick(self, need: Consistency, now: float, tried: Sequence[str] = ()) -> Subchannel | None:
-        """Have the balancer pick a link for a call; None: there is none now.
+        """Ask the balancer for a subchannel. Return None if none is available.
 
-        Each pick has to be reported back with :meth:`done`.
+        Each pick must be reported back with :meth:`done`.
         """
         with self._lock:
             if self._closed is not None:
@@ -186,9 +192,8 @@ class Channel:
             url = self._balancer.pick(need, now, tried)
             subchannel = None if url is None else self._subchannels[url]
             if subchannel is not None:
-                is_in_use = (
-                    subchannel.in_flight and subchannel.quiet_since >= 0
-                )  # spares a look at the clock
+                # A busy subchannel is not idle, which saves reading the clock
+                is_in_use = subchannel.in_flight and subchannel.quiet_since >= 0
                 if is_in_use or self._quiet_clock() - subchannel.quiet_since < QUIET_SECONDS:
                     subchannel.in_flight += 1
                     return subchannel
@@ -198,15 +203,15 @@ class Channel:
             else:
                 for each in self._subchannels.values():
                     each.attempts.bring_forward(now)
-        self._execute_pending()  # with what an interrupted caller left: there may be no later call
+        self._execute_pending()  # including what an interrupted caller left behind
         return subchannel
 
     def _pick_fresh(
         self, picked: Subchannel, need: Consistency, now: float, tried: Sequence[str]
     ) -> Subchannel | None:
-        """Skip connections that were idle for long, and have them replaced. The lock is held.
+        """Skip and replace connections that were idle for too long. The lock is held.
 
-        The balancer does not learn of it unless connecting fails: to it, the endpoint is connected.
+        The balancer still sees the endpoint as connected, unless reconnecting fails.
         """
         passed: list[str] = []
         while not picked.is_fresh(self._quiet_clock()):
@@ -222,14 +227,14 @@ class Channel:
         return picked
 
     def _renew(self, subchannel: Subchannel, now: float) -> None:
-        """Have an idle connection replaced, unless that has begun. The lock is held."""
+        """Start replacing an idle connection, unless that has begun. The lock is held."""
         if subchannel.quiet_since != -math.inf:
             subchannel.attempts.renew(now)
 
     def done(
         self, subchannel: Subchannel, failure: Failure | None, seconds: float, now: float
     ) -> None:
-        """Report how a call ended that :meth:`pick` was made for."""
+        """Report the outcome of a call that :meth:`pick` found a subchannel for."""
         with self._lock:
             subchannel.tally.calls += 1
             subchannel.in_flight -= 1
@@ -262,7 +267,7 @@ class Channel:
         wake()
 
     def seconds_to_wait(self, left: float) -> float | None:
-        """Return how long a call may wait for a change before it looks again; None: for ever."""
+        """Return how long a call may wait for a change before polling, or None for no limit."""
         seconds = min(left, LOOK_SECONDS) if self._pending else left
         return None if seconds == math.inf else seconds
 
@@ -277,7 +282,7 @@ class Channel:
     def register_stream(
         self, subchannel: Subchannel, on_drain: Callable[[], None]
     ) -> StreamRegistration:
-        """Register a stream on a link. ``on_drain`` is called when it has to move to another."""
+        """Register a stream on a subchannel. ``on_drain`` is called when the stream must move."""
         registration = StreamRegistration(subchannel, on_drain, self._unregister_stream)
         with self._lock:
             self.check_open()
@@ -295,10 +300,10 @@ class Channel:
             self._close_if_idle(registration.subchannel)
 
     def reach(self, endpoint: str) -> Subchannel:
-        """Find an endpoint's link, as a caller names it; KeyError when it is not among them.
+        """Return the subchannel for a request to one endpoint. Raises KeyError for an unknown one.
 
-        Where the balancer keeps no connection, one is opened, which closes with the last stream on
-        it. For requests that go there and nowhere else.
+        If the balancer keeps no connection there, an extra one is opened. It closes with its last
+        stream.
         """
         now = self._clock()
         with self._lock:
@@ -316,9 +321,9 @@ class Channel:
         return self.subchannel(subchannel.url)
 
     def reached(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
-        """Return the link as :meth:`reach` does, but after a failed attempt wait for the next one.
+        """Like :meth:`reach`, but wait for the next connection attempt if the last one failed.
 
-        So a call never fails because of an attempt that ended before the call began.
+        A call therefore never fails because of an attempt that ended before the call began.
         """
         while True:
             seen = self.version
@@ -334,7 +339,7 @@ class Channel:
         return self.register_stream(self._open_extra(endpoint), lambda: None)
 
     def _open_extra(self, endpoint: Endpoint) -> Subchannel:
-        """Open one more connection, which the balancer does not know."""
+        """Open an extra connection that the balancer does not know about."""
         extra = Subchannel(endpoint)
         extra.retired = True
         with self._lock:
@@ -369,9 +374,7 @@ class Channel:
         now = self._clock()
         if serves_on:
             with self._lock:
-                if (
-                    self._subchannels.get(subchannel.url) is subchannel
-                ):  # it may have been replaced already
+                if self._subchannels.get(subchannel.url) is subchannel:  # not replaced yet
                     self._renew(subchannel, now)
             self._execute_pending()
             return
@@ -388,11 +391,11 @@ class Channel:
         elif is_news and (before is ConnectivityState.READY or state is ConnectivityState.FAILING):
             self._handle(Disconnected(subchannel.url, reason))
         else:
-            if state is ConnectivityState.READY:  # replaces one that was idle for long
+            if state is ConnectivityState.READY:  # it replaces an idle connection
                 self.announce()
             self._execute_pending()
 
-    # For people
+    # Status
 
     def view(self) -> Mapping[str, EndpointView]:
         """Return the state of every endpoint."""
@@ -410,19 +413,19 @@ class Channel:
             }
 
     def reasons(self) -> dict[str, str]:
-        """Return why each endpoint that serves no calls does not."""
+        """Return the reason for each endpoint that cannot serve calls."""
         if not self._subchannels and self.missing:
             return {"discovery_srv": self.missing}
         return {url: view.trouble for url, view in self.view().items() if view.trouble}
 
     def subchannel(self, url: str) -> Subchannel:
-        """Return one endpoint's link. Raises KeyError for an unknown one."""
+        """Return an endpoint's subchannel. Raises KeyError for an unknown endpoint."""
         with self._lock:
             self.check_open()
             return self._subchannels[url]
 
     def close(self, reason: ClientClosed | None = None) -> list[Subchannel]:
-        """End the streams, refuse new calls, and return the links to close, each once."""
+        """End the streams and reject new calls. Return the subchannels to close, each once."""
         with self._lock:
             if self._closed is None:
                 self._closed = reason or ClientClosed("the client is closed")
@@ -457,7 +460,7 @@ class Channel:
 
     @property
     def closed(self) -> ClientClosed | None:
-        """The error to raise after the client was closed, a new one each time; None: it is open."""
+        """A new ClientClosed error if the client is closed, or else None."""
         closed = self._closed
         return None if closed is None else type(closed)(*closed.args)
 
@@ -485,7 +488,7 @@ class Channel:
             events.background_error("balancer_failed", error)
         try:
             self.announce()
-        finally:  # whatever a handler of the program's has raised
+        finally:  # even if one of the application's log handlers raised
             self._execute_pending()
 
     def _update(self, event: Event) -> None:
@@ -494,7 +497,7 @@ class Channel:
         self._compare(cause_of(event))
 
     def _compare(self, cause: str) -> None:
-        """Collect what changed, for the client's events. The lock is held."""
+        """Collect the state changes to log. The lock is held."""
         if self._changes.wanted:
             self._changes.compare(self._balancer.standings(self._clock()), cause)
 
@@ -576,14 +579,14 @@ class Channel:
         self._connect(url)
 
     def _open(self, subchannel: Subchannel) -> None:
-        """Have a link connected. If that cannot even begin, it is a failed attempt."""
+        """Start connecting a subchannel. A failure to start counts as a failed attempt."""
         subchannel.unopened = ""
         try:
             self._runtime.open(subchannel, weakref.WeakMethod(self.subchannel_changed))
-        except Exception as error:  # no thread, no memory: there may be again
+        except Exception as error:  # out of threads or memory, which may be temporary
             subchannel.unopened = cause(error)
             self.subchannel_changed(subchannel, ConnectivityState.FAILING, subchannel.unopened)
-        with self._lock:  # removed meanwhile, when there was no channel to close yet
+        with self._lock:  # it may have been removed before it had a connection to close
             too_late = subchannel.gone and subchannel not in self._retired
         if too_late or self._closed is not None:
             self._runtime.close(subchannel)
@@ -606,40 +609,24 @@ class Channel:
             if action.fresh_connection:
                 subchannel = self._open_extra(subchannel.endpoint)
             registration = self.register_stream(subchannel, lambda: None)
-        except (ClientClosed, KeyError):  # meanwhile
+        except (ClientClosed, KeyError):  # the client closed, or the endpoint was removed
             return
+        token = self.credentials.metadata if self.credentials else ()
+        done = partial(self._probed, action.endpoint)
+        start_probe(self._runtime, registration, action, token, self.metadata, done)
 
-        def answered(health: Health) -> None:
-            registration.leave()
-            self._note(action.endpoint, health)
-            self._handle(Probed(action.endpoint, health))
-
-        questions = examine(
-            subchannel,
-            action.timeout_seconds,
-            linearizable=action.linearizable,
-            brief=action.brief,
-            token=self.credentials.metadata if self.credentials else (),
-        )
-        try:
-            self._runtime.spawn(with_metadata(questions, self.metadata), answered)
-        except Exception as error:
-            answered(Health(serving=False, reason=cause(error), answered=False))
-        except BaseException:
-            registration.leave()
-            raise
-
-    def _note(self, url: str, health: Health) -> None:
-        """Keep a probe's answer, and report a change of health."""
+    def _probed(self, url: str, health: Health) -> None:
         with self._lock:
-            if (subchannel := self._subchannels.get(url)) is None:
-                return
-            before, subchannel.tally.health = subchannel.tally.health, health
-        if is_news(before, health):
+            is_change = False
+            if subchannel := self._subchannels.get(url):
+                is_change = is_news(subchannel.tally.health, health)
+                subchannel.tally.health = health
+        if is_change:
             self._changes.changes.health(url, health)
+        self._handle(Probed(url, health))
 
     def _disconnect(self, url: str, *, graceful: bool) -> None:
-        """Close a link; a new one takes its place, in case the balancer connects it again."""
+        """Close a subchannel, and put a new one in its place in case the balancer reconnects."""
         with self._lock:
             if (subchannel := self._subchannels.get(url)) is None or not subchannel.wanted:
                 return
@@ -653,16 +640,16 @@ class Channel:
         try:
             for registration in registrations:
                 registration.on_drain()
-        finally:  # after that the action cannot be executed again
+        finally:  # the action cannot be executed again at this point
             self._handle(Disconnected(url, "closed by the balancer"))
             if not lives_on and subchannel.handle is not None:
                 self._runtime.close(subchannel)
 
     def forked(self) -> None:
-        """Refuse all calls, if it was in use: in a forked child no connection works.
+        """Reject all calls in a forked child, where the parent's connections are unusable.
 
-        Touches no lock (its holder may not exist here) and closes nothing (the sockets are the
-        parent's).
+        It takes no lock, because the holder may not exist in the child. It closes nothing, because
+        the sockets belong to the parent.
         """
         if self.in_use:
             self._lock = threading.Lock()

@@ -1,4 +1,4 @@
-"""One stream on one connection, from the balancer's pick to the report of how it ended."""
+"""One stream on one subchannel, from the balancer's pick to the report of its outcome."""
 
 from __future__ import annotations
 
@@ -25,18 +25,18 @@ class StreamAttempt:
     """One attempt to open a stream and serve it."""
 
     stream: Any = None
-    """The transport's :class:`.MessageStream`; None before there is one."""
+    """The transport's :class:`.MessageStream`, or None until it is opened."""
 
     def __init__(
         self, call: Caller, rpc: Rpc[Any, Any], clock: Callable[[], float] = monotonic
     ) -> None:
         self.dropped: CancelStream | None = None
-        """How the machine cancelled it; nothing more is reported to the machine then."""
+        """The action with which the machine canceled it. The machine then gets no more events."""
         self.moved = False
-        """Whether it was cancelled because streams have to leave its connection."""
+        """Whether it was canceled because its subchannel is being drained."""
         self.endpoint = ""
         self.token: Token | None = None
-        """The token that it is opened with; None: the client has no user."""
+        """The token that it is opened with, or None if the client has no credentials."""
         self._call = call
         self._rpc = rpc
         self._clock = clock
@@ -44,11 +44,11 @@ class StreamAttempt:
         self._registration: StreamRegistration | None = None
         self._started = clock()
         self._owes_report = False
-        """Whether the result of the pick has to be reported to the balancer."""
+        """Whether the outcome of the pick still has to be reported to the balancer."""
 
     @property
     def cancelled_here(self) -> bool:
-        """Whether this client cancelled it."""
+        """Whether the client canceled it."""
         return self.moved or self.dropped is not None
 
     def cancel(self) -> None:
@@ -57,19 +57,19 @@ class StreamAttempt:
             self.stream.cancel()
 
     def move(self) -> None:
-        """Cancel it, so that the machine opens another one elsewhere."""
+        """Cancel the stream, so that the machine opens another one elsewhere."""
         self.moved = True
         self.cancel()
 
     def drop(self, how: CancelStream) -> None:
-        """Cancel it for its machine."""
+        """Cancel the stream at the machine's request."""
         self.dropped = how
         if how.token_refused and self.token is not None:
             self._call.reject(self.token, self.endpoint)
         self.cancel()
 
     def cancel_if_client_closed(self) -> None:
-        """Cancel a stream that cannot be moved: only when the client was closed."""
+        """Handle a drain for a stream that cannot move: cancel it only if the client is closed."""
         if self._call.channel.closed:
             self.move()
 
@@ -81,17 +81,17 @@ class StreamAttempt:
 
     @property
     def closed_failure(self) -> CallFailed:
-        """The failure of a stream whose connection, or client, was closed."""
+        """The failure of a stream whose connection or client was closed."""
         text = CLOSED_BEFORE_SEND if self.stream is None else CLOSED_UNDER_STREAM
         return CallFailed(Code.UNAVAILABLE, text)
 
     def attach(
         self, subchannel: Subchannel, on_drain: Callable[[], None], *, picked: bool = True
     ) -> None:
-        """Register the stream on a link. Raises ClientClosed.
+        """Register the stream on a subchannel. Raises ClientClosed.
 
-        ``on_drain`` is called when streams have to leave the link. ``picked``: the balancer chose
-        the link, and gets the result.
+        ``on_drain`` is called when streams must leave the subchannel. With ``picked``, the balancer
+        chose the subchannel and is told the outcome.
         """
         self._subchannel, self._owes_report = subchannel, picked
         self.endpoint = subchannel.url
@@ -100,15 +100,15 @@ class StreamAttempt:
         self._call.observer.stream_opened(self, self._rpc.name)
 
     def answered(self) -> None:
-        """Report the first answer to the balancer: the pick was a success."""
+        """Report a successful pick to the balancer, at the first response."""
         if self._owes_report and self._subchannel is not None:
             self._report(self._subchannel, None)
 
     def finish(self, failed: CallFailed | None) -> EtcdError | None:
         """End the registration, and return the error for the stream's users.
 
-        None: the server ended the stream normally. A stream that was cancelled here before it was
-        answered says nothing about its member.
+        It returns None if the server ended the stream normally. A stream that the client canceled
+        before its first response says nothing about the member.
         """
         subchannel, registration = self._subchannel, self._registration
         if registration is not None:
@@ -136,7 +136,7 @@ class StreamAttempt:
         return error
 
     def _reason(self, subchannel: Subchannel) -> str:
-        """Return why it ended without a failure."""
+        """Return the reason to log for a stream that ended without a failure."""
         if not self.moved:
             return "ended by the server"
         return "no longer an endpoint" if subchannel.gone else "moved by the balancer"

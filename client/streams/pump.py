@@ -1,6 +1,6 @@
-"""Connects a stream machine to the network: what the pumps of both runtimes share.
+"""The base of the drivers that connect a stream's state machine to the network.
 
-stream.py has the machine's side. The drivers are drivers/streams.py of aio and sync.
+stream.py has the machine's side. The drivers are drivers/pump.py in aio and sync.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ X = TypeVar("X")
 
 
 class Pump(Generic[Q, R]):
-    """Reports events to a machine and carries out its actions; subclasses do so one at a time."""
+    """Passes events to a machine and executes its actions. Subclasses serialize the events."""
 
     def __init__(
         self,
@@ -63,13 +63,13 @@ class Pump(Generic[Q, R]):
     # For the users of the machine
 
     def update(self, event: Callable[[float], Actions[Q]]) -> None:
-        """Call a method of the machine with the time, carry out its actions, notify subscribers."""
+        """Call a machine method with the time, execute its actions, and notify subscribers."""
         raise NotImplementedError
 
     def ask(self, question: Callable[[float], tuple[X, Actions[Q]]]) -> X:
-        """Call a method of the machine that has a result and notifies no subscriber.
+        """Call a machine method that returns a result and notifies no subscriber.
 
-        Only within the pump's :meth:`condition`.
+        The caller must hold the pump's :meth:`condition`.
         """
         answer, actions = question(self._clock())
         if actions:
@@ -91,7 +91,7 @@ class Pump(Generic[Q, R]):
     # For the subclass
 
     def _perform(self, actions: Actions[Q]) -> list[Callable[[], None]]:
-        """Carry out a machine's actions; return the callbacks to call afterwards."""
+        """Execute a machine's actions, and return the callbacks to call afterward."""
         callbacks: list[Callable[[], None]] = []
         for action in actions:
             match action:
@@ -123,19 +123,19 @@ class Pump(Generic[Q, R]):
         return callbacks
 
     def _report(self, event: Callable[[X, float], Actions[Q]]) -> Callable[[X], None]:
-        """Make a callback that reports the result of a flow to the machine."""
+        """Return a callback that passes the result of a flow to the machine."""
         return lambda result: self.update(partial(event, result))
 
     def _woken(self) -> None:
-        """Wake the machine, at the time that it asked for."""
+        """Tell the machine that its timer fired."""
         try:
             self.update(self.machine.woken)
-        except Exception as bug:  # better an error for all users than a stream that hangs
+        except Exception as bug:  # fail the stream's users instead of letting them hang
             self.close(bug)
             raise
 
     def _place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
-        """Pick an endpoint for the next stream, not the last one's if there is another."""
+        """Pick an endpoint for the next stream, avoiding the previous one if possible."""
         attempt.token = yield from self.call.token_of_stream(self._rpc)
         tried = [self._last_endpoint] if self._last_endpoint else []
         return (yield from self.call.place(self._rpc, tried=tried))
@@ -155,7 +155,7 @@ class Pump(Generic[Q, R]):
             text = f"an interceptor failed: {error!r}"
             raise NotSent(text, code=Code.UNKNOWN, rpc=self._rpc.path) from error
 
-    # Actions that the subclass carries out
+    # Actions that the subclass executes
 
     def _send(self, message: Q) -> None:
         raise NotImplementedError
@@ -171,7 +171,7 @@ class Pump(Generic[Q, R]):
 
 
 def read_revision(call: Caller) -> Flow[ResponseHeader | None]:
-    """Read the store's revision, linearizably; return None if that fails."""
+    """Read the store's revision with a linearizable read. Return None if that fails."""
     try:
         reply = yield from call.invoke(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
     except Exception as error:
@@ -181,9 +181,9 @@ def read_revision(call: Caller) -> Flow[ResponseHeader | None]:
 
 
 def read_version(call: Caller, endpoint: str) -> Flow[str | None]:
-    """Read a member's etcd version, e.g. ``3.5.8``; return None if that fails.
+    """Read a member's etcd version, such as ``3.5.8``. Return None if that fails.
 
-    Some releases tell their status only to root, and their version to everybody.
+    Some releases allow Status only for root, but serve the version page to anyone.
     """
     try:
         reply = yield from call.at(endpoint, MAINTENANCE_STATUS, StatusRequest())
@@ -201,13 +201,13 @@ def _read_version_page(call: Caller, endpoint: str) -> Flow[str | None]:
     try:
         member = call.channel.subchannel(endpoint).endpoint
         version: str = yield CallBlocking(partial(call.version_page, member))
-    except Exception:  # it is a guess that this page can be had
+    except Exception:  # the page is only a fallback, and may not be served
         return None
     return version
 
 
 def check_permission(call: Caller, key: bytes, range_end: bytes) -> Flow[EtcdError | None]:
-    """Read one of the keys; return the error, or None if they may be read."""
+    """Read one key of a range. Return the error, or None if the user may read it."""
     try:
         yield from call.invoke(
             KV_RANGE, RangeRequest(key=key, range_end=range_end, limit=1, keys_only=True)

@@ -35,7 +35,7 @@ class AsyncPump(Pump[Q, R]):
         self._has_outlived_loop = runtime.has_outlived_loop
         self._attempt: StreamAttempt | None = None
         self._tasks: set[asyncio.Task[None]] = set()
-        self._alarm: asyncio.TimerHandle | None = None
+        self._timer: asyncio.TimerHandle | None = None
 
     # For the users of the machine
 
@@ -44,7 +44,7 @@ class AsyncPump(Pump[Q, R]):
             call_back(callback)
 
     def condition(self) -> Condition:
-        """Make a condition for news of the machine."""
+        """Return a condition for waiting on the machine's state."""
         return Condition()
 
     async def join(self) -> None:
@@ -55,7 +55,7 @@ class AsyncPump(Pump[Q, R]):
     # Actions of the machine
 
     def _perform(self, actions: Actions[Q]) -> list[Callable[[], None]]:
-        if actions and self._has_outlived_loop():  # nothing can be sent, but a loss still be told
+        if actions and self._has_outlived_loop():  # nothing can be sent, but losses are reported
             actions = [each for each in actions if isinstance(each, Notify)]
         return super()._perform(actions)
 
@@ -64,16 +64,16 @@ class AsyncPump(Pump[Q, R]):
             self._attempt.stream.send(message)
 
     def _wake_at(self, moment: float | None) -> None:
-        if self._alarm is not None:
-            self._alarm.cancel()
-            self._alarm = None
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
         if moment is not None:
             delay_seconds = max(0.0, moment - self._clock())
             loop = asyncio.get_running_loop()
-            self._alarm = loop.call_later(delay_seconds, self._wake_machine)
+            self._timer = loop.call_later(delay_seconds, self._wake_machine)
 
     def _wake_machine(self) -> None:
-        self._alarm = None
+        self._timer = None
         self._woken()
 
     def _open(self) -> None:
@@ -98,10 +98,10 @@ class AsyncPump(Pump[Q, R]):
         except ClientClosed as closed:
             self.close(closed)
             error = closed
-        except EtcdError as unplaced:
-            error = unplaced
-        except Exception as mistake:  # a bug: report it to all users instead of hanging
-            self.close(mistake)
+        except EtcdError as not_opened:
+            error = not_opened
+        except Exception as bug:  # a bug: report it to all users instead of hanging
+            self.close(bug)
             raise
         self._pass_on(attempt, lambda now: self.machine.broke(error, now))
 
@@ -118,7 +118,7 @@ class AsyncPump(Pump[Q, R]):
             failed = None if attempt.cancelled_here else error.with_traceback(None)
         finally:
             attempt.cancel()
-            attempt.stream = None  # a call that stays referenced keeps its channel from ending
+            attempt.stream = None  # a reference would keep the gRPC channel alive
             ended = attempt.finish(failed)
         return ended
 

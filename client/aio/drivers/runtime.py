@@ -1,4 +1,4 @@
-"""The runtime of the asyncio client: it carries out the steps of flows on an event loop."""
+"""The runtime of the asyncio client, which executes the steps of flows on an event loop."""
 
 from __future__ import annotations
 
@@ -46,34 +46,34 @@ class AsyncRuntime:
             self.transport_name, config, self.in_background
         )
         self.channel: Channel
-        """Set by the client, for each needs the other."""
+        """Set during assembly, because the channel and the runtime need each other."""
         self.discovery: Discovery
         self._loop: asyncio.AbstractEventLoop | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._discovering: asyncio.Task[None] | None = None
         self._asking: set[asyncio.Task[Any] | None] = set()
-        """Tasks that wait for a function of the user's, which may take any time."""
+        """Tasks that wait for one of the application's functions, which may take any time."""
 
     def begin(self) -> None:
-        """Bind to the running loop and start connecting, unless that was done before.
+        """Bind to the running loop and start connecting, unless that is already done.
 
-        Raises WrongEventLoop when it was done on another loop.
+        Raises WrongEventLoop if the client is bound to another loop.
         """
         self.channel.check_open()
         loop = get_running_loop()
         if self._loop is None:
             self.endpoint_set.begin(self.channel)
-            self._loop = loop  # set after that, so that it is tried again if it raises
+            self._loop = loop  # last, so that the next call tries again if that raises
             if self.discovery.runs_in_background:
                 self._discovering = self.in_background(self.run(self.discovery.in_background()))
         elif self._loop is not loop:
             raise WrongEventLoop(ANOTHER_LOOP)
 
     def has_outlived_loop(self) -> bool:
-        """Whether its event loop was closed, and with it everything that ran there.
+        """Return whether the client's event loop is closed, along with everything that ran on it.
 
-        Raises WrongEventLoop when that loop is open, and another one is running.
+        Raises WrongEventLoop if that loop is open and is not the running one.
         """
         if self._loop is None or self._loop is _running_loop():
             return False
@@ -142,7 +142,7 @@ class AsyncRuntime:
         return None
 
     async def _ask(self, function: Callable[[], T]) -> T:
-        """Call a user's function. It cannot be interrupted, so closing does not wait for it."""
+        """Call a blocking function. It cannot be interrupted, so closing does not wait for it."""
         task = asyncio.current_task()
         self._asking.add(task)
         try:
@@ -150,7 +150,7 @@ class AsyncRuntime:
         finally:
             self._asking.discard(task)
 
-    # The background
+    # Background work
 
     def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
         """Run a flow in a task of its own, and call ``then`` with its result."""
@@ -161,7 +161,7 @@ class AsyncRuntime:
         self.in_background(run())
 
     def in_background(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Do this in a task with an empty context, as threads have: it is no part of a request."""
+        """Start a task with an empty context, like a thread's, since it belongs to no request."""
         task = get_running_loop().create_task(work, context=Context())
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -178,7 +178,7 @@ class AsyncRuntime:
             self._timer.cancel()
 
     def stop(self) -> None:
-        """End the timer, the discovery of endpoints, and waits for the user's functions."""
+        """Cancel the timer, endpoint discovery, and the waits for the application's functions."""
         if self.has_outlived_loop():
             return
         self._cancel_timer()
@@ -188,9 +188,9 @@ class AsyncRuntime:
             self._discovering.cancel()
 
     def abandon(self) -> None:
-        """End what would outlive a client that was dropped without being closed; thread-safe.
+        """Clean up after a client that was dropped without being closed. Any thread may call it.
 
-        Connections with a stream stay: the stream may still be in use.
+        Connections stay open if there is a stream, which may still be in use.
         """
         if self._loop is not None:
             with suppress(RuntimeError):  # the loop is closed
@@ -204,21 +204,21 @@ class AsyncRuntime:
     # Connections
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Connect a link; see :meth:`.Runtime.open`."""
+        """Connect a subchannel; see :meth:`.Runtime.open`."""
         self._transport.open(subchannel, changed)
 
     def discard_connections(self) -> None:
-        """Close the sockets in a forked child, where the connections are the parent's."""
+        """Close a forked child's copies of the parent's sockets."""
         self._transport.discard_all()
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close a link in the background."""
+        """Close a subchannel in the background."""
         self._transport.close(subchannel)
 
     async def close_all(self, subchannels: list[Subchannel]) -> None:
-        """Close the links, and wait until everything in the background has ended.
+        """Close the subchannels, and wait until all background work has ended.
 
-        If it is cancelled, the rest goes on in the background; called again, it waits for that.
+        After a cancellation, closing continues in the background, and another call waits for it.
         """
         if self.has_outlived_loop():
             await self._transport.close_orphans(subchannels)

@@ -28,7 +28,7 @@ T = TypeVar("T")
 
 
 class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
-    """An AsyncClient's streams."""
+    """The core of an :class:`AsyncClient`."""
 
     def __init__(self, runtime: AsyncRuntime, call: Caller) -> None:
         super().__init__(runtime, call)
@@ -37,11 +37,11 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         self._running: set[Background] = set()
         begin = partial(self.in_background, self._work_off)
         self.backlog: Backlog[Work] = Backlog(begin, call.timeout_seconds)
-        """Releases that did not succeed in time."""
+        """Releases that timed out and are retried in the background."""
 
     @classmethod
     def of(cls, config: Config) -> Self:
-        """Make the streams of a new client; nothing is connected yet."""
+        """Create the core of a new client, without connecting."""
         runtime = AsyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
 
@@ -70,29 +70,26 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             flow = next_flow(flows, result)
 
     def start(self, work: Work) -> Background:
-        """Do work in the background until it ends, is stopped, or the client is closed."""
+        """Start background work that runs until it ends, is stopped, or the client closes."""
         self.begin()
         return Background(work, self._running)
 
     def in_background(self, work: Work) -> None:
-        """Do work that goes on while the client is being closed.
+        """Start background work that continues while the client closes.
 
         Raises ClientClosed, and RuntimeError if no loop is running.
         """
         self.begin()
-        asyncio.get_running_loop()  # asked first, so that no coroutine is made in vain
+        asyncio.get_running_loop()  # raises before a coroutine is created and never awaited
         self.runtime.in_background(work())
 
     async def stop_background(self, seconds: float) -> bool:
-        """Stop what the client does in the background; return whether there was anything.
-
-        ``seconds``: how long to wait for it to end.
-        """
+        """Stop the background work, waiting up to ``seconds``. Return whether there was any."""
         return not self.runtime.has_outlived_loop() and await stop_all(self._running, seconds)
 
     def close(self, error: EtcdError) -> list[Any]:
-        """End all streams; see Streams.close. Raises WrongEventLoop."""
-        if self.runtime.has_outlived_loop():  # then nothing waits for them any more
+        """End all streams; see :meth:`.ClientCore.close`. Raises WrongEventLoop."""
+        if self.runtime.has_outlived_loop():  # nothing is waiting for them anymore
             return []
         return super().close(error)
 
@@ -101,7 +98,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             await task()
 
     async def share(self, work: Work, workers: int, seconds_left: Callable[[], float]) -> None:
-        """Do the same work in several tasks, which knows when its time is up."""
+        """Run the same work in several tasks. The work enforces its own deadline."""
         with suppress(ClientClosed):  # the running loop is not the client's
             await asyncio.gather(*(work() for _ in range(workers)))
 

@@ -49,7 +49,7 @@ class SyncPump(Pump[Q, R]):
         self._attempt: StreamAttempt | None = None
         self._threads: set[threading.Thread] = set()
         self._no_thread: NotSent | None = None
-        """Why the stream just opened has none; it is opened again later."""
+        """The error if no thread could be started for the stream, which is then reopened later."""
 
     # For the users of the machine
 
@@ -64,7 +64,7 @@ class SyncPump(Pump[Q, R]):
             self.update(lambda now: self.machine.broke(no_thread, now))
 
     def condition(self) -> Condition:
-        """Make a condition for news of the machine; it uses the machine's lock."""
+        """Return a condition for waiting on the machine's state, with the machine's lock."""
         return Condition(self.lock)
 
     def join(self) -> None:
@@ -82,7 +82,7 @@ class SyncPump(Pump[Q, R]):
             self._attempt.stream.send(message)
 
     def _wake_at(self, moment: float | None) -> None:
-        with suppress(RuntimeError, MemoryError):  # the thread of a stream stands in
+        with suppress(RuntimeError, MemoryError):  # a stream's thread then serves the timers
             self._timers.set(self._woken, moment)
 
     def _open(self) -> None:
@@ -112,10 +112,10 @@ class SyncPump(Pump[Q, R]):
         except ClientClosed as closed:
             self.close(closed)
             error = closed
-        except EtcdError as unplaced:
-            error = unplaced
-        except Exception as mistake:  # a bug: report it to all users instead of hanging
-            self.close(mistake)
+        except EtcdError as not_opened:
+            error = not_opened
+        except Exception as bug:  # a bug: report it to all users instead of hanging
+            self.close(bug)
             raise
         finally:
             with self.lock:

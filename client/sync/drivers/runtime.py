@@ -1,4 +1,4 @@
-"""The runtime of the blocking client: it carries out the steps of flows on the calling thread."""
+"""The runtime of the blocking client, which executes the steps of flows on the calling thread."""
 
 from __future__ import annotations
 
@@ -54,12 +54,12 @@ class SyncRuntime:
             self.transport_name, config, self.in_background, self._look_up
         )
         self.channel: Channel
-        """Set by the client, for each needs the other."""
+        """Set during assembly, because the channel and the runtime need each other."""
         self.discovery: Discovery
         self._begun = False
         self._timers = Timers(monotonic)
         self._wake: Callable[[], None] | None = None
-        """The callback of the alarm that is set."""
+        """The callback of the pending timer."""
         self._threads: set[threading.Thread] = set()
         self._looking_up: set[threading.Thread] = set()
         """Threads that wait for a resolver, which may take any time."""
@@ -67,7 +67,7 @@ class SyncRuntime:
 
     @shielded
     def begin(self) -> None:
-        """Start connecting, unless that was done before. Raises ClientClosed, InvalidArgument."""
+        """Start connecting, unless that is already done. Raises ClientClosed, InvalidArgument."""
         self.channel.check_open()
         if not self._begun:
             self._transport.begin()
@@ -79,7 +79,7 @@ class SyncRuntime:
     def set_endpoints(self, given: EndpointLike | Iterable[EndpointLike]) -> None:
         """Replace the endpoints. Raises ConfigError, ClientClosed."""
         self.channel.check_open()
-        endpoints = self.endpoint_set.read(given)  # may warn of the caller's line: on this thread
+        endpoints = self.endpoint_set.read(given)  # on this thread, so warnings name the caller
         self._replace_endpoints(endpoints)
 
     @shielded
@@ -137,7 +137,7 @@ class SyncRuntime:
 
     @reentrancy.reentrancy_safe
     def _look_up(self, resolver: Callable[..., Any], *name: Any) -> Any:
-        """Call a user's function. It cannot be interrupted, so closing does not wait for it."""
+        """Call a blocking function. It cannot be interrupted, so closing does not wait for it."""
         thread = threading.current_thread()
         self._looking_up.add(thread)
         try:
@@ -145,17 +145,17 @@ class SyncRuntime:
         finally:
             self._looking_up.discard(thread)
 
-    # The background
+    # Background work
 
     def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
         """Run a flow on a thread of its own, and call ``then`` with its result."""
         self.in_background(lambda: then(self.run(flow)))
 
     def in_background(self, work: Callable[[], None]) -> None:
-        if sys.is_finalizing():  # to connect, say: there are no more threads
+        if sys.is_finalizing():  # no thread can be started anymore
             work()
             return
-        for earlier in list(self._threads):  # they cannot leave by themselves: they would still run
+        for earlier in list(self._threads):  # one that removed itself could no longer be joined
             if earlier.ident is not None and not earlier.is_alive():
                 self._threads.discard(earlier)
         thread = ClientThread(work)
@@ -175,29 +175,29 @@ class SyncRuntime:
             self._timers.set(earlier, None)
 
     def stop(self) -> None:
-        """End the timers."""
+        """Cancel the timers."""
         self._timers.clear()
 
     # Connections
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Connect a link; see :meth:`.Runtime.open`."""
+        """Connect a subchannel; see :meth:`.Runtime.open`."""
         self._transport.open(subchannel, changed)
 
     def discard_connections(self) -> None:
-        """Close the sockets in a forked child, where the connections are the parent's."""
+        """Close a forked child's copies of the parent's sockets."""
         _born.discard(self)  # locks that a thread of the parent held are never released here
         self._transport.discard_all()
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close a link in the background."""
+        """Close a subchannel in the background."""
         self._transport.close(subchannel)
 
     def close_all(self, subchannels: list[Subchannel]) -> None:
-        """Close the links, and wait until everything in the background has ended.
+        """Close the subchannels, and wait until all background work has ended.
 
-        If a signal handler interrupts it, the rest goes on in the background; called again, it
-        waits for that.
+        After an interruption by a signal handler, closing continues in the background, and another
+        call waits for it.
         """
         self._transport.close_all(subchannels)
         self._timers.end()
@@ -206,13 +206,13 @@ class SyncRuntime:
                 wait(None, thread.join, RESOLVER_SECONDS)
 
     def end(self) -> None:
-        """Close all connections, and wait until everything in the background has ended."""
+        """Close all connections, and wait until all background work has ended."""
         subchannels = self.channel.close()
         self.stop()
         self.close_all(subchannels)
 
     def at_exit(self) -> None:
-        """Stop the timers and the threads of connections, before the interpreter ends."""
+        """Stop the timers and the connection threads before the interpreter exits."""
         self._timers.join()
         self._transport.at_exit()
         for thread in self._threads - self._looking_up:

@@ -36,7 +36,7 @@ T = TypeVar("T")
 
 
 class SyncCore(ClientCore["SyncPump[Any, Any]"]):
-    """A client's streams, and the timers that they share."""
+    """The core of a :class:`Client`."""
 
     def __init__(self, runtime: SyncRuntime, call: Caller) -> None:
         super().__init__(runtime, call)
@@ -45,7 +45,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         self._running: set[Background] = set()
         begin = partial(self.in_background, self._work_off)
         self.backlog: Backlog[Work] = Backlog(begin, call.timeout_seconds)
-        """Releases that did not succeed in time."""
+        """Releases that timed out and are retried in the background."""
         self._timers = Timers()
         self._beside: dict[int, SyncCore] = {}
         _living.add(self)
@@ -55,7 +55,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
 
     @classmethod
     def of(cls, config: Config) -> Self:
-        """Make the streams of a new client; nothing is connected yet."""
+        """Create the core of a new client, without connecting."""
         runtime = SyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
 
@@ -88,9 +88,9 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             flow = next_flow(flows, result)
 
     def beside(self, depth: int) -> SyncCore:
-        """Return the streams that a re-entrant call uses, on separate connections.
+        """Return the core that a re-entrant call uses, with separate connections.
 
-        ``depth`` selects the connection set; see :func:`.inside.call_reentrantly`.
+        ``depth`` selects the connection set; see :func:`.reentrancy.call_reentrantly`.
         """
         self.call.channel.check_open()
         config = self.runtime.endpoint_set.current_config()
@@ -104,13 +104,13 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         return others.like(self)
 
     def prepare_for_shutdown(self) -> None:
-        """Make the connections for calls after the end of all threads: then it is too late."""
+        """Create the core for calls during interpreter shutdown, when it would be too late."""
         if self.call.channel.in_use:
             config = self.runtime.endpoint_set.current_config()
             self._beside[reentrancy.LAST + 1] = self.duplicate(config)
 
     def revoke_held(self) -> None:
-        """Revoke the leases that the client holds, when Python ends and nothing else works."""
+        """Revoke the client's leases during interpreter shutdown, when no other thread runs."""
 
         def revoke_beside(depth: int) -> None:
             others = self.beside(depth)
@@ -122,7 +122,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         reentrancy.call_reentrantly(revoke_beside)
 
     def start(self, work: Work) -> Background:
-        """Do work in the background until it ends, is stopped, or the client is closed."""
+        """Start background work that runs until it ends, is stopped, or the client closes."""
         self.begin()
         return Background(work, self._running)
 
@@ -135,10 +135,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         self.runtime.in_background(work)
 
     def stop_background(self, seconds: float) -> bool:
-        """Stop what the client does in the background; return whether there was anything.
-
-        ``seconds``: how long to wait for it to end.
-        """
+        """Stop the background work, waiting up to ``seconds``. Return whether there was any."""
         return stop_all(self._running, seconds)
 
     def _work_off(self) -> None:
@@ -146,9 +143,9 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             task()
 
     def share(self, work: Work, workers: int, seconds_left: Callable[[], float]) -> None:
-        """Do the same work on several threads if there are any; wait until its time is up.
+        """Run the same work on several threads, and wait for them until the deadline.
 
-        While Python exits, no thread can be started.
+        During interpreter shutdown, no thread can be started, so this one does all the work.
         """
         ended: queue.SimpleQueue[None] = queue.SimpleQueue()
 
