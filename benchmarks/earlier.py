@@ -1,4 +1,4 @@
-"""The bundled server of an earlier commit, as a program to start members with."""
+"""The source and the bundled server of an earlier commit."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from pathlib import Path
 ROOT = Path(__file__).parents[1]
 
 
-def server_of(commit: str, place: Path) -> Path:
-    """Put a commit into the empty directory ``place``; return the program of its server.
+def source_of(commit: str, place: Path) -> Path:
+    """Export a commit into the empty directory ``place``, and return its ``PYTHONPATH`` entry.
 
-    It runs with today's libraries. Raises LookupError if the repository does not have the commit.
+    Raises LookupError if the repository does not have the commit.
     """
     archive = subprocess.run(
         ["git", "archive", "--end-of-options", commit], cwd=ROOT, capture_output=True
@@ -21,9 +21,14 @@ def server_of(commit: str, place: Path) -> Path:
     if archive.returncode:
         raise LookupError(f"no commit {commit}: {archive.stderr.decode().strip()}")
     subprocess.run(["tar", "x", "-C", place], input=archive.stdout, check=True)
+    return place / "src"
+
+
+def server_of(commit: str, place: Path) -> Path:
+    """Export a commit, and return a program that runs its server with today's libraries."""
     command = [
         "env",
-        f"PYTHONPATH={place / 'src'}",
+        f"PYTHONPATH={source_of(commit, place)}",
         sys.executable,
         "-m",
         "etcd_pinwheel.server_stub",
