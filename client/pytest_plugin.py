@@ -1,4 +1,4 @@
-"""The fixture ``etcd_client``, beside those of the bundled server."""
+"""The ``etcd_client`` fixture, which complements the bundled server's fixtures."""
 
 from __future__ import annotations
 
@@ -13,8 +13,15 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def etcd_client(request: pytest.FixtureRequest) -> Iterator[Client]:
-    """A client of the test's ``etcd_cluster`` if it has one, or else of ``etcd_member``."""
-    from .sync.client import Client  # only for who uses it: every run of pytest loads this module
+    """Provide a client for ``etcd_cluster`` if the test uses it, and for ``etcd_member`` otherwise.
+
+    Args:
+        request: The requesting test, supplied by pytest.
+
+    Yields:
+        A blocking client that is closed when the test ends.
+    """
+    from .sync.client import Client  # Imported lazily: every pytest run loads this module.
 
     if "etcd_cluster" in request.fixturenames:
         endpoints = request.getfixturevalue("etcd_cluster").endpoints

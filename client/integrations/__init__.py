@@ -1,1 +1,1 @@
-"""What other projects load or are given: sources of settings, and drivers for tooz and torchrun."""
+"""Plugins for other projects: settings sources, a tooz driver and a torchrun backend."""

@@ -1,4 +1,4 @@
-"""A source for pydantic-settings: the releases of an application's settings in etcd.
+"""A pydantic-settings source that reads an application's settings releases from etcd.
 
 ::
 
@@ -9,7 +9,7 @@
             etcd = EtcdSettingsSource(settings_cls, "billing", env="prod", client=client)
             return init_settings, env_settings, etcd
 
-Such settings are read once. ``client.settings("billing", Settings)`` follows the releases.
+The source reads once. Use ``client.settings("billing", Settings)`` to follow new releases.
 """
 
 from __future__ import annotations
@@ -26,10 +26,24 @@ from .reading import read_values
 
 
 class EtcdSettingsSource(PydanticBaseSettingsSource):
-    """Gives a ``BaseSettings`` the values that are in force.
+    """A settings source with the values of the active releases.
 
-    ``client``: the configuration of the client that reads them, as a mapping or a Config. The rest
-    is as for ``client.settings``.
+    The constructor opens a temporary client and reads the releases. It ignores canaries.
+
+    Args:
+        settings_cls: The settings class to populate.
+        app: The name of the application.
+        client: The client configuration, such as ``{"endpoints": ["10.0.0.1:2379"]}``.
+        env: The environment. Its settings override those of the ``"default"`` environment.
+        inherits: Applications to inherit settings from. Later ones override earlier ones.
+        resolve: A function that returns the secret for the name in a ``secret://<name>``
+            reference. Required only if the settings contain such references.
+
+    Raises:
+        InvalidArgument: An application or environment name is invalid.
+        ConfigError: The client configuration is invalid.
+        SettingsError: A release is malformed, or refers to a secret and ``resolve`` is None.
+        EtcdError: The releases could not be read from etcd.
     """
 
     def __init__(
@@ -46,9 +60,23 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         self._values = read_values(app, env, inherits, client, resolve)
 
     def get_field_value(self, field: FieldInfo, field_name: str) -> tuple[Any, str, bool]:
-        """Return the value of a field, its name, and that it is no JSON text."""
+        """Look up the value of one field.
+
+        Args:
+            field: The field's pydantic metadata. Unused.
+            field_name: The name of the field.
+
+        Returns:
+            The value (None if unset), the field name, and False, because the value needs no JSON
+            decoding.
+        """
         return self._values.get(field_name), field_name, False
 
     def __call__(self) -> dict[str, Any]:
-        """Return all values; the model says what it does with those that it does not know."""
+        """Return all values.
+
+        Returns:
+            The merged settings, including names that the model does not declare. The model's
+            ``extra`` option decides how those are handled.
+        """
         return self._values

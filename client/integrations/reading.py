@@ -1,4 +1,4 @@
-"""Reads the settings of an application once."""
+"""One-time read of an application's settings."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ def read_values(
     client: Mapping[str, Any] | Config,
     resolve: Callable[[str], object] | None,
 ) -> dict[str, Any]:
-    """Return the values of the releases in force.
+    """Return the merged values of the active releases, with secrets resolved.
 
-    ``client``: the configuration of the client that is made for this, e.g. its endpoints.
+    ``client`` is the configuration of the temporary client that reads them.
     """
     with Client(config=client) as etcd:
         parts = layers(app, env, inherits)
         releases = ReleaseReader(KV(etcd._core), parts).in_force()
-    if doubt := unpublished(parts, releases):
-        events.settings_doubtful(f"settings of {parts[-1]}", doubt)
+    if warning := unpublished(parts, releases):
+        events.settings_doubtful(f"settings of {parts[-1]}", warning)
     values = merged(releases[each][1] for each in parts if each in releases)
     names = list(references(values))
     if names and resolve is None:
-        raise SettingsError(f"the secret {names[0]!r} is referred to: give resolve")
+        raise SettingsError(f"resolve is required: the settings refer to the secret {names[0]!r}")
     secrets = {name: resolve(name) for name in names if resolve is not None}
     found: dict[str, Any] = resolved(values, secrets.__getitem__)
     return found

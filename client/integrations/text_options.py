@@ -1,4 +1,4 @@
-"""The options of drivers, which come as text: in a URL, or on a command line."""
+"""Parsing of driver options that arrive as strings, from a URL or a command line."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from ..errors import ConfigError
 
 
 def endpoints_of(hosts: str | None, protocol: str | None) -> dict[str, Any]:
-    """Return the setting for hosts with commas between them. Raises ConfigError.
+    """Convert comma-separated hosts to the ``endpoints`` setting. Raises ConfigError.
 
-    Without hosts and protocol there is none, so that the environment decides.
+    Without hosts or a protocol the result is empty, so that environment variables apply.
     """
     if protocol is not None and protocol.lower() not in ("http", "https"):
-        raise ConfigError("protocol", f"http or https is needed, not {protocol!r}")
+        raise ConfigError("protocol", f"must be 'http' or 'https'; got {protocol!r}")
     if not hosts and not protocol:
         return {}
     if hosts and is_connection_url(hosts):
@@ -26,11 +26,11 @@ def endpoints_of(hosts: str | None, protocol: str | None) -> dict[str, Any]:
 
 
 def whole_seconds(given: Mapping[str, Any], name: str, default: int) -> int:
-    """Return an option that is a time. Raises ConfigError."""
-    written = given.get(name, default)
+    """Parse an option as a positive whole number of seconds. Raises ConfigError."""
+    raw = given.get(name, default)
     try:
-        if (seconds := int(written)) > 0:
+        if (seconds := int(raw)) > 0:
             return seconds
     except (TypeError, ValueError):
         pass
-    raise ConfigError(name, f"a whole number of seconds from 1 on is needed, not {written!r}")
+    raise ConfigError(name, f"must be a positive whole number of seconds; got {raw!r}")

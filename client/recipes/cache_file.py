@@ -1,4 +1,4 @@
-"""The file of a local copy, from which settings and services start while etcd is down."""
+"""Atomic I/O for cache files, which let settings and service discovery start while etcd is down."""
 
 from __future__ import annotations
 
@@ -11,26 +11,27 @@ from typing import Any
 
 
 def read_cache_file(path: Path) -> dict[str, Any]:
-    """Return the JSON object of a file. Raises OSError, ValueError and TypeError."""
-    return dict(json.loads(_read(path)))  # json notices a byte-order mark, and UTF-16
+    """Return the JSON object in a file. Raises OSError, ValueError or TypeError."""
+    return dict(json.loads(_read(path)))  # Given bytes, json detects a byte-order mark and UTF-16.
 
 
 def _read(path: Path) -> bytes:
-    if path.exists() and not path.is_file():  # a pipe would block, and a device be replaced
+    # Reading a pipe would block, and writing would replace a device.
+    if path.exists() and not path.is_file():
         raise OSError(f"{path} is not a regular file")
     return path.read_bytes()
 
 
 def write_cache_file(path: Path, text: str) -> None:
-    """Replace a file as a whole, unless it has this text. Raises OSError.
+    """Atomically replace a file, unless it already contains this text. Raises OSError.
 
-    A reader finds the old text or the new one, also after a crash, and however many processes
-    write. Only its owner can read the file.
+    Readers see either the old or the new text, even after a crash or with concurrent writers. Only
+    the file's owner can read it.
     """
     with suppress(FileNotFoundError, PermissionError):
         if _read(path) == text.encode():
             return
-    path = path.resolve()  # a link stays one
+    path = path.resolve()  # Replace a symlink's target, not the symlink.
     path.parent.mkdir(parents=True, exist_ok=True)
     file, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:

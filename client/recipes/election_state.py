@@ -1,4 +1,4 @@
-"""The candidates and the leader of an election, revision by revision. No I/O."""
+"""Sans-I/O tracking of an election's candidates and leader."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from .lock_queue import holder_among
 class ElectionState:
     """All candidates of an election at one revision.
 
-    Observers follow all candidates, not only the leader as clientv3's do, which read again when it
-    is gone. So the next leader is known without a read, and no short leadership is missed.
+    Observers track every candidate, whereas clientv3 watches only the leader and reads again when
+    it is gone. The next leader is therefore known without a read, and no short term is missed.
     """
 
     def __init__(self) -> None:
@@ -25,19 +25,19 @@ class ElectionState:
 
     @property
     def leader(self) -> KeyValue | None:
-        """The leader; None: there is none."""
+        """The leader's key, or None if there is no leader."""
         return self._leader
 
     def replace(self, candidates: Iterable[KeyValue], revision: int) -> bool:
-        """Start, or start over, from what was read; return whether observers get a new leader."""
+        """Reset the state from a range read, and return whether the leader changed."""
         self._candidates = {kv.key: kv for kv in candidates}
         self.revision = revision
         return self._choose_leader()
 
     def apply(self, batch: WatchBatch) -> bool:
-        """Apply the events of one revision; return whether observers get a new leader.
+        """Apply the events of one revision, and return whether the leader changed.
 
-        Also if the leader has another value, or there is no leader any more.
+        A new value of the same leader and the loss of the last candidate both count as changes.
         """
         if batch.revision <= self.revision:
             return False
@@ -50,7 +50,7 @@ class ElectionState:
         return bool(batch.events) and self._choose_leader()
 
     def _choose_leader(self) -> bool:
-        """Find the leader; return whether it has changed, which the first one has."""
+        """Recompute the leader, and return whether it changed. The first call returns True."""
         before, self._leader = self._leader, holder_among(self._candidates.values())
         is_first, self._is_known = not self._is_known, True
         return is_first or _version(before) != _version(self._leader)

@@ -1,24 +1,24 @@
-"""The keys of a queue of jobs, and the writes that move a job. No I/O.
+"""Key layout and transactions of the job queue (sans-I/O).
 
-Under ``<name>.queue/``::
+Keys under ``<name>.queue/``::
 
-    jobs/<id>           a job that is due; its version counts how often it was taken
-    claims/<id>         the worker that has it, on that worker's lease
-    later/<time>-<id>   a job that is not due; the time is in milliseconds since 1970
-    notes/<id>          what a job keeps when it moves: see Note
-    withdrawn/<id>      its version counts the job's claims that were no attempts
-    failed.queue/...    the queue of those that failed
+    jobs/<id>           a due job; its version counts how often it was claimed
+    claims/<id>         the worker that holds the job, attached to that worker's lease
+    later/<time>-<id>   a delayed job; the time is in milliseconds since the epoch
+    notes/<id>          metadata that survives a move (see Note)
+    withdrawn/<id>      its version counts the claims that do not count as attempts
+    failed.queue/...    the dead-letter queue
 
-A worker takes a job by creating its claim. So if the worker dies, the job is free again, and no
-other client has to clean up. Each move is one transaction that makes its own condition false for
-good, so it may be repeated (idempotent). Earlier versions know only ``jobs/`` and ``claims/``.
+A worker takes a job by creating its claim. If the worker dies, the lease expires and frees the job,
+so no other client has to clean up. Each move is one transaction that permanently falsifies its own
+condition, which makes it idempotent. Older releases know only ``jobs/`` and ``claims/``.
 
-Jobs are taken in the order of their ids: the priority, then the store's revision just before the
-job was put. A job that was put after another one was finished being put has a larger revision,
-also by another client, and whatever the clocks say.
+Jobs are taken in ID order. An ID consists of the priority and the store revision just before the
+put. A job enqueued after another put has completed therefore has a higher revision, regardless of
+the client or its clock.
 
-Times are seconds since 1970. No lease serves as a timer, because etcd starts the time of all leases
-again at each election.
+Times are in seconds since the epoch. Leases are not used as timers, because etcd resets the TTL of
+every lease at each leader election.
 """
 
 from __future__ import annotations
@@ -39,43 +39,47 @@ from ..streams.watch import EventType, WatchEvent
 
 MAX_PRIORITY: Final = 0xFFFF
 MAX_BYTES_MOVED: Final = 256 * 1024
-"""How much one transaction moves, unless one job is larger: far less than a request may have."""
+"""Byte limit per transaction, well below etcd's request limit. A single job may exceed it."""
 
 _FAILED: Final = b"failed.queue/"
 _TIME_DIGITS: Final = 15
-"""Enough for every datetime. Times sort as numbers if all have as many."""
+"""Wide enough for any datetime. The fixed width makes keys sort by time."""
 
 _random: Final = SystemRandom()
 
 
 def new_worker_id(name: bytes) -> bytes:
-    """Return what a claim holds: the worker's name, and what tells this claim from others."""
+    """Return the value of a claim: the worker's name and a random suffix unique to the claim."""
     return b"%s %08x" % (name, _random.getrandbits(32))
 
 
 def new_job_id(priority: int, revision: int) -> bytes:
-    """Return the id of a job that is put after this revision. Raises InvalidArgument."""
+    """Return the ID for a job enqueued after this revision. Raises InvalidArgument."""
     number = whole_number("priority", priority, 0, MAX_PRIORITY)
     return b"%04x-%016x-%08x" % (number, revision, _random.getrandbits(32))
 
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """What a job keeps when it moves. Its value is the program's, and its version starts again."""
+    """Job metadata that survives a move.
+
+    It needs a separate key because the job's value belongs to the application, and the job's
+    version resets when it moves.
+    """
 
     attempts: int = 0
-    """Those that it had in this queue before it moved."""
+    """Attempts in this queue before the move."""
     failed_after: int = 0
-    """Those that it had in the queue in which it failed."""
+    """Attempts in the queue where the job failed."""
     error: str | None = None
-    """Why it failed there."""
+    """The reason for that failure."""
 
     def to_json(self) -> str:
         return json.dumps(asdict(self))
 
     @classmethod
     def from_json(cls, data: bytes) -> Note:
-        """Read a note. One that cannot be read is empty: it must not block the queue."""
+        """Parse a note. A malformed note is treated as empty, so that it cannot block the queue."""
         try:
             found = json.loads(data)
             return cls(int(found["attempts"]), int(found["failed_after"]), found["error"])
@@ -85,27 +89,27 @@ class Note:
 
 @dataclass(frozen=True, slots=True)
 class Taken:
-    """A job that a worker has."""
+    """A job held by a worker."""
 
     job: KeyValue
     claim: KeyValue
     note: Note
     attempts: int
-    """This one included."""
+    """The number of attempts, including this one."""
     side_keys: tuple[bytes, ...]
-    """Those that it has under ``notes/`` and ``withdrawn/``; most jobs have none."""
+    """The job's keys under ``notes/`` and ``withdrawn/``. Most jobs have none."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outlook:
-    """What a worker finds at the head of a queue."""
+    """Snapshot of the head of a queue."""
 
     revision: int
     free: tuple[KeyValue, ...]
     has_more: bool
-    """Whether ``jobs/`` goes on after what was read."""
+    """Whether ``jobs/`` has more keys than were read."""
     next_due: float
-    """When the first job of ``later/`` is due; ``math.inf``: none was seen."""
+    """Due time of the first delayed job, or ``math.inf`` if none was read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,28 +132,28 @@ class JobKeys:
 
     @property
     def failed(self) -> JobKeys:
-        """The queue that failed jobs move to."""
+        """The dead-letter queue."""
         return JobKeys(self.prefix + _FAILED)
 
     @property
     def origin(self) -> JobKeys | None:
-        """The queue whose failed jobs this one has; None: it has no such jobs."""
-        is_of_failed = self.prefix.endswith(b".queue/" + _FAILED)
-        return JobKeys(self.prefix.removesuffix(_FAILED)) if is_of_failed else None
+        """The queue that this is the dead-letter queue of, or None for a regular queue."""
+        is_dead_letter = self.prefix.endswith(b".queue/" + _FAILED)
+        return JobKeys(self.prefix.removesuffix(_FAILED)) if is_dead_letter else None
 
     @property
     def not_done(self) -> tuple[bytes, bytes]:
-        """The range of all jobs. ``later/`` follows ``jobs/``, so that one read serves for both."""
+        """The key range of all jobs. ``later/`` sorts after ``jobs/``, so one read covers both."""
         return self.jobs, prefix_end(self.later)
 
     def due_by(self, now: float) -> tuple[bytes, bytes]:
-        """Return the range of the jobs of ``later/`` that are due."""
-        nearest = round(now * 1000)  # compared as _due_of's result is, so that both agree
+        """Return the key range of the delayed jobs that are due at ``now``."""
+        nearest = round(now * 1000)  # The comparison below must agree with _due_of.
         last = nearest if nearest / 1000 <= now else nearest - 1
         return self.later, prefix_end(self._later_at(last))
 
     def key_of(self, job_id: bytes, due: float | None) -> bytes:
-        """Return where a job is put. ``due``: None: at once."""
+        """Return the key for a job that is due at ``due``, or immediately if that is None."""
         if due is None:
             return self.jobs + job_id
         milliseconds = math.ceil(min(due * 1000, 10**_TIME_DIGITS - 1))
@@ -173,7 +177,7 @@ class JobKeys:
     # Finding a job
 
     def outlook(self, claims: RangeResult, head: RangeResult) -> Outlook:
-        """Return what all claims, and the first keys of :attr:`not_done`, say together."""
+        """Combine all claims and the first keys of :attr:`not_done` into a snapshot."""
         claimed = {kv.key for kv in claims}
         jobs = [kv for kv in head if kv.key.startswith(self.jobs)]
         return Outlook(
@@ -184,23 +188,24 @@ class JobKeys:
         )
 
     def frees_at(self, event: WatchEvent) -> float:
-        """Return from when on a change may give a worker a job; 0: now, ``math.inf``: never."""
+        """Return the time when an event may make a job available (0: now, ``math.inf``: never)."""
         if event.key.startswith(self.claims):
             return 0.0 if event.type is EventType.DELETE else math.inf
-        if event.key.startswith(self._withdrawn_of(b"")):  # this has made others' claims fail, too
+        # A withdrawal also fails the concurrent claims of other workers, which must then retry.
+        if event.key.startswith(self._withdrawn_of(b"")):
             return 0.0 if event.type is EventType.PUT else math.inf
         if not event.is_create:
             return math.inf
         return 0.0 if event.key.startswith(self.jobs) else self._due_of(event.key)
 
     def _due_of(self, key: bytes) -> float:
-        """Return when a key of ``later/`` is due; ``math.inf`` for other keys."""
+        """Return the due time of a key under ``later/``, or ``math.inf`` for any other key."""
         digits, dash, _ = key.removeprefix(self.later).partition(b"-")
         is_time = dash and len(digits) == _TIME_DIGITS and digits.isdigit()
         return int(digits) / 1000 if key.startswith(self.later) and is_time else math.inf
 
     def admit(self, due: Iterable[KeyValue]) -> Txn:
-        """Move the first of these jobs from ``later/`` to ``jobs/``, unless another worker has."""
+        """Move a batch of due jobs from ``later/`` to ``jobs/``, unless another worker did."""
         txn, size = Txn(), 0
         for job in due:
             size += len(job.key) + len(job.value)
@@ -211,14 +216,14 @@ class JobKeys:
             txn = txn.then(delete(job.key), put(self.jobs + job_id, job.value))
         return txn
 
-    # Taking it
+    # Claiming a job
 
     def claim(self, job: KeyValue, worker: bytes, lease_id: int, now: float | None) -> Txn:
-        """Take a job, unless it is gone or taken.
+        """Claim a job, unless it is gone or already claimed.
 
-        ``now``: nor if a job of ``later/`` is due by then, for that one may come first. As a
-        condition this costs no request of its own. None: whatever is due. It is the only condition
-        that can become true again: withdraw a claim that has failed for it.
+        If ``now`` is given, the claim also fails when a delayed job is due by then, because that
+        job may come first. Checking this in the transaction saves a request. It is the only
+        condition that can become true again, so the caller must withdraw a claim that failed on it.
         """
         claim, job_id = self._claim_of(job), self.id_of(job)
         keys = claim, job.key, self._note_of(job_id), self._withdrawn_of(job_id)
@@ -230,24 +235,24 @@ class JobKeys:
         return txn.then(*taking, *reads).otherwise(*reads)
 
     def withdraw(self, job: KeyValue, worker: bytes) -> Txn:
-        """Undo a claim whose job the program has not seen, also if it is still on the way.
+        """Undo a claim that was never delivered to the application, even one still in flight.
 
-        Then the job is changed, so that the claim fails. Either way its version has grown by one
-        without an attempt, which ``withdrawn/`` makes up for.
+        If the claim has not been applied yet, rewriting the job makes it fail. Either way the job's
+        version grows by one without an attempt, which ``withdrawn/`` compensates for.
         """
         claim, discount = self._claim_of(job), put(self._withdrawn_of(self.id_of(job)))
         is_unchanged = mod_revision(job.key) == job.mod_revision
         prevent = Txn().when(is_unchanged).then(put(job.key, ignore_value=True), discount)
         return Txn().when(value(claim) == worker).then(delete(claim), discount).otherwise(prevent)
 
-    # What becomes of it. Each of these does nothing if the worker does not have the job any more
+    # Settling a job. These transactions write nothing if the worker has lost its claim.
 
     def release(self, taken: Taken) -> Txn:
-        """Let other workers take a job."""
+        """Make a job available to other workers."""
         return _while_held(taken).then(delete(taken.claim.key))
 
     def postpone(self, taken: Taken, due: float) -> Txn:
-        """Let other workers take a job when it is due."""
+        """Make a job available to other workers at ``due``."""
         job_id = self.id_of(taken.job)
         note = replace(taken.note, attempts=taken.attempts)
         return _while_held(taken).then(
@@ -263,7 +268,7 @@ class JobKeys:
         return self._remove(taken).otherwise(get(self.failed.jobs + self.id_of(taken.job)))
 
     def fail(self, taken: Taken, attempts: int, error: str) -> Txn:
-        """Move a job to the queue of those that failed."""
+        """Move a job to the dead-letter queue."""
         failed, job_id = self.failed, self.id_of(taken.job)
         note = Note(failed_after=attempts, error=error)
         return self._remove(taken).then(
@@ -271,13 +276,13 @@ class JobKeys:
         )
 
     def move(self, taken: Taken, to: JobKeys) -> Txn:
-        """Move a job to another queue, in which it has had no attempts."""
+        """Move a job to another queue, and reset its attempt count."""
         return self._remove(taken).then(put(to.jobs + self.id_of(taken.job), taken.job.value))
 
     def _remove(self, taken: Taken) -> Txn:
-        """Take a job out of this queue; or else read what shows that it is not done: see is_lost.
+        """Remove a job from this queue, or else read the keys that :func:`is_lost` checks.
 
-        Its note stands for a job that was postponed, whose key is not known.
+        The key of a postponed job is unknown, so its note is read instead.
         """
         keys = taken.job.key, taken.claim.key, *taken.side_keys
         signs = get(taken.job.key), get(self._note_of(self.id_of(taken.job)))
@@ -289,13 +294,13 @@ def _while_held(taken: Taken) -> Txn:
 
 
 def _found(answer: TxnResult) -> list[KeyValue | None]:
-    """Return the key that each read of a transaction has found."""
+    """Return the key found by each read of a transaction, or None where it found nothing."""
     reads = (each for each in answer.responses if isinstance(each, RangeResult))
     return [read[0] if read.kvs else None for read in reads]
 
 
 def claimed(answer: TxnResult, worker: bytes) -> Taken | None:
-    """Return the job of a claim, if this worker has it now, also by an answer that was lost."""
+    """Return the job if this worker holds it, possibly from an attempt whose response was lost."""
     claim, job, noted, withdrawn = _found(answer)
     if claim is None or job is None or claim.value != worker:
         return None
@@ -305,14 +310,14 @@ def claimed(answer: TxnResult, worker: bytes) -> Taken | None:
 
 
 def is_overtaken(answer: TxnResult, job: KeyValue) -> bool:
-    """Whether a claim has failed only because a job of ``later/`` is due."""
+    """Return whether a claim failed only because a delayed job is due."""
     claim, present, *_ = _found(answer)
     return claim is None and present is not None and present.mod_revision == job.mod_revision
 
 
 def is_lost(answer: TxnResult) -> bool:
-    """Whether a job could not be removed, and is not done.
+    """Return whether removing a job failed and the job is still unfinished.
 
-    If nothing of it is left, an earlier request has removed it, or another worker has done it.
+    If no key of the job remains, an earlier attempt removed it or another worker finished it.
     """
     return not answer.succeeded and any(_found(answer))

@@ -1,6 +1,6 @@
-"""What a job holds, when it is due, and how often it is tried. No I/O.
+"""Job values, due times and retry rules (sans-I/O).
 
-Times are seconds since 1970, and arguments. The keys are in job_keys.py.
+Callers pass in the current time, in seconds since the epoch. The key layout is in job_keys.py.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ JobValue: TypeAlias = KeyLike | dict[str, Any] | list[Any]
 RetryDelay: TypeAlias = float | Callable[[int], float]
 
 MAX_SCHEDULED_BYTES: Final = 1_500_000
-"""A little less than a request may have: the one that moves the job has more keys than the put."""
+"""Slightly below etcd's request limit, because moving a job takes more keys than the put."""
 MAX_ERROR_LETTERS: Final = 1000
 
 GIVEN_BACK: Final = "it was given back"
@@ -28,29 +28,29 @@ WORKER_LOST: Final = "its last worker died, lost its lease, or did not say why"
 
 
 def job_value(value: JobValue) -> bytes:
-    """Return what is stored: text and bytes as they are, a dict or a list as JSON."""
+    """Encode a job's value: str and bytes unchanged, a dict or list as JSON."""
     if isinstance(value, dict | list):
         return json_value(value)
     if not isinstance(value, KeyLike):
         raise InvalidArgument(
-            f"value: str or bytes is needed, or a dict or list, not {type(value).__name__}: "
-            f"{value!r}; put_json takes all that JSON has"
+            f"value must be str, bytes, dict or list; got {type(value).__name__} {value!r} "
+            "(use put_json for other JSON values)"
         )
     return to_bytes(value, "value")
 
 
 def json_value(value: object) -> bytes:
-    """Return a value as JSON. Raises InvalidArgument for what JSON cannot hold."""
+    """Encode a value as JSON. Raises InvalidArgument if it is not serializable."""
     try:
         text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
         _check_names(value)
         return text.encode()
     except (TypeError, ValueError, RecursionError) as error:
-        raise InvalidArgument(f"value: it has to be what JSON has: {error}") from None
+        raise InvalidArgument(f"value must be JSON-serializable: {error}") from None
 
 
 def _check_names(value: object) -> None:
-    """Raise TypeError for keys that json would turn into text: the worker would not find them."""
+    """Raise TypeError for non-string keys, which json would silently convert to strings."""
     if isinstance(value, dict):
         for name, member in value.items():
             if not isinstance(name, str):
@@ -62,23 +62,23 @@ def _check_names(value: object) -> None:
 
 
 def delay_seconds(field: str, value: Any) -> float:
-    """Check for a delay that ends. Raises InvalidArgument."""
+    """Validate a finite, non-negative delay. Raises InvalidArgument."""
     seconds = required_seconds(field, value, or_zero=True)
     if seconds == math.inf:
-        raise InvalidArgument(f"{field}: a finite number of seconds is needed, not {value!r}")
+        raise InvalidArgument(f"{field} must be a finite number of seconds; got {value!r}")
     return seconds
 
 
 def due_time(delay: float | None, at: datetime | None, now: float) -> float | None:
-    """Return when a new job is due; None: at once. Raises InvalidArgument."""
+    """Return a new job's due time, or None if it is due now. Raises InvalidArgument."""
     if at is None:
         due = now if delay is None else now + delay_seconds("delay", delay)
     elif delay is not None:
-        raise InvalidArgument("give either delay or at")
+        raise InvalidArgument("pass either delay or at, not both")
     elif not isinstance(at, datetime) or at.utcoffset() is None:
         raise InvalidArgument(
-            f"at: a datetime with a time zone is needed, not {at!r}; "
-            "astimezone() gives one this machine's"
+            f"at must be a datetime with a time zone; got {at!r} "
+            "(astimezone() attaches the local time zone)"
         )
     else:
         due = at.timestamp()
@@ -86,48 +86,49 @@ def due_time(delay: float | None, at: datetime | None, now: float) -> float | No
 
 
 def check_movable(value: bytes) -> None:
-    """Raise InvalidArgument for a job that could be scheduled, but never be moved when due."""
+    """Raise InvalidArgument for a delayed job that would be too large to move once it is due."""
     if len(value) > MAX_SCHEDULED_BYTES:
         raise InvalidArgument(
-            f"value: a job that is due later has at most {MAX_SCHEDULED_BYTES:,} bytes, "
-            f"not {len(value):,}"
+            f"value of a delayed job must be at most {MAX_SCHEDULED_BYTES:,} bytes; "
+            f"got {len(value):,}"
         )
 
 
 def error_text(error: BaseException | str) -> str:
-    """Return what a failed job says about its error."""
+    """Return the truncated error text that is stored with a failed job."""
     if isinstance(error, BaseException):
-        import traceback  # it copes with an exception whose __str__ raises
+        import traceback  # Unlike str(), it handles an exception whose __str__ raises.
 
         error = "".join(traceback.format_exception_only(error)).strip()
     elif not isinstance(error, str):
-        raise InvalidArgument(f"error: a text or an exception is needed, not {error!r}")
+        raise InvalidArgument(f"error must be a string or an exception; got {error!r}")
     return error[:MAX_ERROR_LETTERS]
 
 
 @dataclass(frozen=True, slots=True)
 class RetryRules:
-    """How often the workers of a queue try a job, and how long it waits in between."""
+    """A queue's attempt limit and retry delay."""
 
     max_attempts: int | None = None
     retry_delay: RetryDelay = 0.0
 
     @classmethod
     def of(cls, max_attempts: int | None, retry_delay: RetryDelay) -> RetryRules:
-        """Return the rules that a program asks for. Raises InvalidArgument."""
+        """Validate the application's arguments. Raises InvalidArgument."""
         return cls(
             None if max_attempts is None else whole_number("max_attempts", max_attempts, 1),
             retry_delay if callable(retry_delay) else delay_seconds("retry_delay", retry_delay),
         )
 
     def allows(self, attempt: int) -> bool:
-        """Whether a job may have the attempt with this number; the first one is 1."""
+        """Return whether this attempt is within the limit. Attempts are numbered from 1."""
         return self.max_attempts is None or attempt <= self.max_attempts
 
     def seconds_after(self, attempts: int) -> float:
-        """Return how long a job waits after so many attempts.
+        """Return the retry delay after this many attempts.
 
-        Raises what the program's function raises, and InvalidArgument if it returns no delay.
+        Exceptions from the application's callback propagate. Raises InvalidArgument if the callback
+        returns an invalid delay.
         """
         if callable(self.retry_delay):
             return delay_seconds(f"retry_delay({attempts})", self.retry_delay(attempts))

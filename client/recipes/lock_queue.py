@@ -1,18 +1,21 @@
-"""The queue of a lock or an election: its keys, and the transactions of a claim. No I/O.
+"""Key layout and transactions of the wait queue behind locks and elections (sans-I/O).
 
-A claim is a key under the queue's prefix, named for the lease that it depends on: ``<name>/<lease
-id in hex>``. The claim whose key was created first holds the lock. Each of the others waits for the
-one created just before it, so that the end of one claim wakes one client. clientv3's
-``concurrency`` package does the same for elections and mutexes, and etcdctl with it.
+A claim is a key under the queue's prefix, named after its lease: ``<name>/<lease ID in hex>``. The
+oldest claim holds the lock. Every other claim waits for its predecessor, so releasing a claim wakes
+only one client. clientv3's ``concurrency`` package, and therefore etcdctl, uses the same protocol.
 
-A claim that holds the lock does so for as long as its key exists with the same create revision,
-because later claims get larger ones. So that revision is the claim's *fence*: it grows from one
-holder to the next.
+Later claims get higher create revisions, so a holder keeps the lock as long as its key exists with
+the same create revision. That revision is the claim's fencing token (``fence``), which increases
+from one holder to the next.
 
-Every write here may be repeated (idempotent). Joining creates the key only if it does not exist,
-and reads it otherwise; a new value is put only over the last known revision; leaving deletes only
-the key that was created. So these writes are sent again after a lost answer, whatever the balancing
-policy does with other writes, and find out what the first attempt did.
+Every write here is idempotent:
+
+* Joining creates the key only if it is missing, and otherwise reads it.
+* A new value is written only if the key still has the last known revision.
+* Leaving deletes only the key that was created.
+
+These writes are therefore retried after a lost response, regardless of how other writes are
+retried, and the retry reveals what the first attempt did.
 """
 
 from __future__ import annotations
@@ -29,29 +32,30 @@ from ..operations.txn import Op, Txn, delete, get, put
 from ..results import KeyValue, RangeResult, TxnResult
 
 SHARED: Final = b"shared/"
-"""What the names of shared claims begin with. It is after all hexadecimal numbers, so the others
-are a range of their own."""
+"""Name prefix of shared claims. It sorts after all hex digits, so exclusive claims form one
+contiguous range."""
 
 
 def prefix_of(name: KeyLike, kind: str = "") -> bytes:
-    """Return the prefix of the keys of a lock or an election.
+    """Return the key prefix of a lock or an election.
 
-    ``kind``: of another recipe, whose keys must not count as claims of a lock with its name.
+    Other recipes pass a ``kind`` suffix, so that a lock of the same name does not mistake their
+    keys for claims.
     """
     if not (prefix := to_bytes(name, "name")):
-        raise InvalidArgument("a name is needed: that of the election or the lock")
+        raise InvalidArgument("name must not be empty")
     return b"%s%s/" % (prefix, kind.encode())
 
 
 @dataclass(frozen=True, slots=True)
 class LockQueue:
-    """A queue, and what a claim has to wait for."""
+    """A wait queue, and the rule for which claims block a new claim."""
 
     prefix: bytes
     is_shared: bool = False
-    """Whether a claim waits only for those that are not shared."""
+    """Whether a claim waits only for exclusive claims."""
     limit: int = 1
-    """How many claims hold at the same time."""
+    """The maximum number of concurrent holders."""
 
     @classmethod
     def of(cls, name: KeyLike, *, shared: bool = False, limit: int = 1) -> LockQueue:
@@ -60,7 +64,7 @@ class LockQueue:
 
     @property
     def name(self) -> str:
-        """The lock's or election's name, for error texts."""
+        """The name of the lock or election, for error messages."""
         return self.prefix[:-1].decode(errors="replace")
 
     def key_of(self, lease_id: int) -> bytes:
@@ -69,19 +73,19 @@ class LockQueue:
 
     @property
     def rivals(self) -> tuple[bytes, bytes]:
-        """The range of the claims that a claim waits for, if they were created before it."""
+        """The key range in which older claims block this queue's claims."""
         end = self.prefix + SHARED if self.is_shared else prefix_end(self.prefix)
         return self.prefix, end
 
     def join(self, lease_id: int, value: bytes) -> Txn:
-        """Create the lease's claim, or find it; :class:`Joined` reads the answer."""
+        """Create the lease's claim or read the existing one. :class:`Joined` parses the result."""
         key, oldest = self.key_of(lease_id), self._oldest
         create = put(key, value, lease=lease_id)
         is_new = create_revision(key) == 0
         return Txn().when(is_new).then(create, get(key), oldest).otherwise(get(key), oldest)
 
     def look(self, own: KeyValue) -> Txn:
-        """Read, at one revision, what a claim waits for; :class:`Position` reads the answer."""
+        """Read a claim and its blockers at one revision. :class:`Position` parses the result."""
         ahead = get(
             *self.rivals,
             sort_by="create_revision",
@@ -94,14 +98,14 @@ class LockQueue:
 
     @property
     def _oldest(self) -> Op:
-        """The operation that reads the oldest claim that others wait for."""
+        """The operation that reads the oldest blocking claim."""
         return get(*self.rivals, sort_by="create_revision", order="ascend", limit=1)
 
 
 def change(known: KeyValue, lease_id: int, value: bytes) -> Txn:
-    """Give a claim another value, unless its key has changed since it was read.
+    """Set a claim's value, unless its key has changed since it was read.
 
-    So a request that arrives late, after its repetition or after the next value, changes nothing.
+    The condition makes a delayed request a no-op if it arrives after its retry or a newer value.
     """
     is_unchanged = (
         create_revision(known.key) == known.create_revision,
@@ -112,25 +116,25 @@ def change(known: KeyValue, lease_id: int, value: bytes) -> Txn:
 
 
 def changed(answer: TxnResult, known: KeyValue) -> KeyValue | None:
-    """Return the claim after :func:`change`; None: it is gone."""
+    """Return the claim after :func:`change`, or None if it is gone."""
     return _same_claim(_ranges(answer)[-1], known)
 
 
 def leave(key: bytes, lease_id: int, fence: int | None) -> Txn:
-    """Delete a claim; ``fence`` None: it is not known whether it was created."""
+    """Delete a claim. Pass None for ``fence`` if it is unknown whether the claim was created."""
     own = lease(key) == lease_id if fence is None else create_revision(key) == fence
     return Txn().when(own).then(delete(key))
 
 
 @dataclass(frozen=True, slots=True)
 class Joined:
-    """A claim that has joined the queue, now or earlier."""
+    """The result of joining a queue, in this attempt or an earlier one."""
 
     own: KeyValue
     revision: int
-    """The revision at which this was read."""
+    """The revision of the read."""
     holder: KeyValue | None
-    """The oldest claim that it may have to wait for, or itself."""
+    """The oldest claim that can block this one, which may be the claim itself."""
 
     @classmethod
     def of(cls, answer: TxnResult) -> Joined:
@@ -147,11 +151,11 @@ class Position:
     """A claim's position in the queue."""
 
     revision: int
-    """The revision at which this was read."""
+    """The revision of the read."""
     own: KeyValue | None
-    """The claim; None: it is gone, or its key was created again by another."""
+    """The claim, or None if its key was deleted or re-created."""
     ahead: tuple[KeyValue, ...]
-    """Those that it waits for. If only one may hold, just the latest of them."""
+    """The claims ahead of it. With a limit of 1, only its immediate predecessor."""
     holder: KeyValue | None
 
     @classmethod
@@ -162,7 +166,7 @@ class Position:
 
 
 def holder_among(claims: Iterable[KeyValue]) -> KeyValue | None:
-    """Return the holder's claim: the one that was created first."""
+    """Return the oldest claim, which is the holder."""
     return min(claims, key=lambda kv: (kv.create_revision, kv.key), default=None)
 
 

@@ -1,7 +1,7 @@
-"""What is done once in a period: which period it is, and the keys that say so. No I/O.
+"""Period names and keys for tasks that run once per period (sans-I/O).
 
-The machines that want to do it stand for election under ``<name>.once/turn/``. The one that has
-finished writes a key for the period under ``<name>.once/done/``, so that no other does it again.
+Machines campaign for the task under ``<name>.once/turn/``. When the winner finishes, it writes a
+marker for the period under ``<name>.once/done/``, so that no other machine runs the task again.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ DAY_SECONDS: Final = 86400
 
 @dataclass(frozen=True, slots=True)
 class _Kind:
-    """A kind of period."""
+    """A period length, such as an hour or a day."""
 
-    form: str
-    """Its name, as strftime writes it; periods that differ must have different ones."""
+    name_format: str
+    """The strftime format of a period's name. Different periods must get different names."""
     kept_seconds: int
-    """How long it is known that the work was done: two periods, for machines that are late."""
+    """TTL of the done marker. It covers at least two periods, to allow for late machines."""
     is_local: bool = True
-    """Whether it is one of the machine's own calendar, by which cron works, too.
+    """Whether the period follows local time, as cron does.
 
-    An hour is not: when summer time ends, two of them have the same name.
+    Minutes and hours use UTC, because local times repeat when daylight saving time ends.
     """
 
 
@@ -46,26 +46,26 @@ KINDS: Final[dict[str, _Kind]] = {
 
 @dataclass(frozen=True, slots=True)
 class Task:
-    """What is done once in a period."""
+    """The keys of a periodic task for one period."""
 
     election: bytes
-    """The name of the election for a turn."""
+    """The name of the election that picks the machine to run the task."""
     done: bytes
-    """The key that exists once it is done."""
+    """The marker key that exists once the task is done."""
     kept_seconds: int
-    """How long that key lives."""
+    """TTL of the marker key."""
 
 
 def task_for(name: KeyLike, every: str, period: str | None, now: datetime) -> Task:
-    """Return a task for a period; None: the present one.
+    """Return the task for a period, or for the current period if ``period`` is None.
 
-    ``now``: in the machine's own time zone. Raises InvalidArgument.
+    ``now`` must be in the local time zone. Raises InvalidArgument.
     """
     prefix = prefix_of(name, ".once")
     if (kind := KINDS.get(every)) is None:
-        raise InvalidArgument(f"every: one of {', '.join(KINDS)} is needed, not {every!r}")
+        raise InvalidArgument(f"every must be one of {', '.join(map(repr, KINDS))}; got {every!r}")
     if period is None:
-        period = (now if kind.is_local else now.astimezone(UTC)).strftime(kind.form)
+        period = (now if kind.is_local else now.astimezone(UTC)).strftime(kind.name_format)
     elif not is_text(period) or not period:
-        raise InvalidArgument(f"period: its name is needed, as '2026-12-22', not {period!r}")
+        raise InvalidArgument(f"period must be a name such as '2026-12-22'; got {period!r}")
     return Task(prefix + b"turn", b"%sdone/%s" % (prefix, period.encode()), kind.kept_seconds)

@@ -1,14 +1,14 @@
-"""A driver for tooz, OpenStack's library for coordination: ``etcd-pinwheel://``.
+"""A driver for tooz, OpenStack's coordination library: ``etcd-pinwheel://``.
 
-tooz finds it by its entry point. Groups and exclusive locks have the keys that tooz's etcd3gw
-driver gives them, so a deployment can change from one to the other a process at a time::
+tooz loads the driver through an entry point. Groups and exclusive locks use the same keys as tooz's
+etcd3gw driver, so a deployment can switch drivers one process at a time::
 
     tooz/groups/<group>/            a group
-    tooz/groups/<group>/<member>    a member, with its capabilities, on the lease of its coordinator
-    tooz/leaders/<group>            the leader's id, on the same lease
-    tooz/locks/<name>/<lease>       the queue of a lock
-    /tooz/locks<name>               the holder of an exclusive lock, on the lease of its claim
-    tooz/once/                      the markers of exactly-once writes
+    tooz/groups/<group>/<member>    a member's capabilities, attached to its coordinator's lease
+    tooz/leaders/<group>            the leader's ID, attached to the same lease
+    tooz/locks/<name>/<lease>       a claim in a lock's wait queue
+    /tooz/locks<name>               the holder of an exclusive lock, attached to its claim's lease
+    tooz/once/                      exactly-once markers
 """
 
 from .driver import PinwheelDriver

@@ -1,4 +1,4 @@
-"""The class that tooz loads."""
+"""The tooz coordination driver."""
 
 from __future__ import annotations
 
@@ -31,13 +31,22 @@ T = TypeVar("T")
 
 
 class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWithExecutor):
-    """Groups, leaders and locks in etcd; docs/integrations/tooz.md has the options of its URL.
+    """A tooz driver for groups, leader election and locks in etcd.
 
-    tooz's ``CoordinationDriver`` says what each method does. Ids may be text, and come back as
-    bytes.
+    Create it with ``tooz.coordination.get_coordinator``. The methods implement tooz's
+    ``CoordinationDriver`` interface, and only differences are documented here. IDs may be passed as
+    strings, but are returned as bytes. docs/integrations/tooz.md lists the URL options.
+
+    Args:
+        member_id: The ID of this member in the groups that it joins.
+        parsed_url: The ``etcd-pinwheel://`` URL.
+        options: The URL's query options and the keyword arguments of ``get_coordinator``.
+
+    Raises:
+        ToozError: The URL or an option is invalid.
     """
 
-    # Without NON_TIMEOUT_BASED: what a dead process held is free only when its lease expires
+    # Not NON_TIMEOUT_BASED: a dead process's locks and memberships last until its lease expires.
     CHARACTERISTICS = (
         Characteristics.DISTRIBUTED_ACROSS_THREADS,
         Characteristics.DISTRIBUTED_ACROSS_PROCESSES,
@@ -54,18 +63,18 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
             self._settings = Options.of(parsed_url, self._options)
         self._session: Session | None = None
 
-    # From start to stop
+    # Lifecycle
 
     @tooz_errors()
     def _start(self) -> None:
         self._session = Session(_bytes(self._member_id), self._settings)
 
     def stop(self) -> None:
-        """Leave all groups and release all locks at once; if etcd is away, they expire."""
-        with suppress(ToozError):  # requests whose results are not awaited get a moment to finish
+        """Leave all groups and release all locks. If etcd is unreachable, they expire instead."""
+        with suppress(ToozError):  # Give queued requests a moment to finish.
             self._submit(lambda _: None).get(RELEASE_SECONDS)
-        # Before tooz's own steps, which would not end while etcd is away: they wait for the heart,
-        # and that repeats a beat until one succeeds
+        # Close the session before tooz's own shutdown, which would hang while etcd is unreachable.
+        # It waits for the heartbeat thread, which retries until a heartbeat succeeds.
         session, self._session = self._session, None
         if session is not None:
             session.close()
@@ -73,12 +82,21 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
 
     @tooz_errors()
     def heartbeat(self) -> float:
-        """Stay in the groups, and their leader; return the seconds until the next one is due."""
+        """Renew the lease that holds this member's memberships and leaderships.
+
+        If the lease has expired, this grants a new one and rejoins the groups.
+
+        Returns:
+            The number of seconds until the next heartbeat is due.
+
+        Raises:
+            ToozError: The lease could not be renewed.
+        """
         if (session := self._session) is not None:
             try:
                 session.beat()
             except EtcdError:
-                if self._session is session:  # else it was stopped during this beat
+                if self._session is session:  # Ignore errors caused by a concurrent stop().
                     raise
         return self._settings.membership_ttl_seconds / 2
 
@@ -154,7 +172,16 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
     def get_member_info(
         self, group_id: bytes, member_id: bytes
     ) -> CoordAsyncResult[dict[str, Any]]:
-        """Return ``capabilities``, ``create_revision`` and ``mod_revision``; etcd has no times."""
+        """Get a member's capabilities and revisions. etcd does not record timestamps.
+
+        Args:
+            group_id: The ID of the group.
+            member_id: The ID of the member.
+
+        Returns:
+            A future for a dict with ``capabilities``, ``create_revision`` and ``mod_revision``.
+            Its ``get()`` raises ``MemberNotJoined`` if the member is not in the group.
+        """
 
         def read(group: Group) -> dict[str, Any]:
             member = group.member(_bytes(member_id))
@@ -176,15 +203,23 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
 
     @tooz_errors()
     def _run_elections(self) -> list[Any]:
-        """Lead the watched groups that have no leader; return what the callbacks return."""
+        """Campaign in the watched groups that have no leader, and return the callbacks' results."""
         results = []
-        for group_id, hooks in list(self._hooks_elected_leader.items()):  # a hook may unwatch
+        for group_id, hooks in list(self._hooks_elected_leader.items()):  # A hook may unwatch.
             if hooks and self._running().campaign(_bytes(group_id)):
                 results += hooks.run(LeaderElected(group_id, self._member_id))
         return results
 
     def get_leader(self, group_id: bytes) -> CoordAsyncResult[bytes]:
-        """The result is None if there is no leader, as with tooz's own drivers."""
+        """Get the leader of a group.
+
+        Args:
+            group_id: The ID of the group.
+
+        Returns:
+            A future for the leader's member ID. As with tooz's own drivers, the result is None if
+            the group has no leader.
+        """
         return self._submit(lambda session: cast("bytes", session.leader(_bytes(group_id))))
 
     @tooz_errors()

@@ -1,4 +1,4 @@
-"""The client's errors as those of tooz."""
+"""Translation of client errors to tooz errors."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ...errors import EtcdError
 
 @contextmanager
 def tooz_errors() -> Iterator[None]:
-    """Raise tooz's error for each of the client's, which becomes its ``cause``."""
+    """Re-raise client errors as tooz errors, with the original as ``cause``."""
     try:
         yield
     except EtcdError as error:
@@ -24,5 +24,5 @@ def tooz_errors() -> Iterator[None]:
 def _kind_of(error: EtcdError) -> type[ToozError]:
     if isinstance(error, TimeoutError):
         return OperationTimedOut
-    # Programs try again after a ToozConnectionError, which suits every outage
+    # Applications retry after a ToozConnectionError, which is right for any temporary failure.
     return ToozConnectionError if is_temporary(error) else ToozError

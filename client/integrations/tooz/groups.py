@@ -1,4 +1,4 @@
-"""Groups and their members, as keys."""
+"""Storage of tooz groups and their members."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ GROUPS: Final = b"tooz/groups/"
 
 
 def group_ids(etcd: Client) -> list[bytes]:
-    """Return the ids of all groups. Their keys are those without a lease."""
+    """Return the IDs of all groups. Unlike member keys, group keys have no lease."""
     return [kv.key[len(GROUPS) : -1] for kv in etcd.get_prefix(GROUPS) if not kv.lease]
 
 
 class Group:
-    """One group, which need not exist. Each change is one transaction, with its conditions."""
+    """A handle to a group that may not exist. Each change is one conditional transaction."""
 
     def __init__(self, etcd: Client, group_id: bytes) -> None:
         self._etcd = etcd
@@ -34,12 +34,12 @@ class Group:
         self._key = b"%s%s/" % (GROUPS, group_id)
 
     def create(self) -> None:
-        """Raises GroupAlreadyExist."""
+        """Create the group. Raises GroupAlreadyExist."""
         if not self._etcd.txn().when(version(self._key) == 0).then(put(self._key)).commit():
             raise GroupAlreadyExist(self._id)
 
     def delete(self) -> None:
-        """Raises GroupNotCreated and GroupNotEmpty."""
+        """Delete the group. Raises GroupNotCreated or GroupNotEmpty."""
         while True:
             found = self._etcd.get_prefix(self._key)
             if self._members_among(found):
@@ -50,14 +50,14 @@ class Group:
                 return
 
     def members(self) -> dict[bytes, KeyValue]:
-        """Return the key of each member, by its id. Raises GroupNotCreated."""
+        """Return the member keys by member ID. Raises GroupNotCreated."""
         return self._members_among(self._etcd.get_prefix(self._key))
 
     def _members_among(self, found: RangeResult) -> dict[bytes, KeyValue]:
         if not found or found[0].key != self._key:
             raise GroupNotCreated(self._id)
         below = found[1:]
-        other_groups = tuple(kv.key for kv in below if not kv.lease)  # "a/b" is below "a"
+        other_groups = tuple(kv.key for kv in below if not kv.lease)  # Group "a/b" is under "a".
         own = (kv for kv in below if not kv.key.startswith(other_groups))
         return {kv.key.removeprefix(self._key): kv for kv in own}
 
@@ -69,7 +69,7 @@ class Group:
         return found
 
     def join(self, member_id: bytes, capabilities: bytes, lease_id: int) -> None:
-        """Raises GroupNotCreated, MemberAlreadyExist and LeaseNotFound."""
+        """Add a member. Raises GroupNotCreated, MemberAlreadyExist or LeaseNotFound."""
         key = self._key + member_id
         txn = self._etcd.txn().when(version(self._key) > 0, version(key) == 0)
         answer = txn.then(put(key, capabilities, lease=lease_id)).otherwise(get(self._key)).commit()
@@ -78,11 +78,11 @@ class Group:
             raise MemberAlreadyExist(self._id, member_id) if exists else GroupNotCreated(self._id)
 
     def update(self, member_id: bytes, capabilities: bytes, lease_id: int) -> None:
-        """Raises MemberNotJoined and LeaseNotFound."""
+        """Replace a member's capabilities. Raises MemberNotJoined or LeaseNotFound."""
         self._change(member_id, put(self._key + member_id, capabilities, lease=lease_id))
 
     def leave(self, member_id: bytes) -> None:
-        """Raises MemberNotJoined."""
+        """Remove a member. Raises MemberNotJoined."""
         self._change(member_id, delete(self._key + member_id))
 
     def _change(self, member_id: bytes, change: Op) -> None:

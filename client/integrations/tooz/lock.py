@@ -1,4 +1,4 @@
-"""tooz's lock, on the client's."""
+"""The tooz lock, built on the client's lock."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from .errors import tooz_errors
 
 QUEUES: Final = "tooz/locks/"
 HOLDERS: Final = b"/tooz/locks"
-"""What etcd3gw's driver puts before the name of a lock, without a slash between them."""
+"""Key prefix of etcd3gw's locks. The lock name follows it without a slash."""
 
 
 class _Hold(NamedTuple):
@@ -33,30 +33,34 @@ class _Hold(NamedTuple):
     etcd: Client
     claim: Lock
     conditions: tuple[Compare, ...]
-    """True in etcd as long as it is held."""
-    ending: ExitStack
+    """Conditions that hold in etcd as long as the lock is held."""
+    exit_stack: ExitStack
     thread: Thread
 
     def is_held(self) -> bool:
-        """Ask etcd, unless it is known to be lost."""
+        """Check with etcd that the lock is held, unless it is already known to be lost."""
         return not self.claim.lost and bool(self.etcd.txn().when(*self.conditions).commit())
 
 
 class PinwheelLock(locking.Lock):
-    """A lock that is granted in order of arrival, and kept alive without heartbeats.
+    """A fair (FIFO) lock that stays alive without heartbeats.
 
-    Each ``acquire`` is a claim in the lock's queue, with a lease of its own. So threads may share
-    the object, and an exclusive lock is not reentrant. When the turn of an exclusive claim has
-    come, it also takes the *holder's key*, which is all that etcd3gw's driver knows of a lock.
+    Each ``acquire`` adds a claim with a separate lease to the lock's wait queue. Threads can
+    therefore share the object, and an exclusive lock is not reentrant. An exclusive claim that
+    reaches the front of the queue also takes the holder key, the only key that etcd3gw checks.
+
+    Args:
+        name: The name of the lock.
+        client: A function that returns the coordinator's client, which changes with each start.
+        ttl_seconds: The TTL of each claim's lease.
     """
 
     def __init__(self, name: bytes, client: Callable[[], Client], ttl_seconds: int) -> None:
-        """``client``: returns the coordinator's, which is another one after each start."""
         super().__init__(name)
         self._client = client
         self._ttl_seconds = ttl_seconds
         as_bytes = utils.to_binary(name, "utf-8")
-        self._queue = QUEUES + quote(as_bytes, safe="")  # else "a/b" would be in the queue of "a"
+        self._queue = QUEUES + quote(as_bytes, safe="")  # Keeps "a/b" out of the queue of "a".
         self._holder_key = HOLDERS + as_bytes
         self._holds: list[_Hold] = []
 
@@ -64,10 +68,18 @@ class PinwheelLock(locking.Lock):
     def acquire(
         self, blocking: bool | float = True, shared: bool = False, timeout: float | None = None
     ) -> bool:
-        """Take it; return False if it was not free in time.
+        """Acquire the lock.
 
-        ``blocking``: whether to wait, or for how many seconds. ``timeout``: seconds, too, if
-        ``blocking`` is True; None: no limit.
+        Args:
+            blocking: Whether to wait for the lock, or the number of seconds to wait.
+            shared: Whether to acquire the lock in shared mode.
+            timeout: Seconds to wait if ``blocking`` is True. None waits forever.
+
+        Returns:
+            True if the lock was acquired, or False if it did not become free in time.
+
+        Raises:
+            ToozError: The coordinator is not started, or a request to etcd failed.
         """
         waits, seconds = utils.convert_blocking(blocking, timeout)
         deadline = monotonic() + (0 if not waits else math.inf if seconds is None else seconds)
@@ -77,7 +89,7 @@ class PinwheelLock(locking.Lock):
             except WaitTimedOut:
                 return False
             except (ClaimLost, LeaseNotFound):
-                continue  # an outage has cost it its place in the queue
+                continue  # The claim was lost in an outage, so queue again.
             return True
 
     def _hold(self, shared: bool, deadline: float) -> _Hold:
@@ -94,7 +106,7 @@ class PinwheelLock(locking.Lock):
             return _Hold(etcd, claim, conditions, stack.pop_all(), current_thread())
 
     def _take_holder_key(self, etcd: Client, claim: Lock, deadline: float) -> Compare:
-        """Wait until no process with etcd3gw has it; return the condition that this one has."""
+        """Take the holder key once etcd3gw processes release it. Return the ownership condition."""
         key, lease_id = self._holder_key, int(claim.key.rpartition(b"/")[2], 16)
         taking = etcd.txn().when(claim.condition, version(key) == 0)
         taking = taking.then(put(key, claim.key, lease=lease_id), get(key)).otherwise(get(key))
@@ -110,20 +122,31 @@ class PinwheelLock(locking.Lock):
 
     @tooz_errors()
     def release(self) -> bool:
-        """Give it up; return False if it was not held, or was lost or broken meanwhile.
+        """Release the lock.
 
-        If etcd is away this raises, and the lock is released in the background.
+        Returns:
+            True if the lock was held, or False if it was never acquired, was lost or was broken.
+
+        Raises:
+            ToozError: etcd is unreachable. The lock is then released in the background.
         """
         try:
             self._holds.remove(hold := self._own_holds()[0])
         except (IndexError, ValueError):
             return False
-        with hold.ending:
+        with hold.exit_stack:
             return hold.is_held()
 
     @tooz_errors()
     def break_(self) -> bool:
-        """Take it from those that hold it; return whether there were any. Waiters stay."""
+        """Revoke the leases of the current holders. Waiters keep their place in the queue.
+
+        Returns:
+            Whether the lock had any holders.
+
+        Raises:
+            ToozError: The coordinator is not started, or a request to etcd failed.
+        """
         etcd, prefix = self._client(), prefix_of(self._queue)
         if holder := etcd.get(self._holder_key):
             holders = [holder]
@@ -131,28 +154,40 @@ class PinwheelLock(locking.Lock):
             queue = etcd.range(prefix, prefix=True, sort_by="create_revision", order="ascend")
             holders = list(takewhile(lambda kv: kv.key.startswith(prefix + SHARED), queue))
         for each in holders:
-            with suppress(LeaseNotFound):  # it has just been released
+            with suppress(LeaseNotFound):  # The holder has just released the lock.
                 etcd.leases.revoke(each.lease)
         return bool(holders)
 
     @tooz_errors()
     def is_still_owner(self) -> bool:
-        """Ask etcd whether it is still held."""
+        """Check with etcd that the lock is still held.
+
+        Returns:
+            True if the lock is held through this object.
+
+        Raises:
+            ToozError: The request to etcd failed.
+        """
         return any(hold.is_held() for hold in self._own_holds())
 
     @property
     def acquired(self) -> bool:
-        """Whether it is held, as far as this process knows."""
+        """Whether the lock is held, according to local state."""
         return any(not hold.claim.lost for hold in self._own_holds())
 
     def heartbeat(self) -> bool:
-        """Return :attr:`acquired`. There is nothing to do: the client renews the lease."""
+        """Do nothing, because the client renews the lease in the background.
+
+        Returns:
+            The value of :attr:`acquired`.
+        """
         return self.acquired
 
     def _own_holds(self) -> list[_Hold]:
-        """Return those of this thread, oldest first; if it has none, it acts for the others.
+        """Return this thread's holds, oldest first, or all holds if this thread has none.
 
-        After a loss another thread may hold the lock, through the same object.
+        Holds are tracked per thread because, after one thread loses the lock, another thread may
+        acquire it through the same object.
         """
         holds = self._holds.copy()
         return [hold for hold in holds if hold.thread is current_thread()] or holds

@@ -1,4 +1,4 @@
-"""What a URL says. The options have the names that tooz's etcd3gw driver gives them."""
+"""Parsing of the driver's URL. Option names follow tooz's etcd3gw driver."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ...errors import ConfigError
 from ..text_options import endpoints_of, whole_seconds
 
 DEFAULT_SECONDS: Final = 30
-"""For a call, a lock and a membership, as in tooz's other drivers."""
+"""Default request timeout, lock TTL and membership TTL, as in tooz's other drivers."""
 
 _TLS: Final = {
     "ca_cert": "ca",
@@ -20,15 +20,15 @@ _TLS: Final = {
     "cert_key": "key",
     "server_name": "server_name",
 }
-"""Options, and the client's settings that they become."""
+"""The client setting for each TLS option."""
 NAMES: Final = (
     "timeout",
     "lock_timeout",
     "membership_timeout",
     "protocol",
     *_TLS,
-    "executor",  # tooz itself reads it
-    "api_version",  # the path of etcd's JSON gateway, which gRPC does not need
+    "executor",  # Read by tooz itself.
+    "api_version",  # Ignored: the path of etcd's JSON gateway does not apply to gRPC.
 )
 
 
@@ -42,17 +42,18 @@ class Options:
 
     @classmethod
     def of(cls, url: SplitResult, given: Mapping[str, Any]) -> Options:
-        """Read a URL. Raises ConfigError.
+        """Parse a URL. Raises ConfigError.
 
-        ``given``: its options, and the arguments of ``get_coordinator``. Unknown arguments are
-        ignored, since programs give the same ones to every driver.
+        ``given`` holds the URL's options and the arguments of ``get_coordinator``. Unknown
+        arguments are ignored, because applications pass the same ones to every driver.
         """
         if "@" in url.path + url.fragment or any("@" in name for name in parse_qs(url.query, True)):
-            # The password ended the host early. Errors about the other parts would repeat it.
+            # An unescaped character in the password ended the netloc early. Check this first,
+            # because errors about the other URL parts would leak the password.
             raise ConfigError("password", "percent-encode /, ? and # in the URL (%2F, %3F, %23)")
         for name in parse_qs(url.query, keep_blank_values=True):
             if name not in NAMES:
-                raise ConfigError(name, f"no such option; there are {', '.join(NAMES)}")
+                raise ConfigError(name, f"no such option; valid options are {', '.join(NAMES)}")
         timeout_seconds = whole_seconds(given, "timeout", DEFAULT_SECONDS)
         settings = {setting: given[name] for name, setting in _TLS.items() if name in given}
         if url.username:
@@ -62,7 +63,7 @@ class Options:
         settings |= {
             **endpoints_of(url.netloc.rpartition("@")[2], given.get("protocol")),
             "timeout": timeout_seconds,
-            # Else a lost answer would turn a creation into GroupAlreadyExist, or into an error
+            # Otherwise a create whose response is lost fails, possibly with GroupAlreadyExist.
             "retry": "exactly_once",
             "exactly_once_prefix": "tooz/once/",
         }

@@ -1,4 +1,4 @@
-"""A coordinator from its start to its stop: its client, its lease, and what depends on that."""
+"""The state of a started coordinator: its client, lease, memberships and leaderships."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ _log: Final = logging.getLogger(__name__)
 
 
 class Session:
-    """The memberships and leaderships of one member. Any thread may use it.
+    """The memberships and leaderships of one member. The class is thread-safe.
 
-    They are on one lease. Only heartbeats renew it, as tooz defines: a program that hangs, and so
-    beats no more, leaves its groups. After the lease has expired, the next heartbeat gets another
-    one and joins the same groups again.
+    They share one lease. As tooz requires, only heartbeats renew it, so an application that hangs
+    drops out of its groups. After the lease expires, the next heartbeat grants a new lease and
+    rejoins the same groups.
     """
 
     def __init__(self, member_id: bytes, options: Options) -> None:
@@ -38,10 +38,10 @@ class Session:
         self._ttl_seconds = options.membership_ttl_seconds
         self._mutex = RLock()
         self._capabilities: dict[bytes, bytes] = {}
-        """For each group that it has joined and not left."""
+        """The capabilities published in each joined group."""
         self._to_rejoin: set[bytes] = set()
         self._terms: dict[bytes, int] = {}
-        """For each group, the revision of the last election that it is known to have won."""
+        """The revision of the last known election win in each group."""
         self.etcd = Client(config=options.client)
         try:
             self._lease_id = self.etcd.leases.grant(self._ttl_seconds).id
@@ -50,23 +50,23 @@ class Session:
             raise
 
     def close(self) -> None:
-        """Give up all groups, leaderships and locks. If etcd is away, they expire."""
+        """Release all memberships, leaderships and locks. If etcd is unreachable, they expire."""
         try:
             with suppress(EtcdError):
                 self.etcd.leases.revoke(self._lease_id, timeout=RELEASE_SECONDS)
         finally:
             self.etcd.close()
 
-    # The lease
+    # Lease
 
     def beat(self) -> None:
         """Renew the lease."""
         self._on_lease(self.etcd.leases.keep_alive_once)
-        if self._to_rejoin:  # an outage has interrupted that
+        if self._to_rejoin:  # An outage interrupted an earlier rejoin.
             self._rejoin()
 
     def _on_lease(self, call: Callable[[int], T]) -> T:
-        """Make a call with the lease, or with a new one if it has expired."""
+        """Call with the lease ID, and retry with a new lease if the current one has expired."""
         lease_id = self._lease_id
         try:
             return call(lease_id)
@@ -77,9 +77,9 @@ class Session:
     def _replace(self, expired_id: int) -> None:
         with self._mutex:
             if self._lease_id != expired_id:
-                return  # another thread was first
-            _log.warning("the lease of %r has expired; it joins its groups again", self._member_id)
-            # etcd deletes the keys of an expired lease a little later: they would be in the way
+                return  # Another thread already replaced it.
+            _log.warning("the lease of %r has expired; rejoining its groups", self._member_id)
+            # etcd deletes an expired lease's keys after a short delay. They would block the rejoin.
             with suppress(LeaseNotFound):
                 self.etcd.leases.revoke(expired_id)
             self._lease_id = self.etcd.leases.grant(self._ttl_seconds).id
@@ -93,15 +93,16 @@ class Session:
                 try:
                     group.join(self._member_id, self._capabilities[group_id], self._lease_id)
                 except (GroupNotCreated, MemberAlreadyExist) as error:
-                    _log.warning("%r does not join again: %s", self._member_id, error)
+                    _log.warning("%r cannot rejoin a group: %s", self._member_id, error)
                 self._to_rejoin.remove(group_id)
             self._to_rejoin.clear()
 
     # Memberships
 
     def join(self, group_id: bytes, capabilities: bytes) -> None:
-        """Raises GroupNotCreated and MemberAlreadyExist."""
-        with self._mutex:  # or a new lease would join it just before this does
+        """Join a group. Raises GroupNotCreated or MemberAlreadyExist."""
+        with self._mutex:
+            # Remove the entry first, or replacing an expired lease would rejoin ahead of this call.
             before = self._capabilities.pop(group_id, None)
             try:
                 self._publish(Group.join, group_id, capabilities)
@@ -110,7 +111,7 @@ class Session:
                     self._capabilities.setdefault(group_id, before)
 
     def update(self, group_id: bytes, capabilities: bytes) -> None:
-        """Raises MemberNotJoined."""
+        """Replace this member's capabilities in a group. Raises MemberNotJoined."""
         self._publish(Group.update, group_id, capabilities)
 
     def _publish(
@@ -122,7 +123,7 @@ class Session:
             self._capabilities[group_id] = value
 
     def leave(self, group_id: bytes) -> None:
-        """Raises MemberNotJoined."""
+        """Leave a group, and resign as its leader. Raises MemberNotJoined."""
         with self._mutex:
             self._capabilities.pop(group_id, None)
             Group(self.etcd, group_id).leave(self._member_id)
@@ -131,15 +132,15 @@ class Session:
     # Leaderships
 
     def leader(self, group_id: bytes) -> bytes | None:
-        """Return the id of a group's leader, if it has one."""
+        """Return the ID of a group's leader, or None."""
         found = self.etcd.get(LEADERS + group_id)
         return found.value if found else None
 
     def campaign(self, group_id: bytes) -> bool:
-        """Lead a group if it has no leader. Return True once for each election that is won.
+        """Become the leader of a group that has none. Return True once per election won.
 
-        The key decides, not the answer to the write: so a win whose answer was lost is reported by
-        the next call.
+        The outcome comes from reading the key rather than from the write's response, so the next
+        call reports a win whose response was lost.
         """
         key = LEADERS + group_id
         if (found := self.etcd.get(key)) is None:
@@ -156,6 +157,6 @@ class Session:
         return is_new
 
     def stand_down(self, group_id: bytes) -> bool:
-        """Stop leading a group; return whether it did lead."""
+        """Resign as a group's leader, and return whether this member was the leader."""
         key = LEADERS + group_id
         return bool(self.etcd.txn().when(lease(key) == self._lease_id).then(delete(key)).commit())

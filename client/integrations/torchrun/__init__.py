@@ -1,12 +1,13 @@
-"""A rendezvous back end for PyTorch's torchrun: ``--rdzv-backend=etcd-pinwheel``.
+"""A rendezvous backend for PyTorch's torchrun: ``--rdzv-backend=etcd-pinwheel``.
 
-torch loads this module whenever its rendezvous package is imported, whichever back end is used, and
-while that package is still being imported. So this module imports neither torch nor the client.
-Only handler.py needs torch. The keys::
+torch loads this module in the middle of importing its rendezvous package, whichever backend is
+selected. This module therefore imports neither torch nor the client. Only handler.py needs torch.
 
-    <prefix>/jobs/<id>/state          who takes part, as torch has encoded it
-    <prefix>/jobs/<id>/store/<key>    what the agents tell each other
-    <prefix>/once/                    the markers of exactly-once writes
+Key layout::
+
+    <prefix>/jobs/<id>/state          the rendezvous state, as encoded by torch
+    <prefix>/jobs/<id>/store/<key>    the key-value store shared by the agents
+    <prefix>/once/                    exactly-once markers
 """
 
 from collections.abc import Callable
@@ -14,7 +15,11 @@ from typing import Any
 
 
 def handler_factory() -> Callable[[Any], Any]:
-    """Return what makes a ``RendezvousHandler`` of ``RendezvousParameters``: the entry point."""
+    """Return the handler factory. torch calls this function through its entry point.
+
+    Returns:
+        A function that creates a ``RendezvousHandler`` from ``RendezvousParameters``.
+    """
     return _create_handler
 
 

@@ -1,4 +1,4 @@
-"""A job behind torch's two interfaces, and torch's own rendezvous on them."""
+"""Adapters from :class:`Job` to torch's ``RendezvousBackend`` and ``Store`` interfaces."""
 
 # pyright: reportMissingImports=false
 
@@ -26,25 +26,35 @@ from .job import Job
 from .options import Options
 
 NAME: Final = "etcd-pinwheel"
-"""That of the entry point; torch compares them."""
+"""Must match the name of the entry point, because torch compares the two."""
 
 
 def create_handler(parameters: RendezvousParameters) -> RendezvousHandler:
-    """Return the handler of an agent. Raises ValueError for a wrong option."""
+    """Create the rendezvous handler for one agent.
+
+    Args:
+        parameters: The endpoints, run ID and options from torchrun's ``--rdzv-*`` flags.
+
+    Returns:
+        torch's dynamic rendezvous handler, backed by etcd.
+
+    Raises:
+        ValueError: An option is invalid, or the run ID is empty.
+    """
     options = Options.of(parameters.endpoint, parameters.config)
-    etcd = Client(config=options.client)  # it connects on its first call
+    etcd = Client(config=options.client)  # Connects on first use.
     job = Job(etcd, parameters.run_id, options)
-    # Else the first agent serves a TCPStore for all rounds, and tells its address only once: an
-    # agent that comes back waits for it in vain
+    # Otherwise the first agent serves one TCPStore for all rounds and publishes its address only
+    # once, so an agent that rejoins never learns the address.
     os.environ.setdefault("TORCH_DISABLE_SHARE_RDZV_TCP_STORE", "1")
     handler = dynamic_rendezvous.create_handler(JobStore(job), JobBackend(job), parameters)
-    weakref.finalize(handler, etcd.close)  # torch tells a back end nothing of its end
+    weakref.finalize(handler, etcd.close)  # torch does not notify a backend of shutdown.
     return handler
 
 
 @contextmanager
 def _raising(kind: type[Exception]) -> Iterator[None]:
-    """Raise one of torch's errors for each of the client's."""
+    """Re-raise client errors as the given torch error."""
     try:
         yield
     except EtcdError as error:
@@ -52,7 +62,7 @@ def _raising(kind: type[Exception]) -> Iterator[None]:
 
 
 class JobBackend(dynamic_rendezvous.RendezvousBackend):  # type: ignore[misc]
-    """Keeps the state of a rendezvous."""
+    """torch's ``RendezvousBackend`` interface, storing the rendezvous state in etcd."""
 
     def __init__(self, job: Job) -> None:
         self._job = job
@@ -72,7 +82,7 @@ class JobBackend(dynamic_rendezvous.RendezvousBackend):  # type: ignore[misc]
 
 
 class JobStore(Store):  # type: ignore[misc]
-    """Where agents exchange ranks and addresses, and wait for each other at the end."""
+    """torch's ``Store`` interface, used by agents to exchange ranks and as the exit barrier."""
 
     def __init__(self, job: Job) -> None:
         super().__init__()
@@ -114,10 +124,10 @@ class JobStore(Store):  # type: ignore[misc]
     def num_keys(self) -> int:
         return self._job.count()
 
-    # What torch's C++ looks for, when a PrefixStore hands a call on
+    # torch's C++ code looks up these names when a PrefixStore forwards a call.
     deleteKey = delete_key  # noqa: N815
     getNumKeys = num_keys  # noqa: N815
 
 
 def _seconds(timeout: timedelta) -> float | None:
-    return timeout.total_seconds() or None  # to torch, zero is no limit
+    return timeout.total_seconds() or None  # In torch, zero means no timeout.

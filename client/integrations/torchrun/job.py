@@ -1,4 +1,4 @@
-"""What the agents of one job share in etcd, without torch."""
+"""The shared state of one torchrun job in etcd. This module does not depend on torch."""
 
 from __future__ import annotations
 
@@ -24,26 +24,26 @@ class State(NamedTuple):
 
     encoded: bytes
     token: int
-    """Its key's mod_revision."""
+    """The mod_revision of the state key."""
 
 
 class Job:
-    """The state of a rendezvous, and a store with the rules of torch's ``TCPStore``.
+    """A job's rendezvous state, and a key-value store with the semantics of ``TCPStore``.
 
-    Each write is carried out exactly once, also if its answer is lost. Any thread may use it.
+    Each write is applied exactly once, even if its response is lost. The class is thread-safe.
     """
 
     def __init__(self, etcd: Client, run_id: str, options: Options) -> None:
         if not run_id:
-            raise InvalidArgument("the job needs an id: --rdzv-id")
+            raise InvalidArgument("a run ID is required; pass --rdzv-id")
         prefix = f"{options.prefix}jobs/{quote(run_id, safe='')}/"
-        # No namespace: it would have the markers of exactly-once writes among the store's keys
+        # A namespaced client would put the exactly-once markers among the store's keys.
         self._etcd = etcd
         self._state = f"{prefix}state"
         self._store = f"{prefix}store/"
         self._lease = JobLease(etcd, prefix, options.ttl_seconds)
 
-    # The state
+    # Rendezvous state
 
     def get_state(self) -> State | None:
         """Return the state, if there is one."""
@@ -51,9 +51,9 @@ class Job:
         return State(found.value, found.mod_revision) if found else None
 
     def set_state(self, encoded: bytes, token: int | None) -> tuple[State | None, bool]:
-        """Replace the state that has this token; None: create it.
+        """Replace the state if its token matches, or create it if ``token`` is None.
 
-        Returns the state afterwards, and whether it was this call that set it.
+        Returns the resulting state, and whether this call set it.
         """
         key = self._state
         txn = self._etcd.txn().when(mod_revision(key) == (token or 0)).otherwise(get(key))
@@ -66,22 +66,22 @@ class Job:
         assert isinstance(found, RangeResult)
         return (State(found[0].value, found[0].mod_revision) if found else None), False
 
-    # The store
+    # Key-value store
 
     def set(self, key: str, value: bytes) -> None:
-        """Give a key a value."""
+        """Set the value of a key."""
         self._lease.write(lambda lease_id: self._etcd.put(self._store + key, value, lease=lease_id))
 
     def add(self, key: str, amount: int) -> int:
-        """Add to a decimal number, which is 0 at first; return the sum."""
+        """Add to a decimal counter that starts at 0, and return the sum."""
         return int(self._update(key, lambda old: b"%d" % (int(old or 0) + amount)))
 
     def append(self, key: str, value: bytes) -> None:
-        """Add to the end of a value, which is empty at first."""
+        """Append to a value. A missing key counts as empty."""
         self._update(key, lambda old: (old or b"") + value)
 
     def compare_set(self, key: str, expected: bytes, desired: bytes) -> bytes:
-        """Replace the expected value; return the value afterwards.
+        """Compare and swap a value, and return the resulting value.
 
         A missing key counts as empty. If it stays missing, ``expected`` is returned.
         """
@@ -106,7 +106,7 @@ class Job:
         return self._etcd.count(self._store, prefix=True)
 
     def wait(self, keys: Iterable[str], seconds: float | None) -> list[bytes]:
-        """Return the values of keys, once each is set. Raises WaitTimedOut; None: no limit."""
+        """Wait for the keys and return their values. Raises WaitTimedOut after ``seconds``."""
         deadline = None if seconds is None else monotonic() + seconds
         values = []
         for key in keys:

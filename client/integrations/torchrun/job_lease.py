@@ -1,4 +1,4 @@
-"""The lease that all keys of a job are on."""
+"""The lease shared by all keys of a job."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ T = TypeVar("T")
 
 
 class JobLease:
-    """One lease that all agents renew and none revokes: the keys outlive the last agent by its TTL.
+    """A lease that every agent renews and none revokes, so keys outlive the last agent by its TTL.
 
-    Its id follows from the job's prefix, so the agents need not agree on one. An agent renews it
-    from its first write on. One that finds the job closed writes nothing, so a supervisor that
-    starts it again and again does not keep the job closed for ever.
+    The lease ID is derived from the job's prefix, so agents need no coordination to share it. An
+    agent starts renewing at its first write. An agent that finds the job closed writes nothing, so
+    a supervisor that keeps restarting the agent does not keep the job closed forever.
     """
 
     def __init__(self, etcd: Client, job_prefix: str, ttl_seconds: int) -> None:
@@ -33,31 +33,32 @@ class JobLease:
         self._renewed: Lease | None = None
 
     def write(self, call: Callable[[int], T]) -> T:
-        """Make a call that puts keys on the lease, whose id it gets."""
+        """Run a write with the lease ID, granting the lease first if necessary."""
         with self._mutex:
             if self._renewed is None or self._renewed.lost:
                 self._renew()
         try:
             return call(self._id)
-        except LeaseNotFound:  # it was revoked, and the next renewal has not told yet
+        except LeaseNotFound:  # The lease was revoked, and the keep-alive has not noticed yet.
             with self._mutex:
                 self._renew()
             return call(self._id)
 
     def _renew(self) -> None:
-        """Renew it from now on, and grant it if there is none."""
+        """Start the keep-alive, granting the lease if it does not exist."""
         leases = self._etcd.leases
         if self._renewed is not None:
             self._renewed.close()
         deadline = monotonic() + self._etcd.config.timeout
         while True:
             try:
-                leases.keep_alive_once(self._id)  # it may be about to expire
+                leases.keep_alive_once(self._id)  # The lease may be about to expire.
                 self._renewed = leases.keep_alive(self._id).open()
                 return
             except LeaseNotFound:
                 if monotonic() > deadline:
                     raise
-            # Another agent may be first, or the answer lost: the next renewal tells if it exists
+            # Another agent may grant it first, or the response may be lost. The next keep-alive
+            # shows whether the lease exists.
             with suppress(LeaseExists, ConnectionLost, TimedOut, Unavailable):
                 leases.grant(self._ttl_seconds, id=self._id)

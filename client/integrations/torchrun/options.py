@@ -1,4 +1,4 @@
-"""What ``--rdzv-endpoint`` and ``--rdzv-conf`` say, with the names of torch's ``etcd-v2``."""
+"""Parsing of ``--rdzv-endpoint`` and ``--rdzv-conf``. Option names follow torch's ``etcd-v2``."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..text_options import endpoints_of, whole_seconds
 DEFAULT_PREFIX: Final = "torchrun"
 DEFAULT_TTL_SECONDS: Final = 300
 DEFAULT_READ_TIMEOUT_SECONDS: Final = 60
-"""Long, since an agent whose call fails stops its workers."""
+"""Generous, because an agent stops its workers when a request fails."""
 
 SETTINGS: Final = {
     "ca_cert": "ca",
@@ -22,7 +22,7 @@ SETTINGS: Final = {
     "username": "username",
     "password": "password",
 }
-"""Options, and the client's settings that they become."""
+"""The client setting for each option."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,20 +33,21 @@ class Options:
     prefix: str
     """Ends with a slash."""
     ttl_seconds: int
-    """How long the keys of a job outlive its last agent."""
+    """How long a job's keys outlive its last agent."""
 
     @classmethod
     def of(cls, endpoints: str | None, given: Mapping[str, Any]) -> Options:
-        """Read both flags. Raises ConfigError, a ValueError.
+        """Parse both flags. Raises ConfigError, which is a ValueError.
 
-        Unknown options are ignored: torch has its own among them, and more with each release.
+        Unknown options are ignored, because torch reads its own options from the same flag and adds
+        more with each release.
         """
         prefix = str(given.get("prefix", DEFAULT_PREFIX)).rstrip("/") + "/"
         settings = {setting: given[name] for name, setting in SETTINGS.items() if name in given}
         settings |= {
             **endpoints_of(endpoints, given.get("protocol")),
             "timeout": whole_seconds(given, "read_timeout", DEFAULT_READ_TIMEOUT_SECONDS),
-            # A barrier that counted an agent twice would open too early
+            # A barrier that counted an agent twice would open too early.
             "retry": "exactly_once",
             "exactly_once_prefix": f"{prefix}once/",
         }

@@ -1,5 +1,5 @@
-"""Settings of applications without I/O: releases, how they are merged and checked, and files.
+"""Dynamic configuration: releases, merging, validation and file formats.
 
-Begin with release.py. What follows and publishes them is in aio/recipes: settings.py and
-releases.py.
+Start with release.py. Nothing here talks to etcd. aio/recipes/settings.py watches releases, and
+aio/recipes/releases.py publishes them.
 """

@@ -1,4 +1,4 @@
-"""A copy of the releases that an application uses, to start from while etcd is down."""
+"""The cache file of an application's releases, used at startup while etcd is down."""
 
 from __future__ import annotations
 
@@ -12,23 +12,28 @@ from ..cache_file import read_cache_file, write_cache_file
 from .release import Layer, to_json
 
 Releases = Mapping[Layer, tuple[int, Mapping[str, Any]]]
-"""For each layer that has one, its release's number and values."""
+"""The release number and values of each layer that has a release."""
 
 _LAYERS: Final = "layers"
-"""Beside the releases: all layers that were copied, whether they have one or not. The last one says
-whose settings they are. Releases have names with a slash."""
+"""The JSON field that lists all cached layers, including those without a release. The last layer
+identifies the file's owner. The field cannot collide with a layer name, which contains a slash."""
 
 
 class ReleaseCacheFile:
-    """One file, which is replaced as a whole. It has references to secrets, not the secrets."""
+    """A cache file that is replaced atomically. It stores secret references, never secrets.
+
+    ``namespace`` is the key prefix of the client that reads the settings.
+    """
 
     def __init__(self, path: PathLike, namespace: str = "") -> None:
-        """``namespace``: what all keys of the client that reads the settings begin with."""
         self.path = Path(path)
         self._namespace = namespace
 
     def write(self, layers: Sequence[Layer], releases: Releases) -> str:
-        """Replace the copy; return whose it was, if it was of other settings. Raises OSError."""
+        """Replace the file. Return its previous owner if that differs, or else an empty string.
+
+        Raises OSError.
+        """
         before, names = self._owner(), self._names(layers)
         named = {str(layer): {"release": n, "values": v} for layer, (n, v) in releases.items()}
         write_cache_file(self.path, to_json({_LAYERS: names, **named}))
@@ -44,9 +49,10 @@ class ReleaseCacheFile:
             return ""
 
     def read(self, layers: Sequence[Layer]) -> tuple[Releases, str] | None:
-        """Return the copy of these layers, and what may be wrong with it; None: there is none.
+        """Return the cached releases and a warning (possibly empty), or None if there is no file.
 
-        Raises SettingsError if it cannot be read, or is of another application or environment.
+        Raises SettingsError if the file is unreadable or belongs to another application or
+        environment.
         """
         try:
             named = read_cache_file(self.path)
@@ -57,13 +63,13 @@ class ReleaseCacheFile:
             return None
         except (OSError, ValueError, TypeError, KeyError) as error:
             raise SettingsError(repr(error)) from None
-        if not copied:  # earlier versions did not write them
-            if named and list(named)[-1] not in map(str, layers):  # the last one is its owner's
-                raise SettingsError(f"it is of other settings: it has {', '.join(named)}")
-            return releases, "it does not say whose it is, because an earlier version wrote it"
+        if not copied:  # Older versions did not list the layers.
+            if named and list(named)[-1] not in map(str, layers):  # The owner's release comes last.
+                raise SettingsError(f"it belongs to other settings: {', '.join(named)}")
+            return releases, "its owner is unknown, because an earlier version wrote it"
         wanted = self._names(layers)
         if copied[-1] != wanted[-1]:
-            raise SettingsError(f"it is of {copied[-1]}")
+            raise SettingsError(f"it belongs to {copied[-1]}")
         if missing := [name for name in wanted if name not in copied]:
-            return releases, f"it has no settings of {', '.join(missing)}, which are inherited now"
+            return releases, f"it lacks the newly inherited settings of {', '.join(missing)}"
         return releases, ""

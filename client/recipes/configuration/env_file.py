@@ -1,4 +1,4 @@
-"""Settings as a ``.env`` file, as python-dotenv reads it."""
+"""Reading and writing of settings as ``.env`` files, compatible with python-dotenv."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from dotenv.parser import parse_stream
 from dotenv.variables import Variable, parse_variables
 
 NESTED: Final = "__"
-"""Stands for a dot in names: ``DB__POOL_SIZE`` is ``db.pool_size``."""
+"""The separator for nested names: ``DB__POOL_SIZE`` is ``db.pool_size``."""
 _NAME: Final = re.compile(r"[^\s=#'\"]+")
 
 
 def read_env(text: str) -> dict[str, Any]:
-    """Read a ``.env`` file; all values are texts. Raises ValueError."""
+    """Parse a ``.env`` file. All values are strings. Raises ValueError."""
     found: dict[str, str] = {}
     known = ChainMap(found, os.environ)
     for name, value in _lines(text):
@@ -28,18 +28,19 @@ def read_env(text: str) -> dict[str, Any]:
 
 
 def write_env(values: Mapping[str, Any]) -> str:
-    """Return a ``.env`` file. Raises ValueError for what it cannot say."""
+    """Serialize settings as a ``.env`` file. Raises ValueError if the format cannot hold them."""
     named = dict[str, str]()
     for path, value in _leaves(values):
         name = NESTED.join(path).upper()
         if not _NAME.fullmatch(name):
-            raise ValueError(f"{name!r} cannot be a name in a .env file: save it as .yaml")
+            raise ValueError(f"{name!r} is not a valid name in a .env file; save as .yaml instead")
         if name in named:
-            raise ValueError(f"two settings would be called {name}: save them as .yaml")
+            raise ValueError(f"two settings would be named {name}; save as .yaml instead")
         shown = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
         if any(isinstance(part, Variable) for part in parse_variables(shown)):
-            why = "which readers of a .env file replace: save it as .yaml"
-            raise ValueError(f"{name} has ${{...}}, {why}")
+            raise ValueError(
+                f"{name} contains ${{...}}, which .env readers expand; save as .yaml instead"
+            )
         named[name] = shown.replace("\\", "\\\\").replace("'", "\\'")
     _nested(named.items())
     return "".join(f"{name}='{value}'\n" for name, value in named.items())
@@ -47,9 +48,9 @@ def write_env(values: Mapping[str, Any]) -> str:
 
 def _lines(text: str) -> Iterator[tuple[str, str]]:
     for each in parse_stream(io.StringIO(text)):
-        if each.error:  # dotenv itself would leave it out
+        if each.error:  # python-dotenv would skip the line.
             blank = len(each.original.string) - len(each.original.string.lstrip("\n"))
-            raise ValueError(f"line {each.original.line + blank} is not like NAME='value'")
+            raise ValueError(f"line {each.original.line + blank} must have the form NAME='value'")
         if each.key is not None:
             if each.value is None:
                 raise ValueError(f"{each.key!r} has no '='")
@@ -57,24 +58,26 @@ def _lines(text: str) -> Iterator[tuple[str, str]]:
 
 
 def _filled_in(name: str, value: str, known: Mapping[str, str]) -> str:
-    """Replace ``${VARIABLE}``, except that dotenv takes an unknown one for an empty text."""
+    """Expand ``${VARIABLE}``. Unlike python-dotenv, reject undefined variables."""
     parts = list(parse_variables(value))
     for part in parts:
         if isinstance(part, Variable) and part.default is None and part.name not in known:
-            problem = f"{name} has ${{{part.name}}}, set neither above nor in the environment"
-            raise ValueError(f"{problem}; a value meant as it stands goes into a .yaml file")
+            raise ValueError(
+                f"{name} refers to ${{{part.name}}}, which is not set earlier in the file or in "
+                "the environment; use a .yaml file for literal values"
+            )
     return "".join(part.resolve(known) for part in parts)
 
 
 def _nested(found: Iterable[tuple[str, str]]) -> dict[str, Any]:
-    """Return settings by their names in lower case. Raises ValueError if two are the same one."""
+    """Nest settings by their lowercased names. Raises ValueError if two names conflict."""
     result: dict[str, Any] = {}
     by_path: dict[tuple[str, ...], str] = {}
     for name, value in found:
         path = tuple(name.lower().split(NESTED))
         for end in range(1, len(path)):
             if above := by_path.get(path[:end]):
-                raise ValueError(f"{name!r} is within a setting that has a value: {above!r}")
+                raise ValueError(f"{name!r} is nested under {above!r}, which already has a value")
         section = result
         for group in path[:-1]:
             section = section.setdefault(group, {})
@@ -82,7 +85,7 @@ def _nested(found: Iterable[tuple[str, str]]) -> dict[str, Any]:
             raise ValueError(f"{name!r} and {by_path[path]!r} are the same setting")
         if path[-1] in section:
             within = next(each for known, each in by_path.items() if known[: len(path)] == path)
-            raise ValueError(f"{within!r} is within a setting that has a value: {name!r}")
+            raise ValueError(f"{within!r} is nested under {name!r}, which already has a value")
         by_path[path], section[path[-1]] = name, value
     return result
 

@@ -1,4 +1,4 @@
-"""Reads and writes settings as TOML, YAML, JSON and ``.env`` files, as people save them."""
+"""Loading and saving of settings as TOML, YAML, JSON and ``.env`` files."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from .release import to_json
 from .values import same_names
 
 MAX_FILE_BYTES: Final = 4_000_000
-"""More than any release has, also in UTF-16."""
+"""Larger than any release, even in UTF-16."""
 
 MAX_REMARKS: Final = 5
-"""Of one file."""
+"""The maximum number of warnings reported per file."""
 
 _Read: TypeAlias = tuple[Any, Sequence[str]]
 _MARKS: Final = (
     (codecs.BOM_UTF8, "utf-8"),
-    (codecs.BOM_UTF32_LE, "utf-32-le"),  # before UTF-16's, which it begins with
+    (codecs.BOM_UTF32_LE, "utf-32-le"),  # Starts with the UTF-16 LE mark, so it must come first.
     (codecs.BOM_UTF32_BE, "utf-32-be"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
@@ -34,11 +34,25 @@ _MARKS: Final = (
 
 
 def load_settings(path: PathLike, *, encoding: str | None = None) -> dict[str, Any]:
-    """Read a file of settings: ``.toml``, ``.yaml``, ``.yml``, ``.json`` or ``.env``.
+    """Load settings from a TOML, YAML, JSON or ``.env`` file.
 
-    ``encoding``: None: by the file's byte-order mark, or else UTF-8. Raises OSError, and
-    InvalidArgument, which says where the file is wrong. A warning is logged about values in YAML
-    that other readers take for something else.
+    YAML is parsed as YAML 1.2. A warning is logged for values that YAML 1.1 parsers read
+    differently, such as ``off`` or ``0644``. In a ``.env`` file, all values are strings, names are
+    lowercased, and ``__`` separates nested names.
+
+    Args:
+        path: The file. Its suffix selects the format: ``.toml``, ``.yaml``, ``.yml``, ``.json`` or
+            ``.env``.
+        encoding: The text encoding. By default it is detected from the byte-order mark, and is
+            otherwise UTF-8.
+
+    Returns:
+        The settings as nested dicts. An empty file gives an empty dict.
+
+    Raises:
+        OSError: The file cannot be read.
+        InvalidArgument: The file is malformed or larger than 4 MB, the suffix or encoding is
+            unknown, or the format requires the ``settings`` extra and it is not installed.
     """
     values, remarks = read_settings(path, encoding)
     if remarks:
@@ -49,13 +63,13 @@ def load_settings(path: PathLike, *, encoding: str | None = None) -> dict[str, A
 def read_settings(
     path: PathLike, encoding: str | None = None
 ) -> tuple[dict[str, Any], tuple[str, ...]]:
-    """Read a file as load_settings does, and return remarks on it instead of logging them."""
+    """Like :func:`load_settings`, but return the warnings instead of logging them."""
     file = Path(path)
     read = _of_file(file, _READERS)
     with file.open("rb") as opened:
         data = opened.read(MAX_FILE_BYTES + 1)
     if len(data) > MAX_FILE_BYTES:
-        raise InvalidArgument(f"{file}: {MAX_FILE_BYTES:,} bytes at most")
+        raise InvalidArgument(f"{file}: the file must be at most {MAX_FILE_BYTES:,} bytes")
     text = _decode(data, encoding, file)
     try:
         values, remarks = read(text)
@@ -66,21 +80,33 @@ def read_settings(
     if values is None:  # an empty YAML file
         return {}, ()
     if not isinstance(values, dict):
-        raise InvalidArgument(f"{file}: names with values are needed, not {type(values).__name__}")
+        kind = type(values).__name__
+        raise InvalidArgument(f"{file}: the top level must be a mapping; got {kind}")
     if problem := same_names(values):
         raise InvalidArgument(f"{file}: {problem}")
     return values, _shortened(remarks)
 
 
 def read_defaults(defaults: Mapping[str, Any] | PathLike | None) -> Mapping[str, Any]:
-    """Return the settings that a program ships, given as values or as a file."""
+    """Return an application's default settings, given as a mapping or a file path."""
     if defaults is None or isinstance(defaults, Mapping):
         return defaults or {}
     return load_settings(defaults)
 
 
 def save_settings(values: Mapping[str, Any], path: PathLike) -> None:
-    """Write a file of settings in UTF-8; its suffix says in which format, as for reading."""
+    """Save settings to a UTF-8 file, replacing its contents.
+
+    Args:
+        values: The settings. They must be JSON-serializable, except that dates and times are
+            written as ISO 8601 strings.
+        path: The file. Its suffix selects the format, as for :func:`load_settings`.
+
+    Raises:
+        OSError: The file cannot be written.
+        InvalidArgument: The format cannot represent the values, the suffix is unknown, or the
+            format requires the ``settings`` extra and it is not installed.
+    """
     file = Path(path)
     write = _of_file(file, _WRITERS)
     plain = json.loads(to_json(values))
@@ -94,11 +120,10 @@ def save_settings(values: Mapping[str, Any], path: PathLike) -> None:
 
 
 def _of_file(file: Path, choices: Mapping[str, Any]) -> Any:
-    """Choose by the suffix; a file that is called just ``.env`` has none."""
+    """Look up a file's suffix, or its whole name for a file named just ``.env``."""
     suffix = (file.suffix or file.name).lower()
     if suffix not in choices:
-        wanted = ", ".join(choices)
-        raise InvalidArgument(f"{file}: its name has to end in one of {wanted}")
+        raise InvalidArgument(f"{file}: the file name must end in one of {', '.join(choices)}")
     return choices[suffix]
 
 
@@ -108,26 +133,26 @@ def _decode(data: bytes, encoding: str | None, file: Path) -> str:
             data, encoding = data.removeprefix(mark), encoding or name
             break
     else:
-        if encoding is None and b"\0" in data[:4]:  # UTF-16 without its mark
+        if encoding is None and b"\0" in data[:4]:  # UTF-16 without a byte-order mark
             encoding = "utf-16-be" if data.startswith(b"\0") else "utf-16-le"
     try:
         text = data.decode(encoding or "utf-8")
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         problem = f"line {line} is not {encoding or 'UTF-8'}"
-        advice = "save the file as UTF-8, or give encoding=, e.g. 'cp1252'"
+        advice = "save the file as UTF-8, or pass an encoding such as encoding='cp1252'"
         raise InvalidArgument(f"{file}: {problem}: {advice}") from None
     except LookupError:
-        raise InvalidArgument(f"encoding: Python knows none called {encoding!r}") from None
+        raise InvalidArgument(f"unknown encoding {encoding!r}") from None
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
 def _missing(file: Path, error: ImportError) -> InvalidArgument:
-    return InvalidArgument(f"{file}: {error.name} is needed: {install('settings')}")
+    return InvalidArgument(f"{file}: this format requires {error.name}: {install('settings')}")
 
 
 def _cause(problem: str, text: str) -> str:
-    """Add to a problem what templates and copies of pages often bring into a file."""
+    """Add a hint to a parse error if the file has template syntax or copy-and-paste artifacts."""
     if found := re.search(r"line (\d+)", problem):
         line = text.split("\n")[int(found[1]) - 1 : int(found[1])]
         if template := re.search(r"{{.*?}}|{%.*?%}", "".join(line)):
@@ -145,7 +170,7 @@ def _shortened(remarks: Sequence[str]) -> tuple[str, ...]:
     return *remarks[:MAX_REMARKS], f"and {len(remarks) - MAX_REMARKS} more"
 
 
-# Readers: they return the values, and remarks on what may not be meant so
+# Readers, which return the values and any warnings about ambiguous values
 
 
 def _read_json(text: str) -> _Read:
@@ -158,13 +183,13 @@ def _read_json(text: str) -> _Read:
 
 
 def json_problem(error: json.JSONDecodeError) -> str:
-    """Return what JSON lacks and people expect of it, if that is the error."""
+    """Explain an error caused by a comment or a trailing comma. Return "" for other errors."""
     before, after = error.doc[: error.pos].rstrip(), error.doc[error.pos :].lstrip()
     if after.startswith(("//", "/*", "#")):
-        return f"line {error.lineno} has a comment, and JSON has none: remove it, or use .yaml"
+        return f"line {error.lineno} has a comment, which JSON forbids; remove it or use .yaml"
     if re.match(r",\s*[}\]]", after if after.startswith(",") else before[-1:] + after):
         line = before.count("\n") + 1
-        return f"line {line} ends with a comma, and nothing follows: remove the comma"
+        return f"line {line} has a trailing comma; remove it"
     return ""
 
 
@@ -172,7 +197,7 @@ def _without_duplicates(pairs: Iterable[tuple[str, Any]]) -> dict[str, Any]:
     found: dict[str, Any] = {}
     for name, value in pairs:
         if name in found:
-            raise ValueError(f"{name!r} is there twice")
+            raise ValueError(f"duplicate key {name!r}")
         found[name] = value
     return found
 

@@ -1,6 +1,6 @@
-"""Checks values against the program's own model.
+"""Validation of settings against the application's model.
 
-Its error texts never show a value, which may be secret.
+Error messages never include values, because they may be secrets.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from .values import Section, below, is_reference, name_with_dots
 M = TypeVar("M")
 
 _UNKNOWN: Final = ("extra_forbidden", "unexpected_keyword_argument")
-"""The types of pydantic's errors about names that a model, or a dataclass, does not have."""
+"""pydantic's error types for fields that a model or dataclass does not declare."""
 _DECIMAL_COMMA: Final = re.compile(r"\s*[-+]?\d+,\d+\s*")
 
 
 def checker(model: type[M]) -> Callable[[Mapping[str, Any]], M]:
-    """Return the function that makes the model's object of values, or raises SettingsError.
+    """Return a function that builds a model instance from values, or raises SettingsError.
 
-    ``model``: a pydantic model, a dataclass or a TypedDict; or ``Section``, for any values.
+    ``model`` is a pydantic model, a dataclass, a TypedDict, or ``Section`` to accept any values.
     """
     if model is Section:
         return cast("Callable[[Mapping[str, Any]], M]", Section)
@@ -41,18 +41,18 @@ def checker(model: type[M]) -> Callable[[Mapping[str, Any]], M]:
 
 
 class StoredModel:
-    """Checks values as they are stored, against the program's own model.
+    """A validator for settings in their stored form, before secrets are resolved.
 
-    They have references instead of secrets, which are not checked: only instances resolve them.
+    Secret references are not validated, because only application instances can resolve them. The
+    model ``dict`` accepts any names, and ``Section`` accepts any names without dots.
     """
 
     def __init__(self, model: type[Any]) -> None:
-        """``model``: ``dict`` stands for any names, ``Section`` for any without dots."""
         self._adapter = None if model in (Section, dict) else adapter(model)
         self._may_have_dots = model is not Section
 
     def check(self, values: Mapping[str, Any]) -> None:
-        """Raise SettingsError for what the model refuses."""
+        """Raise SettingsError if the model rejects the values."""
         if self._adapter is None:
             return
         try:
@@ -62,14 +62,14 @@ class StoredModel:
                 raise SettingsError("; ".join(problems)) from None
 
     def check_names(self, own: Mapping[str, Any], values: Mapping[str, Any]) -> None:
-        """Raise SettingsError for names that the model ignores: most likely they are misspelt.
+        """Raise SettingsError for names that the model ignores, which are probably misspelled.
 
-        ``own``: those to check. ``values``: them and all that they are merged with.
+        Only the names in ``own`` are checked. ``values`` is ``own`` merged with the other layers.
         """
         if self._adapter is None:
             problem = "" if self._may_have_dots else name_with_dots(own)
             if problem:
-                raise SettingsError(f"{problem}. If that is meant, give releases() the model dict")
+                raise SettingsError(f"{problem}. To allow dots, pass the model dict to releases()")
             return
         used: Any = {}
         try:
@@ -81,7 +81,7 @@ class StoredModel:
                 for each in getattr(error, "errors", list)()
                 if each["type"] in _UNKNOWN
                 and _has(own, each["loc"])
-                and not _has(used, each["loc"])  # a model may allow others, and keep them
+                and not _has(used, each["loc"])  # The model may allow and keep extra fields.
             ]
             if unknown:
                 raise SettingsError(f"the model has no {', '.join(unknown)}") from None
@@ -97,9 +97,9 @@ def _has(values: Any, path: Iterable[str | int]) -> bool:
 
 
 def _problems(error: Exception, *, with_references: bool = True) -> list[str]:
-    """Return what is wrong with which setting."""
+    """Return one message per invalid setting."""
     errors = getattr(error, "errors", None)
-    if errors is None:  # it was raised by the model's own code
+    if errors is None:  # The model's own code raised the error.
         return [f"the settings do not fit the model: {type(error).__name__}"]
     problems = []
     for each in errors(include_url=False):

@@ -1,8 +1,8 @@
-"""Releases of settings, and the pointer that says which one is in force.
+"""Settings releases, and the pointer to the active release.
 
-A release is one key that never changes, with all values of an application in one environment. A
-pointer names the release in force, and moves in the transaction that creates it. So readers see all
-of a change or nothing of it, and each release stays what it was::
+A release is an immutable key that holds all values of an application in one environment. A pointer
+key names the active release, and is updated in the transaction that creates the release. Readers
+therefore see each change atomically, and past releases are preserved::
 
     settings/billing/prod/current               {"release": 12, "latest": 13, "trials": [...]}
     settings/billing/prod/releases/0000000012   {"values": {...}, "author": ..., "time": ...}
@@ -26,21 +26,35 @@ from .values import DEFAULT_ENV, all_values, below, same_names
 
 ROOT: Final = "settings"
 MAX_RELEASE_BYTES: Final = 1_000_000
-"""With the pointer this fits into a request of etcd's default size, 1.5 MiB."""
+"""Small enough that a release and the pointer fit into etcd's default 1.5 MiB request limit."""
 
 
 @dataclass(frozen=True, slots=True)
 class Canary:
-    """A release that only some instances use."""
+    """A canary release, which only some instances use.
+
+    Args:
+        release: The release number.
+        labels: The labels that an instance must have to be eligible. Empty matches every instance.
+        percent: The percentage of eligible instances that use the release, above 0 and up to 100.
+    """
 
     release: int
     labels: Mapping[str, str]
-    """The instances must have all of these labels."""
     percent: float
-    """And so many of them use it."""
 
     def includes(self, instance: str, labels: Mapping[str, str]) -> bool:
-        """Whether an instance takes part: always the same ones, and more of them as it grows."""
+        """Check whether an instance is part of the canary.
+
+        The selection is deterministic, and raising ``percent`` only adds instances.
+
+        Args:
+            instance: The name of the instance.
+            labels: The labels of the instance.
+
+        Returns:
+            True if the instance has all required labels and falls within the percentage.
+        """
         if any(labels.get(name) != value for name, value in self.labels.items()):
             return False
         digest = sha256(f"{self.release} {instance}".encode()).digest()
@@ -48,21 +62,32 @@ class Canary:
 
     @classmethod
     def from_fields(cls, fields: Mapping[str, Any]) -> Canary:
+        """Build a canary from its stored JSON object.
+
+        :meta private:
+        """
         return cls(int(fields["release"]), dict(fields["labels"]), float(fields["percent"]))
 
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """The settings of an application in one environment, as they were published."""
+    """A published version of an application's settings in one environment.
+
+    Args:
+        number: The release number, which increases with each release.
+        values: The settings as published, without inherited values or resolved secrets.
+        author: Who published the release.
+        time: The publication time by the publisher's clock, in ISO 8601 format and UTC.
+        comment: The publisher's description of the change.
+        ended_trials: The canaries of earlier releases that ended when this release became active.
+    """
 
     number: int
     values: Mapping[str, Any]
     author: str
     time: str
-    """When it was published, by the publisher's clock: ISO 8601, UTC."""
     comment: str
     ended_trials: tuple[Canary, ...] = ()
-    """Those of earlier releases that were over when this one came into force."""
 
     @classmethod
     def new(
@@ -73,29 +98,40 @@ class Release:
         comment: str,
         ended_trials: tuple[Canary, ...] = (),
     ) -> Release:
+        """Create a release stamped with the current time.
+
+        :meta private:
+        """
         now = datetime.now(UTC).isoformat(timespec="seconds")
         return cls(number, values, author, now, comment, ended_trials)
 
     def to_json(self) -> str:
-        """Return what is stored. Raises InvalidArgument if it is no JSON, or too large."""
+        """Serialize the release. Raises InvalidArgument if it is too large or not serializable.
+
+        :meta private:
+        """
         fields = asdict(self)
-        del fields["number"]  # it is in the key
+        del fields["number"]  # The number is part of the key.
         if not self.ended_trials:
             del fields["ended_trials"]
         text = to_json(fields)
-        if len(text.encode()) > MAX_RELEASE_BYTES:
-            size = f"{len(text.encode()):,} bytes"
-            raise InvalidArgument(f"values: {MAX_RELEASE_BYTES:,} bytes at most, not {size}")
+        if (size := len(text.encode())) > MAX_RELEASE_BYTES:
+            raise InvalidArgument(
+                f"values must be at most {MAX_RELEASE_BYTES:,} bytes; got {size:,}"
+            )
         return text
 
     @classmethod
     def from_json(cls, number: int, data: bytes) -> Release:
-        """Read a release. Raises SettingsError."""
+        """Parse a stored release. Raises SettingsError.
+
+        :meta private:
+        """
         try:
             fields = dict(json.loads(data))
             values = fields["values"]
             if not isinstance(values, dict):
-                raise TypeError("its values are no object")
+                raise TypeError("values must be a JSON object")
             author, time, comment = (
                 str(fields.get(name, "")) for name in ("author", "time", "comment")
             )
@@ -107,39 +143,39 @@ class Release:
 
 @dataclass(frozen=True, slots=True)
 class Pointer:
-    """Which releases are in force."""
+    """The active release and canaries of one layer."""
 
     release: int = 0
-    """The one for all; 0: none."""
+    """The release for instances outside any canary, or 0 if there is none."""
     latest: int = 0
-    """The last number that was given."""
+    """The highest release number assigned so far."""
     trials: tuple[Canary, ...] = ()
 
     def chosen_by(self, instance: str, labels: Mapping[str, str]) -> int:
-        """Return the release that an instance uses: that of the latest trial that includes it."""
-        for trial in reversed(self.trials):
-            if trial.includes(instance, labels):
-                return trial.release
+        """Return an instance's release. The most recent canary that includes it takes priority."""
+        for canary in reversed(self.trials):
+            if canary.includes(instance, labels):
+                return canary.release
         return self.release
 
     def publish(self, number: int) -> Pointer:
-        """Put a release in force for all; a trial of it, or of an earlier one, is over."""
+        """Activate a release for all instances, ending its canary and those of earlier releases."""
         left = tuple(trial for trial in self.trials if trial.release > number)
         return replace(self, release=number, latest=max(self.latest, number), trials=left)
 
     def start_trial(self, trial: Canary) -> Pointer:
-        """Add a trial, or change the one of the same release."""
+        """Add a canary, or replace the existing canary of the same release."""
         trials = {each.release: each for each in self.trials} | {trial.release: trial}
         latest = max(self.latest, trial.release)
         return replace(self, latest=latest, trials=tuple(trials.values()))
 
     def trials_until(self, later: Pointer) -> tuple[Canary, ...]:
-        """Return the trials that a later pointer does not have any more."""
+        """Return the canaries that a later pointer no longer has."""
         left = {trial.release for trial in later.trials}
         return tuple(trial for trial in self.trials if trial.release not in left)
 
     def end_trial(self, number: int) -> Pointer:
-        """End the trial of a release."""
+        """End the canary of a release."""
         left = tuple(trial for trial in self.trials if trial.release != number)
         return replace(self, trials=left)
 
@@ -148,7 +184,7 @@ class Pointer:
 
     @classmethod
     def from_json(cls, data: bytes | None) -> Pointer:
-        """Read a pointer; None: nothing was published. Raises SettingsError."""
+        """Parse a pointer. ``data`` is None if nothing was published. Raises SettingsError."""
         if data is None:
             return cls()
         try:
@@ -156,35 +192,43 @@ class Pointer:
             trials = tuple(Canary.from_fields(each) for each in fields.get("trials", ()))
             return cls(int(fields["release"]), int(fields["latest"]), trials)
         except (ValueError, TypeError, KeyError) as error:
-            text = f"the pointer to the release cannot be read: {error!r}"
+            text = f"the release pointer cannot be read: {error!r}"
             raise SettingsError(text) from None
 
 
 def check_trial(release: int, labels: Mapping[str, str] | None, percent: float) -> Canary:
-    """Return a trial. Raises InvalidArgument."""
+    """Validate the arguments, and return the canary. Raises InvalidArgument."""
     wanted = dict(labels or {})
     if not all(isinstance(text, str) for pair in wanted.items() for text in pair):
-        raise InvalidArgument(f"labels: names and values have to be text: {labels!r}")
+        raise InvalidArgument(f"labels must map strings to strings; got {labels!r}")
     if not isinstance(percent, int | float) or not 0 < percent <= 100:
-        raise InvalidArgument(f"percent: a number from 0 to 100 is needed, not {percent!r}")
+        raise InvalidArgument(f"percent must be a number above 0 and at most 100; got {percent!r}")
     return Canary(whole_number("number", release, 1), wanted, percent)
 
 
 @dataclass(frozen=True, slots=True)
 class SettingsUser:
-    """An instance of an application, and what it runs."""
+    """The settings status that one application instance reports.
+
+    Args:
+        instance: The name of the instance.
+        releases: The release in use for each layer, such as ``{"billing/prod": 12}``.
+        source: Where the settings came from: ``"etcd"``, ``"copy"`` (the cache file) or
+            ``"defaults"``.
+        trouble: Why the settings may be out of date, or an empty string if they are current.
+    """
 
     instance: str
     releases: Mapping[str, int]
-    """The release of each part that its settings are merged from, e.g. ``{"billing/prod": 12}``."""
     source: str
-    """``etcd``, ``copy`` or ``defaults``."""
     trouble: str
-    """Why its settings may be old; empty if they are not."""
 
     @classmethod
     def from_json(cls, data: bytes) -> SettingsUser:
-        """Read what an instance has reported. Raises SettingsError."""
+        """Parse an instance's stored report. Raises SettingsError.
+
+        :meta private:
+        """
         try:
             fields = json.loads(data)
             return cls(**{each.name: fields[each.name] for each in dataclass_fields(cls)})
@@ -223,23 +267,24 @@ class Layer:
 
 
 def layers(app: str, env: str, inherits: Iterable[str]) -> tuple[Layer, ...]:
-    """Return what an application's settings are merged from; later ones override.
+    """Return an application's layers in merge order, lowest priority first.
 
-    First the applications that it inherits from, then its own; of each, what is for all
-    environments comes first. Raises InvalidArgument.
+    Inherited applications come before the application itself. Within each application, the default
+    environment comes before ``env``. Raises InvalidArgument.
     """
     names = [*([inherits] if isinstance(inherits, str) else inherits), app]
     for field, name in (*(("app", each) for each in names), ("env", env)):
         if not is_text(name) or not name or "/" in name:
-            raise InvalidArgument(f"{field}: a name without '/' is needed, not {name!r}")
+            raise InvalidArgument(f"{field} must be a non-empty name without '/'; got {name!r}")
     envs = dict.fromkeys((DEFAULT_ENV, env))
     return tuple(Layer(name, each) for name in dict.fromkeys(names) for each in envs)
 
 
 def unpublished(wanted: Sequence[Layer], found: Container[Layer]) -> str:
-    """Say which name is most likely misspelt, if any: no release is found under it.
+    """Return a warning about applications without releases, whose names are probably misspelled.
 
-    An application may have only what it inherits, but nobody inherits from one without releases.
+    An application that inherits all of its settings is normal, but inheriting from an application
+    without releases is not. Returns an empty string if there is nothing to report.
     """
     apps: dict[str, list[Layer]] = {}
     for layer in wanted:
@@ -250,37 +295,37 @@ def unpublished(wanted: Sequence[Layer], found: Container[Layer]) -> str:
     if not empty:
         return ""
     names = ", ".join(str(layer) for app in empty for layer in apps[app])
-    return f"nothing is published for {names}: `pinwheel settings list` shows the right names"
+    return f"nothing is published for {names}: check the names with `pinwheel settings list`"
 
 
 def to_json(value: Any) -> str:
-    """Return JSON; dates and times become text. Raises InvalidArgument."""
+    """Serialize a value as JSON, with dates and times as strings. Raises InvalidArgument."""
     try:
         text = json.dumps(value, default=_as_json, ensure_ascii=False, allow_nan=False)
     except (TypeError, ValueError) as error:
         problem = _not_in_json(value) or error
-        raise InvalidArgument(f"values: they have to be what JSON has: {problem}") from None
+        raise InvalidArgument(f"values must be JSON-serializable: {problem}") from None
     if problem := same_names(value):
         raise InvalidArgument(f"values: {problem}")
     return text
 
 
 def _not_in_json(value: Any) -> str:
-    """Say which number or name JSON does not have, if any."""
+    """Describe the first number or key that JSON cannot represent, if any."""
     with suppress(RecursionError):
         for path, each in all_values(value):
             if isinstance(each, float) and not math.isfinite(each):
                 return f"{path} is {each}"
             for name in each if isinstance(each, Mapping) else ():
                 if not isinstance(name, str | int | float | None):
-                    return f"the name {below(path, name)} is a {type(name).__name__}, and no text"
+                    return f"the key {below(path, name)} is a {type(name).__name__}, not a string"
     return ""
 
 
 def _as_json(value: Any) -> Any:
-    if isinstance(value, Mapping):  # a Section, for one
+    if isinstance(value, Mapping):  # For example, a Section.
         return dict(value)
-    if hasattr(value, "isoformat"):  # as TOML and YAML have them
+    if hasattr(value, "isoformat"):  # TOML and YAML have dates and times.
         return str(value.isoformat())
     raise TypeError(f"{type(value).__name__} {value!r}")
 

@@ -1,4 +1,4 @@
-"""Nested values: how layers are merged, what differs, and an immutable view of them."""
+"""Merging, diffing and read-only access for nested settings."""
 
 from __future__ import annotations
 
@@ -11,13 +11,17 @@ from ...errors import InvalidArgument
 DEFAULT_ENV: Final = "default"
 """The environment whose settings all others inherit."""
 SECRET: Final = "secret://"
-"""What a reference to a secret begins with; the program's own function resolves the rest."""
+"""The prefix of a secret reference. The application's resolver receives the rest of the string."""
 
 
 class Section(Mapping[str, Any]):
-    """Settings without a model: ``settings.current.db.pool_size``, or ``["db"]["pool_size"]``.
+    """A read-only mapping of settings with attribute access, used when there is no model.
 
-    It cannot be changed. Its text shows the names only, because values may be secret.
+    ``section.db.pool_size`` and ``section["db"]["pool_size"]`` are equivalent. The repr shows only
+    names, because values may be secrets.
+
+    Args:
+        values: The settings. Nested mappings become sections, and lists become tuples.
     """
 
     __slots__ = ("_values",)
@@ -29,16 +33,16 @@ class Section(Mapping[str, Any]):
         return self._values[key]
 
     def __getattr__(self, name: str) -> Any:
-        if name.startswith("__"):  # for copy and pickle
+        if name.startswith("__"):  # copy and pickle probe for special methods.
             raise AttributeError(name)
         try:
             return self._values[name]
         except KeyError:
-            text = f"there is no setting {name!r}, but {', '.join(self) or 'none'}"
+            text = f"no setting {name!r}; available settings: {', '.join(self) or 'none'}"
             raise AttributeError(text) from None
 
     def __setattr__(self, name: str, value: object) -> NoReturn:
-        raise AttributeError("settings cannot be changed; publish a release")
+        raise AttributeError("settings cannot be changed; publish a new release instead")
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._values)
@@ -54,14 +58,14 @@ class Section(Mapping[str, Any]):
 
 
 def frozen(value: Any) -> Any:
-    """Return a value that cannot be changed."""
+    """Recursively convert mappings to sections and lists to tuples."""
     if isinstance(value, Mapping):
         return value if isinstance(value, Section) else Section(value)
     return tuple(map(frozen, value)) if isinstance(value, list | tuple) else value
 
 
 def merged(layers: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
-    """Merge mappings, nested ones too; of anything else the last one counts."""
+    """Merge mappings recursively. For all other values, the last layer wins."""
     result: dict[str, Any] = {}
     for layer in layers:
         for key, value in layer.items():
@@ -73,22 +77,25 @@ def merged(layers: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """A setting that differs between two releases."""
+    """A setting that differs between two releases.
+
+    Args:
+        path: The dotted path of the setting, such as ``db.pool_size``.
+        before: The old value, or None if the setting was added.
+        after: The new value, or None if the setting was removed.
+    """
 
     path: str
-    """E.g. ``db.pool_size``."""
     before: Any
-    """None: it was not there."""
     after: Any
-    """None: it is gone."""
 
 
 def differences(
     before: Mapping[str, Any], after: Mapping[str, Any], absent: object = None
 ) -> tuple[Difference, ...]:
-    """Return what differs, in the order of the paths.
+    """Return the differences between two sets of settings, sorted by path.
 
-    ``absent``: what stands for a setting that is not there, if None would be taken for null.
+    ``absent`` represents a missing setting. Pass a sentinel to distinguish it from null.
     """
     old, new = dict(_leaves(before)), dict(_leaves(after))
     return tuple(
@@ -99,7 +106,7 @@ def differences(
 
 
 def _is_same(one: Any, other: Any) -> bool:
-    """Whether two values are equal as JSON, where 1 is not true."""
+    """Return whether two values are equal in JSON, where 1 and true differ."""
     return bool(one == other) and isinstance(one, bool) is isinstance(other, bool)
 
 
@@ -113,7 +120,7 @@ def _leaves(values: Mapping[str, Any], path: str = "") -> Iterator[tuple[str, An
 
 
 def below(path: str, name: Any) -> str:
-    """Return the path of a setting within another; as in TOML, a name with dots is in quotes."""
+    """Append a name to a dotted path. As in TOML, a name that contains dots is quoted."""
     text = str(name)
     if "." in text or '"' in text:
         import json
@@ -123,7 +130,7 @@ def below(path: str, name: Any) -> str:
 
 
 def all_values(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield a value and all within it, with their paths."""
+    """Yield a value and every value nested in it, each with its path."""
     yield path, value
     if isinstance(value, Mapping):
         for name, inner in value.items():
@@ -134,7 +141,7 @@ def all_values(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
 
 
 def same_names(values: Mapping[str, Any]) -> str:
-    """Say which names become one when they are stored, as 8080 and "8080" do, if any."""
+    """Describe the first two keys that collide in JSON, such as 8080 and "8080", if any."""
     import json
 
     for path, section in all_values(values):
@@ -143,26 +150,26 @@ def same_names(values: Mapping[str, Any]) -> str:
             stored = name if isinstance(name, str) else json.dumps(name, default=str)
             if stored in names:
                 both = f"as {names[stored]!r} and as {name!r}"
-                return f"{below(path, stored)} is there twice, {both}"
+                return f"{below(path, stored)} appears twice, {both}"
             names[stored] = name
     return ""
 
 
 def name_with_dots(values: Mapping[str, Any], path: str = "") -> str:
-    """Say which name has dots, if any, and how it is written if it stands for nested settings."""
+    """Describe the first name that contains dots, if any, and suggest its nested form."""
     for name, value in values.items():
         if "." in str(name):
             nested = "..."
             for part in reversed(str(name).split(".")):
                 nested = f"{{{part}: {nested}}}"
-            return f"{below(path, name)} is one name with dots; nested settings are {nested}"
+            return f"{below(path, name)} is one name with dots; for nested settings, write {nested}"
         if isinstance(value, Mapping) and (found := name_with_dots(value, below(path, name))):
             return found
     return ""
 
 
 def path_with_two_values(values: Mapping[str, Any]) -> str:
-    """Say what is there both as one name with dots and as a nested setting, if anything is."""
+    """Describe the first path that exists both as a dotted name and as a nested setting, if any."""
     seen: dict[str, str] = {}
     for path, _ in _leaves(values):
         other = seen.setdefault(path.replace('"', ""), path)
@@ -172,9 +179,9 @@ def path_with_two_values(values: Mapping[str, Any]) -> str:
 
 
 def find(settings: Any, path: str) -> Any:
-    """Return the part of the settings at a path, e.g. ``db.pool_size``; None: it is not there.
+    """Return the value at a dotted path such as ``db.pool_size``, or None if it is missing.
 
-    Raises InvalidArgument if it cannot be there, because their model has no such name.
+    Raises InvalidArgument if the model has no such field, so that the path can never exist.
     """
     for name in path.split(".") if path else ():
         if settings is None or isinstance(settings, Mapping):
@@ -188,12 +195,12 @@ def find(settings: Any, path: str) -> Any:
 
 
 def is_reference(value: Any) -> bool:
-    """Whether a value refers to a secret."""
+    """Return whether a value is a secret reference."""
     return isinstance(value, str) and value.startswith(SECRET)
 
 
 def references(value: Any) -> Iterator[str]:
-    """Yield the names of all secrets that values refer to."""
+    """Yield the name of every secret referenced in a value."""
     if is_reference(value):
         yield value.removeprefix(SECRET)
     elif isinstance(value, Mapping):
@@ -205,7 +212,7 @@ def references(value: Any) -> Iterator[str]:
 
 
 def resolved(value: Any, secret: Callable[[str], Any]) -> Any:
-    """Replace references to secrets by the secrets."""
+    """Return the value with all secret references resolved."""
     if is_reference(value):
         return secret(value.removeprefix(SECRET))
     if isinstance(value, Mapping):

@@ -1,7 +1,7 @@
-"""Settings as a YAML file: YAML 1.2, where ``no`` is a text, and ``010`` a ten.
+"""Reading and writing of settings as YAML 1.2, where ``no`` is a string and ``010`` is 10.
 
-Many readers, PyYAML and Spring's among them, still follow YAML 1.1, where these are false and an
-eight. So reading remarks on what they take for something else, and writing puts it in quotes.
+Many parsers, including PyYAML and Spring's, still follow YAML 1.1, where these are false and 8.
+Reading therefore warns about such ambiguous values, and writing quotes them.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _BOOLEANS_1_1: Final = {
     for spelled in (word, word.capitalize(), word.upper())
 }
 _NUMBERS_1_1: Final[tuple[tuple[str, Callable[[str], float]], ...]] = (
-    (r"[-+]?0b[01_]+", lambda digits: int(digits.replace("b", "b0"), 2)),  # PyYAML fails at 0b_
+    (r"[-+]?0b[01_]+", lambda digits: int(digits.replace("b", "b0"), 2)),  # PyYAML fails on 0b_
     (r"[-+]?0x[0-9a-fA-F_]+", lambda digits: int(digits.replace("x", "x0"), 16)),
     (r"[-+]?0[0-7_]+", lambda digits: int(digits, 8)),
     (r"[-+]?(?:0|[1-9][0-9_]*)", int),
@@ -37,15 +37,15 @@ _NUMBERS_1_1: Final[tuple[tuple[str, Callable[[str], float]], ...]] = (
     (r"[-+]?[0-9][0-9_]*(?::[0-5]?[0-9])+\.[0-9_]*", lambda digits: _sexagesimal(digits)),
     (r"[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN)", lambda word: float(word.replace(".", ""))),
 )
-"""Those of https://yaml.org/type/int.html and float.html, as PyYAML has them."""
+"""The patterns of https://yaml.org/type/int.html and float.html, as implemented by PyYAML."""
 _COMPARED: Final = tuple(f"tag:yaml.org,2002:{kind}" for kind in ("bool", "int", "float", "str"))
 _NO_DIGITS: Final = re.compile(r"[-+]?(?:0[box])?[._]+(?:[eE][-+][0-9]+)?")
-"""Texts such as 0x_ and ._ that ruamel.yaml takes for numbers, and then cannot read."""
+"""Strings such as ``0x_`` and ``._``, which ruamel.yaml resolves as numbers but cannot parse."""
 _TAG: Final = re.compile(r"(?:&\S+\s+)?!")
 
 
 def read_yaml(text: str) -> tuple[Any, tuple[str, ...]]:
-    """Return what a file has, and remarks on it. Raises ValueError."""
+    """Parse YAML, and return the data and any ambiguity warnings. Raises ValueError."""
     yaml = YAML(typ="safe", pure=True)
     yaml.Scanner = TabScanner
     yaml.Constructor = _Constructor
@@ -56,7 +56,7 @@ def read_yaml(text: str) -> tuple[Any, tuple[str, ...]]:
 
 
 def write_yaml(values: Mapping[str, Any]) -> str:
-    """Return a file that means the same in YAML 1.1 and 1.2."""
+    """Serialize settings so that YAML 1.1 and 1.2 parsers read the same values."""
     yaml = YAML(pure=True)
     yaml.Representer = _Representer
     stream = io.StringIO()
@@ -65,7 +65,7 @@ def write_yaml(values: Mapping[str, Any]) -> str:
 
 
 def in_yaml_1_1(text: str) -> Any:
-    """Return what a text without quotes is in YAML 1.1, if it is a truth value or a number."""
+    """Return the YAML 1.1 value of a plain scalar: a boolean, a number or the unchanged string."""
     if text in _BOOLEANS_1_1:
         return _BOOLEANS_1_1[text]
     for pattern, number in _NUMBERS_1_1:
@@ -75,7 +75,7 @@ def in_yaml_1_1(text: str) -> Any:
 
 
 def _sexagesimal(digits: str) -> float:
-    """Return a number whose parts count 60 times the next ones: 12:30 is 750."""
+    """Parse a base-60 number. For example, 12:30 is 750."""
     number: float = 0
     for part in digits.lstrip("+-").split(":"):
         number = number * 60 + (float(part) if "." in part else int(part))
@@ -83,7 +83,7 @@ def _sexagesimal(digits: str) -> float:
 
 
 class _Constructor(SafeConstructor):
-    """Remarks on what YAML 1.1 reads otherwise."""
+    """A constructor that collects warnings about scalars that YAML 1.1 reads differently."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -91,9 +91,10 @@ class _Constructor(SafeConstructor):
 
     def construct_document(self, node: Any) -> Any:
         for each, is_name in _plain_scalars(node, set()):
-            here, there = self.construct_object(each), in_yaml_1_1(each.value)
-            if repr(here) != repr(there):  # 1 is neither true nor 1.0, and .nan is .nan
-                problem, advice = _remark(each.value, here, there)
+            value, value_1_1 = self.construct_object(each), in_yaml_1_1(each.value)
+            # Comparing reprs distinguishes 1, True and 1.0, and makes NaN equal to itself.
+            if repr(value) != repr(value_1_1):
+                problem, advice = _describe_ambiguity(each.value, value, value_1_1)
                 advice = "put it in quotes" if is_name else advice
                 self.remarks.append(f"line {each.start_mark.line + 1} has {problem}: {advice}")
         return super().construct_document(node)
@@ -111,30 +112,28 @@ _Constructor.add_constructor("tag:yaml.org,2002:int", _Constructor.construct_yam
 _Constructor.add_constructor("tag:yaml.org,2002:float", _Constructor.construct_yaml_float)
 
 
-def _remark(written: str, here: Any, there: Any) -> tuple[str, str]:
-    """Say how two versions of YAML read a value, and how it is written for both.
+def _describe_ambiguity(written: str, value: Any, value_1_1: Any) -> tuple[str, str]:
+    """Return how YAML 1.1 and 1.2 disagree about a scalar, and how to write it unambiguously.
 
-    Of numbers, only octal ones are shown: what a remark says is logged, and a value may be secret.
+    Only boolean words are quoted in the result, because warnings are logged and any other value may
+    be a secret.
     """
-    if isinstance(there, bool):
-        right = json.dumps(there)
-        problem = f"{written}, a text here, and {right} in YAML 1.1"
-        return problem, f"write {right}, or put it in quotes"
-    if isinstance(here, str):
-        return "a text that is a number in YAML 1.1", "put it in quotes"
-    if isinstance(there, str):
-        return "a number that is a text in YAML 1.1", "put it in quotes if it is one"
-    advice = "put it in quotes if it is a text, or write it in decimal if it is octal"
+    if isinstance(value_1_1, bool):
+        boolean = json.dumps(value_1_1)
+        problem = f"{written}, which is a string in YAML 1.2 but {boolean} in YAML 1.1"
+        return problem, f"write {boolean}, or put it in quotes"
+    if isinstance(value, str):
+        return "a string that is a number in YAML 1.1", "put it in quotes"
+    if isinstance(value_1_1, str):
+        return "a number that is a string in YAML 1.1", "put it in quotes if it is a string"
+    advice = "put it in quotes if it is a string, or write it in decimal if it is octal"
     return "a number that is octal in YAML 1.1", advice
 
 
 def _plain_scalars(
     node: Node, seen: set[int], is_name: bool = False
 ) -> Iterator[tuple[ScalarNode, bool]]:
-    """Yield texts, numbers and truth values that have neither quotes nor a tag.
-
-    With each comes whether it is the name of a value.
-    """
+    """Yield each unquoted, untagged string, number or boolean, and whether it is a mapping key."""
     if id(node) in seen:  # an alias
         return
     seen.add(id(node))
@@ -151,16 +150,16 @@ def _plain_scalars(
 
 
 class _Representer(RoundTripRepresenter):
-    """Puts texts in quotes that YAML 1.1 would not read as they are."""
+    """A representer whose output has the same meaning in YAML 1.1."""
 
     def represent_str(self, data: str) -> ScalarNode:
         style = None if isinstance(in_yaml_1_1(data), str) else "'"
-        if set(data) & set("\x85\u2028\u2029"):  # line ends, there
+        if set(data) & set("\x85\u2028\u2029"):  # These are line breaks in YAML 1.1.
             style = '"'
         return self.represent_scalar("tag:yaml.org,2002:str", data, style=style)
 
     def represent_float(self, data: float) -> ScalarNode:
-        """YAML 1.1 wants a point in 1e-07, too."""
+        """Always write a decimal point, which YAML 1.1 requires even in 1e-07."""
         text = repr(data)
         return self.represent_scalar(
             "tag:yaml.org,2002:float", text if "." in text else text.replace("e", ".0e")

@@ -1,6 +1,6 @@
-"""What is wrong with a YAML file, in the words of those who write it.
+"""Translation of YAML parser errors into likely causes.
 
-The parser says what it did not expect, which is often a line below the mistake.
+The parser reports the unexpected token, which is often one line below the actual mistake.
 """
 
 from __future__ import annotations
@@ -11,15 +11,15 @@ from typing import Final
 from ruamel.yaml.error import MarkedYAMLError
 
 _CAUSES: Final = {
-    "but found another document": "another document begins here: make a file of each",
-    "cannot start any token": "{}: a text that begins with it has to be in quotes",
-    "undefined alias": "{}: a text that begins with '*' has to be in quotes",
+    "but found another document": "another document begins here: use one file per document",
+    "cannot start any token": "{}: a string that starts with this character must be quoted",
+    "undefined alias": "{}: a string that starts with '*' must be quoted",
 }
-"""What people most often mean by an error, by a part of the parser's text."""
-_IN_QUOTES: Final = "a text with ': ' has to be in quotes"
+"""The most common cause of each error, keyed by a fragment of the parser's message."""
+_IN_QUOTES: Final = "a string that contains ': ' must be quoted"
 _NO_SPACE: Final = "a space is missing after the ':'"
 _WITHIN_A_VALUE: Final = (
-    "this line is within a setting that has a value: indent it like that one, or remove the value"
+    "this line is nested under a setting that already has a value: dedent it, or remove the value"
 )
 _ANY: Final = f"{_IN_QUOTES}, or the line above has no ': ', or it has a value and is indented less"
 
@@ -30,7 +30,7 @@ _HAS_VALUE: Final = re.compile(r":\s+[^\s#]")
 
 
 def explained(error: MarkedYAMLError, text: str) -> str:
-    """Return what is wrong with the text, and in which line."""
+    """Return an error message with the likely cause and its line number."""
     problem, line = str(error.problem), error.problem_mark.line
     lines = _LINE_END.split(text)
     if "could not find expected ':'" in problem and error.context_mark is not None:
@@ -53,7 +53,7 @@ def explained(error: MarkedYAMLError, text: str) -> str:
 
 
 def _cause_above(lines: list[str], line: int) -> tuple[str, int]:
-    """Return why no name can stand there, if the line above shows it, and the wrong line."""
+    """Return the cause of an unexpected key, if the line above reveals it, and the faulty line."""
     for above in range(line - 1, -1, -1):
         if lines[above].strip() and not lines[above].lstrip().startswith("#"):
             deeper = _indentation(lines[line]) - _indentation(lines[above])
@@ -66,7 +66,7 @@ def _cause_above(lines: list[str], line: int) -> tuple[str, int]:
 
 
 def _lacks_space(line: str) -> bool:
-    """Whether a line is like ``pool:5``."""
+    """Return whether a line lacks the space after its colon, as in ``pool:5``."""
     return _LACKS_SPACE.match(line, _indentation(line)) is not None
 
 

@@ -1,5 +1,6 @@
-"""Service discovery without I/O: what an instance is, how it is stored, and which ones are alive.
+"""Service discovery: instances, their key layouts and liveness tracking.
 
-Begin with live_instances.py. What registers and follows is in aio/recipes: registration.py and
-services.py. catalog.py and formats.py are for those who look at all services.
+Start with live_instances.py. Nothing here talks to etcd. aio/recipes/registration.py registers
+instances, and aio/recipes/services.py watches them. catalog.py and formats.py support the CLI and
+the console, which list all services.
 """

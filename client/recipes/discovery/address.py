@@ -1,4 +1,4 @@
-"""The address that an instance registers: one that others can reach."""
+"""Validation and detection of the address that an instance advertises."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from ...arguments import is_text
 from ...errors import InvalidArgument
 
 WILDCARDS: Final = frozenset({"", "0.0.0.0", "[::]", "*"})
-"""What a server listens on, and what no other machine can connect to."""
+"""Hosts that a server can listen on but clients cannot connect to."""
 EXAMPLE: Final = "10.0.0.7:8080"
 _HOST: Final = re.compile(r"[^][\s,/@:]*|\[[0-9A-Fa-f:.]+\]")
 
 
 def own_host(url: str) -> str | None:
-    """Return the address from which this machine reaches a URL; None: it has no route there.
+    """Return the local IP address on the route to a URL, or None if there is no route.
 
-    Of several network interfaces that is the right one, if callers are where etcd is. Connecting a
-    UDP socket sends nothing.
+    On a multihomed machine this picks the right interface, provided that callers are on the same
+    network as etcd. Connecting a UDP socket sends no packets.
     """
     parts = urlsplit(url)
     with suppress(OSError):
@@ -37,47 +37,47 @@ def own_host(url: str) -> str | None:
 
 
 def is_for_others(host: str) -> bool:
-    """Return whether other machines can connect to an IP address of this one."""
+    """Return whether other machines can connect to this local IP address."""
     address = ip_address(host.strip("[]"))
     return not (address.is_loopback or (address.version == 6 and address.is_link_local))
 
 
 def host_towards(urls: Iterable[str], find: Callable[[str], str | None]) -> str | None:
-    """Return this machine's address towards one of these URLs; None: it has a route to none.
+    """Return the local IP address on the route to one of the URLs, or None if none is routable.
 
-    One that others can connect to comes first: a member of etcd on this machine is reached from
-    127.0.0.1, which every machine has. ``find``: :func:`own_host`.
+    Addresses that other machines can reach are preferred, because the route to an etcd member on
+    the same machine uses 127.0.0.1. ``find`` is normally :func:`own_host`.
     """
     found = [host for url in urls if (host := find(url))]
     return next(filter(is_for_others, found), found[0] if found else None)
 
 
 def split_address(address: str) -> tuple[str, str]:
-    """Return the host and the port of an address, as an instance may register it.
+    """Split an instance's address into host and port. Raises InvalidArgument.
 
-    The host is empty if the address stands for this machine. Raises InvalidArgument.
+    The host is empty for a wildcard address, which stands for this machine.
     """
     if not is_text(address) or not _is_address(address):
-        meant = _meant(address) if is_text(address) else None
-        advice = repr(meant) if meant else f"{EXAMPLE!r}, or ':8080' for this machine's own address"
-        raise InvalidArgument(f"address: write one host:port, as {advice}, not {address!r}")
+        guess = _guess_address(address) if is_text(address) else None
+        example = repr(guess) if guess else f"{EXAMPLE!r}, or ':8080' for this machine's address"
+        raise InvalidArgument(f"address must be one host:port, such as {example}; got {address!r}")
     host, _, port = address.rpartition(":")
     return "" if host in WILDCARDS else host, port
 
 
 def _is_address(text: str) -> bool:
-    """Return whether it is one host, which may be empty, and one port."""
+    """Return whether the text is a single host:port. The host may be empty."""
     host, colon, port = text.rpartition(":")
     is_port = port.isascii() and port.isdecimal() and 0 < int(port) < 65536
     return bool(colon) and is_port and _HOST.fullmatch(host) is not None
 
 
-def _meant(text: str) -> str | None:
-    """Return the first address in a text with several, a scheme or a path; None: there is none."""
+def _guess_address(text: str) -> str | None:
+    """Extract the first address from a URL or a list of addresses. Return None if there is none."""
     words = re.split(r"[\s,]+", text.rpartition("://")[2].strip())
     first, last = (word.partition("/")[0] for word in (words[0], words[-1]))
     host = first.rpartition(":")[0] if ":" in first else first
     with suppress(ValueError):
         host = f"[{host}]" if ip_address(host).version == 6 else host
-    meant = f"{host}:{last.rpartition(':')[2]}"
-    return meant if _is_address(meant) and not host.isdecimal() else None
+    guess = f"{host}:{last.rpartition(':')[2]}"
+    return guess if _is_address(guess) and not host.isdecimal() else None

@@ -1,4 +1,4 @@
-"""A copy of the instances of a service, to start from while etcd is down."""
+"""The cache file of a service's instances, used at startup while etcd is down."""
 
 from __future__ import annotations
 
@@ -18,20 +18,23 @@ _UNREADABLE: Final = (OSError, ValueError, TypeError, LookupError, RecursionErro
 
 
 class UnusableCacheFile(Exception):
-    """A copy cannot be started from; the text says why."""
+    """The cache file is missing, corrupt or belongs to another service."""
 
 
 class InstanceCacheFile:
-    """One file with the instances of one service. Its methods block; any thread may call them."""
+    """The cache file of one service. Its methods block and are thread-safe.
+
+    ``prefix`` is the service's key prefix, including the client's namespace. It is stored in the
+    file to identify the service.
+    """
 
     def __init__(self, path: PathLike, prefix: str) -> None:
-        """``prefix``: of the service's keys, with the client's namespace: it says whose it is."""
         if not isinstance(path, str | os.PathLike) or not Path(path).name:
-            raise InvalidArgument(f"copy: the path of a file is needed, not {path!r}")
-        self.path = Path(path).expanduser().absolute()  # the program may change its directory
+            raise InvalidArgument(f"the cache file must be a file path; got {path!r}")
+        self.path = Path(path).expanduser().absolute()  # The working directory may change later.
         self._prefix = prefix
         self.latest: Mapping[str, Instance] = {}
-        """What :meth:`save` writes. So a thread that is late does not write what is old."""
+        """The instances to save. :meth:`save` reads this, so a delayed thread writes fresh data."""
         self._saved: Mapping[str, Instance] | None = None
         self._saving = threading.Lock()
 
@@ -40,29 +43,27 @@ class InstanceCacheFile:
         return self.latest is self._saved
 
     def read(self) -> list[Instance]:
-        """Return the instances. Raises UnusableCopy."""
+        """Return the cached instances. Raises UnusableCacheFile."""
         try:
             return self._read()
         except FileNotFoundError:
-            raise UnusableCacheFile(f"there is no local copy {self.path} yet") from None
+            raise UnusableCacheFile(f"cache file {self.path} does not exist yet") from None
         except _UNREADABLE as error:
             problem = f"{type(error).__name__}: {error}"
-            raise UnusableCacheFile(
-                f"the local copy {self.path} cannot be used: {problem}"
-            ) from None
+            raise UnusableCacheFile(f"cache file {self.path} cannot be used: {problem}") from None
 
     def _read(self) -> list[Instance]:
         found = read_cache_file(self.path)
         if "service" not in found:
-            raise ValueError("it is not of a service")
+            raise ValueError("it is not a service cache file")
         if found["service"] != self._prefix:
-            raise ValueError(f"it is of {found['service']}, not of {self._prefix}")
+            raise ValueError(f"it belongs to {found['service']}, not {self._prefix}")
         return [_instance_of(fields) for fields in found["instances"]]
 
     def save(self) -> str:
-        """Write :attr:`latest`; return what was wrong with the file that it replaces, or nothing.
+        """Write :attr:`latest`, and return why the old file was unusable (empty if it was fine).
 
-        Raises OSError, and TypeError or ValueError for metadata that JSON cannot hold.
+        Raises OSError, or TypeError or ValueError if the metadata is not JSON-serializable.
         """
         with self._saving:
             latest, problem = self.latest, ""

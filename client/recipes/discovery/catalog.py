@@ -1,4 +1,4 @@
-"""The registrations that a prefix has, and how they change. No I/O."""
+"""Sans-I/O tracking of all service registrations under a prefix."""
 
 from __future__ import annotations
 
@@ -14,17 +14,18 @@ from .formats import Format
 from .instance import Instance
 
 Event: TypeAlias = Literal["registered", "changed", "left", "vanished"]
-"""An instance that leaves says so, if its format can; one that vanishes may have crashed."""
+"""The event ``left`` is a graceful deregistration, if the format can signal one. ``vanished`` means
+that the key was deleted without that signal, possibly after a crash."""
 
 Name: TypeAlias = tuple[str, str]
-"""Of an instance: its service and its id."""
+"""The service name and ID of an instance."""
 
 VERSION: Final = "version"
 
 
 @dataclass(frozen=True, slots=True)
 class Registration:
-    """An instance, as it is registered."""
+    """An instance with its service, version and labels."""
 
     service: str
     instance: Instance
@@ -40,57 +41,59 @@ class Registration:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """What has happened to an instance."""
+    """An event that affects one instance."""
 
     event: Event
     registration: Registration
 
 
 class Catalog:
-    """Registrations by key. Processes with the same id are one instance, which stays with any."""
+    """The registrations of one service, or of all services if ``service`` is None.
+
+    Processes that share an ID count as one instance, which exists as long as any of them does.
+    """
 
     def __init__(self, form: Format, service: str | None) -> None:
-        """``service``: the only one to consider; None: all."""
         self._form = form
         self._service = service
         self._names: dict[str, Name] = {}
-        """For each key the instance that it registers."""
+        """The instance that each key registers."""
         self._registered: dict[Name, dict[str, Registration]] = {}
-        """For each instance its registrations, by key, the latest one last."""
+        """The registrations of each instance by key, with the most recent last."""
         self.unreadable: dict[str, str] = {}
-        """Keys that are not in this format, and why."""
+        """The parse error for each key that is not in this format."""
 
     @property
     def prefix(self) -> str:
-        """What all keys in question begin with."""
+        """The key prefix to read and watch."""
         if self._service is None:
             return self._form.prefix
         return self._form.layout.prefix(self._service)
 
     def registrations(self) -> list[Registration]:
-        """Return one registration of each instance, by service and id."""
+        """Return the latest registration of each instance, sorted by service and ID."""
         return [
             next(reversed(self._registered[name].values())) for name in sorted(self._registered)
         ]
 
     def services(self) -> dict[str, int]:
-        """Return how many instances each service has."""
+        """Return the number of instances per service."""
         counts: dict[str, int] = {}
         for each in self.registrations():
             counts[each.service] = counts.get(each.service, 0) + 1
         return counts
 
     def load(self, kvs: Iterable[KeyValue]) -> None:
-        """Take over what was read."""
+        """Load the result of a range read."""
         for kv in kvs:
             self.put(kv)
 
     def put(self, kv: KeyValue) -> Change | None:
-        """Record a key; return what that means for its instance."""
+        """Record a put, and return its effect on the instance, if any."""
         key = text_of(kv.key)
         try:
             found = read_registration(self._form, kv, self._service)
-        except Exception as error:  # whatever other programs have written there
+        except Exception as error:  # Other applications may write arbitrary values.
             self.unreadable[key] = f"{type(error).__name__}: {error}"
             return None
         self.unreadable.pop(key, None)
@@ -104,7 +107,7 @@ class Catalog:
             self._removed(key, "left")
         registered = self._registered.setdefault(name, {})
         known = next(iter(registered.values()), None)
-        registered.pop(key, None)  # to be the last one
+        registered.pop(key, None)  # Move the key to the end.
         registered[key], self._names[key] = registration, name
         if known is None:
             return Change("registered", registration)
@@ -112,7 +115,7 @@ class Catalog:
         return Change("changed", registration) if is_new else None
 
     def delete(self, key: bytes) -> Change | None:
-        """Record that a key is gone, without a word from its instance."""
+        """Record a deletion, and return its effect on the instance, if any."""
         self.unreadable.pop(text_of(key), None)
         return self._removed(text_of(key), "vanished")
 
@@ -130,10 +133,10 @@ class Catalog:
 def read_registration(
     form: Format, kv: KeyValue, service: str | None = None
 ) -> tuple[Registration, bool] | None:
-    """Return what a key registers, and whether that is leaving; None: nothing.
+    """Return a key's registration and whether it is leaving, or None if it registers nothing.
 
-    ``service``: whose key it is; None: its name says so. Raises some exception for a value in
-    another form: it may have been written by any program.
+    If ``service`` is None, it is derived from the key. A malformed value can raise any exception,
+    because any application may have written it.
     """
     key = text_of(kv.key)
     service = service or form.service_of(key.removeprefix(form.prefix))
@@ -147,7 +150,7 @@ def read_registration(
 
 
 def _own_version(value: bytes) -> str:
-    """Return the version that go-kratos has beside the metadata; empty: there is none."""
+    """Return go-kratos's top-level ``version`` field, or an empty string."""
     with suppress(ValueError, AttributeError):
         return str(json.loads(value).get(VERSION, ""))
     return ""

@@ -1,4 +1,4 @@
-"""The gRPC targets of a service's instances, and the channels that calls still need."""
+"""gRPC targets for a service's instances, and reference counting of their channels."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ C = TypeVar("C")
 Resolve: TypeAlias = Callable[[str, int], list[tuple[str, int]]]
 
 RESOLVE_SECONDS: Final = 30.0
-"""How often the names of hosts are resolved again; gRPC does it as often."""
+"""Interval between DNS lookups, the same as gRPC's."""
 ROUND_ROBIN: Final = ("grpc.lb_policy_name", "round_robin")
 AUTHORITY: Final = "grpc.default_authority"
-"""The option with the name that a server's certificate has to be for."""
+"""The channel option that sets the name to verify server certificates against."""
 CERTIFIED: Final = frozenset({AUTHORITY, "grpc.ssl_target_name_override"})
 
 
 def resolve(host: str, port: int) -> list[tuple[str, int]]:
-    """Return the IP addresses of a host; none if it is not known."""
+    """Return the IP addresses of a host, or an empty list if the lookup fails."""
     try:
         found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     except OSError:
@@ -36,10 +36,9 @@ def resolve(host: str, port: int) -> list[tuple[str, int]]:
 
 
 def target_of(instances: Iterable[Instance], resolve: Resolve) -> str:
-    """Return a gRPC target with the addresses of all instances; empty if there are none.
+    """Return a gRPC target listing all instances, or an empty string if there are none.
 
-    gRPC takes a list of IP addresses of one family, so IPv4 addresses are written as IPv6 ones if
-    both are there.
+    A target can list only one address family, so a mixed list uses IPv4-mapped IPv6 addresses.
     """
     hosts = sorted({(each.host, each.port) for each in instances if each.weight})
     found = sorted({address for host, port in hosts for address in resolve(host, port)})
@@ -50,18 +49,18 @@ def target_of(instances: Iterable[Instance], resolve: Resolve) -> str:
 
 
 class Target(NamedTuple):
-    """Where a gRPC channel leads."""
+    """The addresses and authority of one gRPC channel."""
 
     addresses: str
     authority: str | None
-    """What the servers' certificates are for; None: gRPC's options say it, if there are any."""
+    """The name to verify certificates against, or None to leave it to the channel options."""
 
 
 class Targets:
-    """The targets of a service's instances.
+    """Grouping of a service's instances into gRPC targets.
 
-    A gRPC channel checks all certificates for one name. So with TLS each host has a channel of its
-    own, unless their certificates have a name in common.
+    A gRPC channel verifies all certificates against one name. With TLS, each host therefore gets a
+    separate channel, unless ``authority`` or a channel option gives a name common to all hosts.
     """
 
     def __init__(
@@ -70,16 +69,15 @@ class Targets:
         options: Sequence[tuple[str, Any]],
         authority: str | None,
     ) -> None:
-        """``authority``: the common name; None: it may be in the options."""
         if authority is not None and (not is_text(authority) or not authority):
-            raise InvalidArgument(f"authority: a host's name is needed, not {authority!r}")
+            raise InvalidArgument(f"authority must be a host name; got {authority!r}")
         self._options = (ROUND_ROBIN, *options)
         self._authority = authority
         has_common_name = authority or any(name in CERTIFIED for name, _ in options)
         self._is_by_host = credentials is not None and not has_common_name
 
     def of(self, instances: Iterable[Instance], resolve: Resolve) -> list[Target]:
-        """Return the targets of these instances; none if no address is known."""
+        """Return the targets for these instances, omitting those with no resolved address."""
         by_authority: dict[str | None, list[Instance]] = {}
         for each in instances:
             host = f"[{each.host}]" if ":" in each.host else each.host
@@ -89,13 +87,13 @@ class Targets:
         return sorted(target for target in found if target.addresses)
 
     def options(self, target: Target) -> tuple[tuple[str, Any], ...]:
-        """Return gRPC's options for a channel there."""
+        """Return the gRPC channel options for a target."""
         own = () if target.authority is None else ((AUTHORITY, target.authority),)
         return (*self._options, *own)
 
 
 class NoInstancesToCall(NoInstances, grpc.RpcError):
-    """NoInstances as callers of a stub expect it: with gRPC's code."""
+    """NoInstances as a ``grpc.RpcError`` with a status code, which stub callers expect."""
 
     def code(self) -> grpc.StatusCode:
         return grpc.StatusCode.UNAVAILABLE
@@ -105,7 +103,7 @@ class NoInstancesToCall(NoInstances, grpc.RpcError):
 
 
 class ChannelUse(Generic[C]):
-    """A channel, and how many calls are in progress on it."""
+    """A channel and its number of in-flight calls."""
 
     def __init__(self, channel: C) -> None:
         self.channel = channel
@@ -113,7 +111,10 @@ class ChannelUse(Generic[C]):
 
 
 class PresentChannels(Generic[C]):
-    """The channels for new calls; earlier ones are closed when their last call has ended."""
+    """The channels that take new calls. A retired channel is closed when its last call ends.
+
+    ``state`` must return a channel's connectivity, and start connecting if the channel is idle.
+    """
 
     def __init__(
         self,
@@ -122,7 +123,6 @@ class PresentChannels(Generic[C]):
         close: Callable[[C], None],
         state: Callable[[C], grpc.ChannelConnectivity],
     ) -> None:
-        """``state`` returns that of a channel, and has it connect if it is idle."""
         self._service = service
         self._connect = connect
         self._close = close
@@ -133,12 +133,12 @@ class PresentChannels(Generic[C]):
         self._is_closed = False
 
     def close(self) -> None:
-        """Take no more calls."""
+        """Reject new calls, and close each channel once it is idle."""
         self._is_closed = True
         self.lead_to(())
 
     def lead_to(self, targets: Iterable[Target]) -> None:
-        """Send new calls there; without any target, there is no instance."""
+        """Route new calls to these targets. With no targets, calls raise NoInstancesToCall."""
         with self._lock:
             earlier = self._present
             self._present = {
@@ -151,7 +151,7 @@ class PresentChannels(Generic[C]):
             self._close(use.channel)
 
     def begin(self) -> ChannelUse[C]:
-        """Return the channel for a call. Raises NoInstancesToCall."""
+        """Pick a channel for a call, and count the call as in flight. Raises NoInstancesToCall."""
         with self._lock:
             if self._is_closed:
                 raise InvalidArgument(f"the channel to {self._service!r} is closed")
@@ -162,7 +162,7 @@ class PresentChannels(Generic[C]):
             return use
 
     def _next(self) -> ChannelUse[C]:
-        """Return the next channel that is connected, or else one that may soon be."""
+        """Pick a ready channel by round robin, falling back to one that has not failed."""
         uses = list(self._present.values())
         if len(uses) == 1:
             return uses[0]
@@ -187,7 +187,7 @@ class PresentChannels(Generic[C]):
 
 
 class ServiceMethod(Generic[C]):
-    """A method of the service, which each channel makes anew."""
+    """An RPC method that is created lazily on each underlying channel."""
 
     def __init__(
         self,
@@ -203,7 +203,7 @@ class ServiceMethod(Generic[C]):
         self._made: WeakKeyDictionary[ChannelUse[C], Any] = WeakKeyDictionary()
 
     def _method(self, use: ChannelUse[C]) -> Any:
-        """Return the channel's own method, which is kept as long as the channel is used."""
+        """Return the channel's multicallable, which is cached while the channel is in use."""
         if (method := self._made.get(use)) is None:
             method = getattr(use.channel, self._arity)(*self._args, **self._kwargs)
             self._made[use] = method

@@ -1,4 +1,4 @@
-"""Which service a key belongs to, in the formats of this package and of others. No I/O."""
+"""Derivation of the service name from a key, for each supported layout (sans-I/O)."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ _LEASE: Final = re.compile("[0-9a-f]+")
 
 @dataclass(frozen=True, slots=True)
 class Format:
-    """A layout, and how to tell all of its services."""
+    """A layout, plus the information needed to enumerate all of its services."""
 
     layout: Layout
     prefix: str
-    """What the keys of all services begin with; empty: nothing in particular."""
+    """The key prefix shared by all services, or empty if there is none."""
     service_of: Callable[[str], str | None]
-    """The service that the rest of a key belongs to; None: the key stands for no instance."""
+    """Maps a key without the prefix to its service, or to None if the key is not an instance."""
 
 
 def _own(rest: str) -> str | None:
@@ -59,9 +59,9 @@ FORMATS: Final = ("own", "kratos", "go-zero", "skydns", "traefik")
 
 
 def format_of(name: str, root: str | None) -> Format:
-    """Return a format. ``root``: what its keys begin with; None: its default.
+    """Return the named format with a key root, or with its default root if ``root`` is None.
 
-    Raises InvalidArgument if they begin with nothing in particular.
+    Raises InvalidArgument if a root is given for go-zero, which has none.
     """
     given = None if root is None else root.rstrip("/")
     match name:
@@ -78,6 +78,9 @@ def format_of(name: str, root: str | None) -> Format:
             traefik = TraefikLayout() if given is None else TraefikLayout(given)
             return Format(traefik, f"{traefik.root}/http/services/", _traefik)
         case _ if given is not None:
-            raise InvalidArgument("root: go-zero's keys begin with the service's name")
+            raise InvalidArgument(
+                "root cannot be set for go-zero, whose keys start with the service name; "
+                f"got {root!r}"
+            )
         case _:
             return Format(GoZeroLayout(), "", _go_zero)

@@ -1,4 +1,4 @@
-"""One instance of a service."""
+"""Service instances, and validation of service discovery arguments."""
 
 from __future__ import annotations
 
@@ -15,33 +15,44 @@ MAX_WEIGHT = 1_000_000
 
 @dataclass(frozen=True, slots=True)
 class Instance:
-    """One instance of a service, as it has registered."""
+    """A registered instance of a service.
+
+    Args:
+        id: The unique ID within the service. It is the address unless the instance chose an ID.
+        address: The instance's ``host:port``.
+        metadata: Application-defined JSON data.
+        weight: The instance's relative share of picks. An instance with weight 0 is never picked.
+            Other frameworks may register fractional weights.
+        stale: Whether the registration disappeared without a graceful deregistration, or the
+            instance is known only from the cache file. See :class:`.Services`.
+
+    Raises:
+        ValueError: The address has no numeric port, or the weight is negative.
+    """
 
     id: str
-    """What tells it from the others: its address, unless it chose another id."""
     address: str
-    """Where it is reached: ``host:port``."""
     metadata: Mapping[str, Any] = field(default_factory=dict)
     weight: float = 1
-    """Its share of the picks, beside the weights of the others; 0: it gets none. Other programs
-    may register fractions."""
     stale: bool = False
-    """Whether its registration is gone although it has not left, or it is known only from the local
-    copy; see :class:`.Services`."""
 
     def __post_init__(self) -> None:
-        """Raise ValueError for what a caller could not use, whatever program has registered it."""
+        """Reject instances that callers could not use, since any application can register one."""
         port = self.address.rpartition(":")[2]
         if not port.isascii() or not port.isdecimal() or self.weight < 0:
-            raise ValueError(f"host:port and a weight are needed: {self.address} {self.weight}")
+            raise ValueError(
+                "address must be host:port and weight must not be negative; "
+                f"got {self.address!r} and {self.weight}"
+            )
 
     @property
     def host(self) -> str:
-        """The address without the port, and without an IPv6 address's brackets."""
+        """The host part of the address, without the brackets of an IPv6 address."""
         return self.address.rpartition(":")[0].strip("[]")
 
     @property
     def port(self) -> int:
+        """The port of the address."""
         return int(self.address.rpartition(":")[2])
 
     def __hash__(self) -> int:
@@ -51,26 +62,28 @@ class Instance:
 def check_instance(
     address: str, instance_id: str | None, metadata: Mapping[str, Any] | None, weight: float
 ) -> Instance:
-    """Return the instance that a program registers. Raises InvalidArgument."""
+    """Validate registration arguments, and return the instance. Raises InvalidArgument."""
     name = address if instance_id is None else instance_id
     if not is_text(name) or not name or "/" in name:
-        raise InvalidArgument(f"id: a text without '/' is needed, not {name!r}")
+        raise InvalidArgument(f"id must be a non-empty string without '/'; got {name!r}")
     try:
         fields = json.loads(json.dumps(dict(metadata or {}), allow_nan=False))
     except (TypeError, ValueError) as error:
-        raise InvalidArgument(f"metadata: it has to be what JSON has: {error}") from None
+        raise InvalidArgument(f"metadata must be JSON-serializable: {error}") from None
     return Instance(name, address, fields, whole_number("weight", weight, 0, MAX_WEIGHT))
 
 
 def check_service(name: str) -> str:
-    """Return the name of a service. Raises InvalidArgument."""
+    """Validate and return a service name. Raises InvalidArgument."""
     if not is_text(name) or not name or name.startswith("/") or name.endswith("/"):
-        raise InvalidArgument(f"service: a name is needed, not {name!r}")
+        raise InvalidArgument(
+            f"service must be a non-empty name that does not start or end with '/'; got {name!r}"
+        )
     return name
 
 
 def check_share(share: float) -> float:
-    """Return the share of instances above which they are kept. Raises InvalidArgument."""
+    """Validate and return the ``protected_share`` threshold. Raises InvalidArgument."""
     if not isinstance(share, int | float) or not 0 <= share <= 1:
-        raise InvalidArgument(f"protected_share: a number from 0 to 1 is needed, not {share!r}")
+        raise InvalidArgument(f"protected_share must be a number from 0 to 1; got {share!r}")
     return share

@@ -1,9 +1,13 @@
-"""How instances are stored, so that other programs find them.
+"""Key layouts for service instances, compatible with other frameworks.
 
-Each layout says which keys an instance has, and reads them again. Formats of others are theirs: the
-docstrings name who reads them. Where a weight of 0 cannot be said, or not to all versions of a
-reader, such an instance has no keys: it should get no calls. Before its keys are deleted, they are
-marked as leaving where their readers ignore that, so that views do not take it for a crash.
+A layout encodes an instance as keys and decodes them again. Third-party layouts are defined by the
+frameworks that read them, which each class names.
+
+An instance with weight 0 must get no traffic. If a format cannot express that weight to every
+version of its readers, the instance gets no keys.
+
+Before the keys are deleted, they are marked as leaving if the format has room for a mark that its
+readers ignore. The mark lets watchers distinguish a graceful deregistration from a crash.
 """
 
 from __future__ import annotations
@@ -21,50 +25,83 @@ from .instance import Instance
 LEAVING: Final = "leaving"
 WEIGHT: Final = "weight"
 KRATOS_WEIGHT: Final = 100
-"""What go-kratos gives an instance that names no weight: so that is what a weight of 1 is there."""
+"""go-kratos's default weight, which corresponds to our weight of 1."""
 
 
 class Layout(Protocol):
-    """Where the instances of a service are, and in which form."""
+    """The protocol for storing service instances as keys.
+
+    Implement it to interoperate with a framework that has no built-in layout.
+    """
 
     def prefix(self, service: str) -> str:
-        """Return what all keys of a service begin with."""
+        """Return the key prefix of a service.
+
+        Args:
+            service: The name of the service.
+
+        Returns:
+            The prefix of every key that :meth:`write` returns for the service.
+        """
         ...
 
     def write(
         self, service: str, instance: Instance, lease_id: int, *, leaving: bool = False
     ) -> Mapping[str, str]:
-        """Return the keys and values of an instance; none if it should not be found.
+        """Encode an instance as keys and values.
 
-        ``leaving``: it is about to go. A layout that cannot say so ignores it.
+        Args:
+            service: The name of the service.
+            instance: The instance to register.
+            lease_id: The ID of the lease that the keys will be attached to.
+            leaving: Whether the instance is about to deregister. A layout that cannot express this
+                ignores it.
+
+        Returns:
+            The values by key. Empty if the instance should not be discoverable.
         """
         ...
 
     def read(self, service: str, key: str, value: bytes) -> tuple[Instance, bool] | None:
-        """Return the instance that a key stands for, and whether it is leaving; None: none.
+        """Decode a key under the service's prefix.
 
-        Raises ValueError for a value in another form.
+        Args:
+            service: The name of the service.
+            key: The full key, including the prefix.
+            value: The value of the key.
+
+        Returns:
+            The instance and whether it is leaving, or None if the key does not represent an
+            instance of this service.
+
+        Raises:
+            ValueError: The value is malformed. Callers treat any other exception the same way.
         """
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class OwnLayout:
-    """The layout of this package, which Go's gRPC finds, too.
+    """The default :class:`Layout`, compatible with etcd's resolver for gRPC-Go.
 
-    ``<root>/<service>/<id>/<lease>`` holds ``{"Op": 0, "Addr": ..., "Metadata": ...}``. Go programs
-    dial ``etcd:///<root>/<service>``. The lease in the key gives every registration a key of its
-    own: processes with the same id are one instance, which is there while any of them is.
+    ``<root>/<service>/<id>/<lease>`` holds ``{"Op": 0, "Addr": ..., "Metadata": ...}``. Go clients
+    dial ``etcd:///<root>/<service>``. The lease ID gives each registration a unique key. Processes
+    that share an ID count as one instance, which exists as long as any of them does.
+
+    Args:
+        root: The key prefix of all services, without a trailing slash.
     """
 
     root: str = "services"
 
     def prefix(self, service: str) -> str:
+        """Return the key prefix of a service. See :meth:`Layout.prefix`."""
         return f"{self.root}/{service}/"
 
     def write(
         self, service: str, instance: Instance, lease_id: int, *, leaving: bool = False
     ) -> Mapping[str, str]:
+        """Encode an instance as keys and values. See :meth:`Layout.write`."""
         fields: dict[str, Any] = {WEIGHT: instance.weight, "metadata": dict(instance.metadata)}
         if leaving:
             fields[LEAVING] = True
@@ -72,9 +109,10 @@ class OwnLayout:
         return {f"{self.prefix(service)}{instance.id}/{lease_id:x}": _json(value)}
 
     def read(self, service: str, key: str, value: bytes) -> tuple[Instance, bool] | None:
+        """Decode a key under the service's prefix. See :meth:`Layout.read`."""
         name, *lease = key.removeprefix(self.prefix(service)).split("/")
         if len(lease) > 1 or not all(map(_is_hexadecimal, lease)):
-            return None  # it belongs to a service whose name begins with this one's
+            return None  # The key belongs to a nested service, such as "web/admin" under "web".
         found = _object(value)
         fields = found.get("Metadata")
         fields = fields if isinstance(fields, dict) else {}
@@ -85,24 +123,32 @@ class OwnLayout:
 
 @dataclass(frozen=True, slots=True)
 class KratosLayout:
-    """The layout of go-kratos: ``<root>/<service>/<id>`` holds its ``ServiceInstance``.
+    """The :class:`Layout` of go-kratos.
 
-    The weight is in its metadata, a hundredfold, unless the instance has such a field itself. A
-    field ``weight`` beside the metadata tells views that it is none of the instance's own. One that
-    leaves does not say so: the key may be that of another process by now.
+    ``<root>/<service>/<id>`` holds a go-kratos ``ServiceInstance``. The weight is multiplied by 100
+    and stored in the metadata, unless the instance's metadata already has a ``weight`` field. A
+    top-level ``weight`` field tells this client that the layout added the metadata field.
+
+    Instances are not marked as leaving, because another process may have taken over the key.
+
+    Args:
+        root: The key prefix of all services, without a trailing slash.
+        scheme: The scheme of the endpoint to register and look up, ``"grpc"`` or ``"http"``.
+        version: The service version to register. Empty means no version.
     """
 
     root: str = "/microservices"
     scheme: str = "grpc"
-    """Of the endpoint: ``grpc`` or ``http``."""
     version: str = ""
 
     def prefix(self, service: str) -> str:
+        """Return the key prefix of a service. See :meth:`Layout.prefix`."""
         return f"{self.root}/{service}/"
 
     def write(
         self, service: str, instance: Instance, lease_id: int, *, leaving: bool = False
     ) -> Mapping[str, str]:
+        """Encode an instance as keys and values. See :meth:`Layout.write`."""
         fields = {WEIGHT: instance.weight * KRATOS_WEIGHT, **instance.metadata}
         value: dict[str, Any] = {
             "id": instance.id,
@@ -116,6 +162,7 @@ class KratosLayout:
         return {f"{self.prefix(service)}{instance.id}": _json(value)}
 
     def read(self, service: str, key: str, value: bytes) -> tuple[Instance, bool] | None:
+        """Decode a key under the service's prefix. See :meth:`Layout.read`."""
         found = _object(value)
         if found.get("name") != service:
             return None
@@ -132,17 +179,24 @@ class KratosLayout:
 
 @dataclass(frozen=True, slots=True)
 class GoZeroLayout:
-    """The layout of go-zero: ``<service>/<lease>`` holds the address."""
+    """The :class:`Layout` of go-zero.
+
+    ``<service>/<lease>`` holds the address. The format has no IDs, metadata or weights, so an
+    instance with weight 0 is not registered.
+    """
 
     def prefix(self, service: str) -> str:
+        """Return the key prefix of a service. See :meth:`Layout.prefix`."""
         return f"{service}/"
 
     def write(
         self, service: str, instance: Instance, lease_id: int, *, leaving: bool = False
     ) -> Mapping[str, str]:
+        """Encode an instance as keys and values. See :meth:`Layout.write`."""
         return {f"{service}/{lease_id}": instance.address} if instance.weight else {}
 
     def read(self, service: str, key: str, value: bytes) -> tuple[Instance, bool] | None:
+        """Decode a key under the service's prefix. See :meth:`Layout.read`."""
         if not key.removeprefix(self.prefix(service)).isdecimal():
             return None
         address = value.decode()
@@ -151,22 +205,28 @@ class GoZeroLayout:
 
 @dataclass(frozen=True, slots=True)
 class SkyDnsLayout:
-    """The layout of SkyDNS, from which CoreDNS's plugin ``etcd`` answers A, AAAA and SRV queries.
+    """The :class:`Layout` of SkyDNS, which CoreDNS's etcd plugin serves as A, AAAA and SRV records.
 
-    A service is a domain name: ``web.example.org`` is under ``/skydns/org/example/web/``. A weight
-    of 0 means there that none is set.
+    Service names are domain names: ``web.example.org`` is stored under
+    ``/skydns/org/example/web/``. SkyDNS treats weight 0 as unset, so an instance with weight 0 is
+    not registered.
+
+    Args:
+        root: The key prefix of all domains, without a trailing slash.
+        ttl_seconds: The DNS TTL, which is how long resolvers may cache a record.
     """
 
     root: str = "/skydns"
     ttl_seconds: int = 5
-    """How long resolvers may cache an answer."""
 
     def prefix(self, service: str) -> str:
+        """Return the key prefix of a service. See :meth:`Layout.prefix`."""
         return "/".join([self.root, *reversed(service.lower().strip(".").split("."))]) + "/"
 
     def write(
         self, service: str, instance: Instance, lease_id: int, *, leaving: bool = False
     ) -> Mapping[str, str]:
+        """Encode an instance as keys and values. See :meth:`Layout.write`."""
         if not (instance.weight or leaving):
             return {}
         value = {
@@ -180,6 +240,7 @@ class SkyDnsLayout:
         return {f"{self.prefix(service)}{lease_id:x}": _json(value)}
 
     def read(self, service: str, key: str, value: bytes) -> tuple[Instance, bool] | None:
+        """Decode a key under the service's prefix. See :meth:`Layout.read`."""
         if "/" in key.removeprefix(self.prefix(service)):
             return None  # a subdomain
         found = _object(value)
@@ -191,32 +252,41 @@ class SkyDnsLayout:
 
 @dataclass(frozen=True, slots=True)
 class TraefikLayout:
-    """The layout of Traefik's etcd provider: the servers of a load balancer.
+    """The :class:`Layout` of Traefik's etcd provider.
 
-    The router that sends requests to the service is configured elsewhere.
+    Instances are registered as the servers of a load balancer. Configure the router that sends
+    requests to the service separately. Service names must not contain ``/``, and an instance with
+    weight 0 is not registered.
+
+    Args:
+        root: The provider's root key, without a trailing slash.
+        scheme: The scheme of the server URLs.
     """
 
     root: str = "traefik"
     scheme: str = "http"
 
     def prefix(self, service: str) -> str:
+        """Return the key prefix of a service. See :meth:`Layout.prefix`."""
         if "/" in service:
-            raise InvalidArgument(f"service: Traefik's names have no '/': {service!r}")
+            raise InvalidArgument(f"service must not contain '/' for Traefik; got {service!r}")
         return f"{self.root}/http/services/{service}/loadBalancer/servers/"
 
     def write(
         self, service: str, instance: Instance, lease_id: int, *, leaving: bool = False
     ) -> Mapping[str, str]:
+        """Encode an instance as keys and values. See :meth:`Layout.write`."""
         if not (instance.weight or leaving):
             return {}
-        mark = f"#{LEAVING}" if leaving else ""  # a fragment is never sent to a server
-        server = f"{self.prefix(service)}{lease_id}"  # Traefik needs a number there
+        mark = f"#{LEAVING}" if leaving else ""  # A URL fragment is never sent to the server.
+        server = f"{self.prefix(service)}{lease_id}"  # Traefik requires a numeric index.
         return {
             f"{server}/url": f"{self.scheme}://{instance.address}{mark}",
             f"{server}/weight": str(instance.weight or 1),
         }
 
     def read(self, service: str, key: str, value: bytes) -> tuple[Instance, bool] | None:
+        """Decode a key under the service's prefix. See :meth:`Layout.read`."""
         if not key.endswith("/url"):
             return None
         url = urlsplit(value.decode())
@@ -230,26 +300,26 @@ def _json(value: Any) -> str:
 def _object(value: bytes) -> dict[str, Any]:
     found = json.loads(value)
     if not isinstance(found, dict):
-        raise ValueError(f"a JSON object is needed, not {found!r}")
+        raise ValueError(f"value must be a JSON object; got {found!r}")
     return found
 
 
 def _metadata(fields: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return an instance's metadata; that of a Go program is not within ours."""
+    """Return an instance's metadata, which we nest under ``metadata`` and Go clients do not."""
     own = fields.get("metadata")
     return own if isinstance(own, dict) else fields
 
 
 def _weight(value: Any, usual: int = 1) -> float:
-    """Return a weight as some program has written it; 1 if it cannot be read.
+    """Parse a weight written by any framework, falling back to 1 if it is invalid.
 
-    ``usual``: what stands for 1 there.
+    ``usual`` is the stored value that corresponds to a weight of 1.
     """
     try:
         number = math.nan if isinstance(value, bool) else float(value) / usual
     except (TypeError, ValueError, OverflowError):
         return 1
-    if not abs(number) < 2**63:  # Go's largest; the sum of some larger ones would be infinite
+    if not abs(number) < 2**63:  # Go's int64 limit. Larger weights could sum to infinity.
         return 1
     return int(number) if number.is_integer() else number
 

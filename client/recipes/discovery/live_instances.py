@@ -1,18 +1,19 @@
-"""Which instances of a service are alive, as far as the registry can tell. No I/O.
+"""Liveness tracking for the instances of one service (sans-I/O).
 
-An instance that leaves says so, and is gone at once. One whose registration vanishes has crashed,
-or etcd has lost it: its lease could not be renewed, or the store was restored. Instances register
-again by themselves, so after a while the two can be told apart. Until then:
+An instance that deregisters gracefully marks its key first, and is removed immediately. If a key
+disappears without that mark, the instance is *missing*. Either it crashed, or etcd lost the key
+because the lease could not be renewed or the store was restored. Live instances re-register
+automatically, so a grace period distinguishes the two cases. During the grace period:
 
-* as long as few have vanished, they are taken for crashed, and not shown;
-* when more than a share of all has vanished, etcd is assumed to be the cause: all are shown, and
-  those are marked as stale.
+* If only a few instances are missing, they are assumed to have crashed and are hidden.
+* If more than ``protected_share`` of all instances are missing, etcd is assumed to be at fault.
+  The missing instances stay visible and are marked as stale.
 
-The time starts again when etcd was out of reach, because no instance could register then.
+The grace period restarts after etcd was unreachable, because no instance could register then.
 
-The instances of a local copy are all shown as stale until etcd answers. A copy may be of any age,
-so those that etcd lacks then are dropped at once, as if the program had just started. Only if etcd
-has no instance at all, it may have lost them: then they count as vanished.
+Instances loaded from a cache file are stale until etcd responds. The file may be arbitrarily old,
+so instances that etcd does not have are then dropped immediately, as after a normal start. If etcd
+has no instances at all, it may have lost them, so they count as missing instead.
 """
 
 from __future__ import annotations
@@ -30,12 +31,12 @@ from .layouts import Layout
 
 
 def is_protected(vanished: int, registered: int, share: float) -> bool:
-    """Whether so many have vanished that etcd is assumed to be the cause."""
+    """Return whether so many instances are missing that etcd is assumed to be at fault."""
     return vanished > share * (vanished + registered)
 
 
 class LiveInstances:
-    """The instances of one service, by their ids."""
+    """The visible instances of one service, by ID. Implements the ``Contents`` protocol."""
 
     def __init__(
         self, service: str, layout: Layout, protected_share: float, grace_seconds: float
@@ -47,23 +48,23 @@ class LiveInstances:
         self.values: dict[str, Instance] = {}
         self.revision = 0
         self.invalid: dict[str, Exception] = {}
-        """Keys that are not in the layout's form, and why."""
+        """The parse error for each key that does not match the layout."""
         self.revisions: dict[str, int] = {}
         self._ids: dict[str, str] = {}
-        """For each key the id that it registers."""
+        """The instance ID that each key registers."""
         self._registered: dict[str, dict[str, Instance]] = {}
-        """For each id its registrations, by key, the latest one last: processes may share an id."""
+        """The registrations of each ID by key, most recent last. Processes may share an ID."""
         self._vanished: dict[str, tuple[Instance, float]] = {}
-        """For each id that has not left, what it was, and when its last registration vanished."""
+        """Each missing instance by ID, with the start of its grace period."""
         self.is_copy = False
-        """Whether it shows a local copy, because etcd has not answered yet."""
+        """Whether the instances come from a cache file, because etcd has not responded yet."""
 
     @property
     def count(self) -> int:
         return len(self.revisions)
 
     def start_from(self, copied: Iterable[Instance]) -> None:
-        """Show the instances of a local copy, until the first :meth:`replace`."""
+        """Serve instances from a cache file until the first :meth:`replace`."""
         self.values = {each.id: replace(each, stale=True) for each in copied}
         self.is_copy = True
 
@@ -83,7 +84,7 @@ class LiveInstances:
         return [] if is_first else changes
 
     def apply(self, batch: WatchBatch, now: float) -> list[Change[Instance]]:
-        if batch.is_progress:  # the watch has resumed: from now on they can register again
+        if batch.is_progress:  # The watch has resumed, so instances can re-register from now on.
             self._restart_grace(now)
         touched: list[str | None] = []
         for event in batch.events:
@@ -100,7 +101,7 @@ class LiveInstances:
         return first + self._grace_seconds
 
     def woken(self, now: float, *, synced: bool) -> list[Change[Instance]]:
-        """Forget the instances that had time to come back, and did not."""
+        """Drop the missing instances whose grace period has ended."""
         if not synced:
             self._restart_grace(now)
             return []
@@ -117,34 +118,34 @@ class LiveInstances:
         self._vanished = {name: (each, now) for name, (each, _) in self._vanished.items()}
 
     def _put(self, kv: KeyValue, now: float) -> list[str | None]:
-        """Record a registration; return the ids that it concerns."""
+        """Record a registration, and return the affected IDs."""
         key = text_of(kv.key)
         self.revisions[key] = kv.mod_revision
         try:
             found = self._layout.read(self.service, key, kv.value)
-        except Exception as error:  # whatever other programs have written there
+        except Exception as error:  # Other applications may write arbitrary values.
             self.invalid[key] = error
             return [self._remove(key, now)]
         self.invalid.pop(key, None)
-        if found is None or found[1]:  # it is leaving
+        if found is None or found[1]:  # Not an instance, or marked as leaving.
             return [self._remove(key, None)]
         instance = found[0]
         changed = None if self._ids.get(key) == instance.id else self._remove(key, None)
         self._ids[key] = instance.id
         registrations = self._registered.setdefault(instance.id, {})
-        registrations.pop(key, None)  # to be the last one
+        registrations.pop(key, None)  # Move the key to the end.
         registrations[key] = instance
         self._vanished.pop(instance.id, None)
         return [changed, instance.id]
 
     def _delete(self, key: str, now: float) -> str | None:
-        """Record that a key is gone."""
+        """Record a deletion, and return the affected ID."""
         self.revisions.pop(key, None)
         self.invalid.pop(key, None)
         return self._remove(key, now)
 
     def _remove(self, key: str, vanished_at: float | None) -> str | None:
-        """Forget a registration; return its id. ``vanished_at`` None: it has left."""
+        """Remove a registration and return its ID. ``vanished_at`` is None for a graceful exit."""
         name = self._ids.pop(key, None)
         if name is None:
             return None
@@ -157,7 +158,7 @@ class LiveInstances:
         return name
 
     def _show(self, touched: Iterable[str | None]) -> list[Change[Instance]]:
-        """Decide what is shown of these ids, and of those that vanished; return the changes."""
+        """Update the visibility of these IDs and of all missing instances. Return the changes."""
         counts = len(self._vanished), len(self._registered)
         protects = is_protected(*counts, self._protected_share)
         changes: list[Change[Instance]] = []

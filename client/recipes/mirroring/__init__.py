@@ -1,4 +1,5 @@
-"""Keys as a mapping that stays current: what is known, and what has changed. No I/O.
+"""Sans-I/O logic of the watch cache and of mirroring to another cluster.
 
-Begin with contents.py. The mappings themselves are in aio/recipes/mirror.py.
+For the watch cache, start with contents.py; its I/O is in aio/recipes/mirror.py. For mirroring,
+start with copying.py; its I/O is in aio/recipes/mirror_maker.py.
 """

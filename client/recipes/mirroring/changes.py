@@ -1,4 +1,4 @@
-"""What has changed in a mapping since its reader last looked."""
+"""Changes to a watch cache, coalesced per key until a reader consumes them."""
 
 from __future__ import annotations
 
@@ -8,34 +8,46 @@ from typing import Generic, Literal, TypeAlias, TypeVar
 
 V = TypeVar("V")
 
-Idempotency: TypeAlias = Literal["created", "changed", "deleted"]
+ChangeKind: TypeAlias = Literal["created", "changed", "deleted"]
 
 
 @dataclass(frozen=True, slots=True)
 class Change(Generic[V]):
-    """A key that was created, changed or deleted."""
+    """The creation, update or deletion of a key.
 
-    kind: Idempotency
+    Args:
+        kind: ``"created"``, ``"changed"`` or ``"deleted"``.
+        key: The key, as a string. For a service, the instance ID.
+        value: The new value, or None if the key was deleted.
+        previous: The old value, or None if the key was created.
+    """
+
+    kind: ChangeKind
     key: str
     value: V | None
-    """The present value; None: it is deleted."""
     previous: V | None
-    """The value before; None: it was created."""
 
     def then(self, later: Change[V]) -> Change[V] | None:
-        """Return this and a later change of the same key as one; None: they undo each other."""
+        """Merge this change with a later change to the same key.
+
+        Args:
+            later: The change that followed this one.
+
+        Returns:
+            The net change, or None if a creation was followed by a deletion.
+        """
         if self.kind == "created":
             return (
                 None if later.kind == "deleted" else replace(later, kind="created", previous=None)
             )
-        kind: Idempotency = "changed" if self.kind == "deleted" else later.kind
+        kind: ChangeKind = "changed" if self.kind == "deleted" else later.kind
         return replace(later, kind=kind, previous=self.previous)
 
 
 class PendingChanges(Generic[V]):
-    """The changes that one reader has not seen: at most one for each key.
+    """One reader's unread changes, at most one per key.
 
-    So a slow reader needs no more memory than the mapping itself, and skips what is out of date.
+    Coalescing bounds a slow reader's memory by the size of the mapping, and skips outdated values.
     """
 
     def __init__(self) -> None:
@@ -49,19 +61,19 @@ class PendingChanges(Generic[V]):
                 self._changes[change.key] = merged
 
     def clear(self) -> bool:
-        """Forget them all; return whether there were any."""
+        """Discard all changes, and return whether there were any."""
         had_any = bool(self._changes)
         self._changes.clear()
         return had_any
 
     def take(self) -> Change[V] | None:
-        """Remove and return the oldest one; None: there is none."""
+        """Remove and return the oldest change, or None if there is none."""
         for key in self._changes:
             return self._changes.pop(key)
         return None
 
     def take_back(self, change: Change[V]) -> None:
-        """Return a change again, before the others: its reader did not receive it."""
+        """Put an undelivered change back at the front of the queue."""
         later = self._changes.pop(change.key, None)
         merged = change.then(later) if later else change
         if merged is not None:

@@ -1,4 +1,4 @@
-"""What a mirror shows: the keys of a prefix at one revision, decoded."""
+"""The contents of a watch cache: the decoded keys of a prefix at one revision."""
 
 from __future__ import annotations
 
@@ -9,30 +9,30 @@ from typing import Generic, Protocol, TypeVar
 from ...keys import text_of
 from ...results import KeyValue
 from ...streams.watch import EventType, WatchBatch
-from .changes import Change, Idempotency
+from .changes import Change, ChangeKind
 
 V = TypeVar("V")
 
 
 class Contents(Protocol[V]):
-    """What is read and watched, as a mapping. Each method returns what has changed for readers."""
+    """A mapping built from a range read and a watch. Each method returns the resulting changes."""
 
     values: dict[str, V]
     revision: int
-    """The revision that it shows; 0: nothing was read yet."""
+    """The revision of the contents, or 0 before the first read."""
 
     @property
     def count(self) -> int:
-        """How many keys the store has."""
+        """The number of keys in the store."""
         ...
 
     @property
     def revisions(self) -> Mapping[str, int]:
-        """The mod_revision of each key that the store has."""
+        """The mod_revision of each key in the store."""
         ...
 
     def replace(self, kvs: Iterable[KeyValue], revision: int, now: float) -> Sequence[Change[V]]:
-        """Take over what was read: at first, and whenever the history is gone."""
+        """Load a range read, initially and whenever the watch history is no longer available."""
         ...
 
     def apply(self, batch: WatchBatch, now: float) -> Sequence[Change[V]]:
@@ -41,19 +41,19 @@ class Contents(Protocol[V]):
 
     @property
     def wake_at(self) -> float:
-        """When time itself changes something; ``math.inf``: never."""
+        """The time at which :meth:`woken` is next due, or ``math.inf`` for never."""
         ...
 
     def woken(self, now: float, *, synced: bool) -> Sequence[Change[V]]:
-        """Apply what time has changed. ``synced``: whether changes in the store arrive."""
+        """Apply time-based changes. ``synced`` is whether the watch is receiving events."""
         ...
 
 
 class MirroredKeys(Generic[V]):
-    """The keys as they are in the store.
+    """Contents that map each key in the store to its decoded value.
 
-    A value that cannot be decoded does not hide the others: its key keeps the last good value, if
-    it had one, and is listed as invalid.
+    A decoding error affects only its own key, which is listed in ``invalid`` and keeps its last
+    valid value, if any.
     """
 
     wake_at = math.inf
@@ -64,7 +64,7 @@ class MirroredKeys(Generic[V]):
         self.revision = 0
         self.kvs: dict[str, KeyValue] = {}
         self.invalid: dict[str, Exception] = {}
-        """Why a key's present value could not be decoded."""
+        """The error for each key whose current value could not be decoded."""
 
     @property
     def count(self) -> int:
@@ -96,7 +96,7 @@ class MirroredKeys(Generic[V]):
         return []
 
     def _differs(self, name: str, kv: KeyValue) -> bool:
-        """Whether a key has changed. In a restored store its revision may be the same."""
+        """Return whether a key changed. After a restore, a revision may have a different value."""
         known = self.kvs.get(name)
         return known is None or (known.mod_revision, known.value) != (kv.mod_revision, kv.value)
 
@@ -108,7 +108,7 @@ class MirroredKeys(Generic[V]):
             self.invalid[name] = error
             return None
         self.invalid.pop(name, None)
-        kind: Idempotency = "changed" if name in self.values else "created"
+        kind: ChangeKind = "changed" if name in self.values else "created"
         previous = self.values.get(name)
         self.values[name] = value
         return Change(kind, name, value, previous)
@@ -122,7 +122,7 @@ class MirroredKeys(Generic[V]):
 
 
 def shown(key: bytes) -> str:
-    """Return a key or prefix as messages show it, in quotes."""
+    """Quote a key or prefix for use in a message."""
     return repr(key.decode(errors="replace"))
 
 

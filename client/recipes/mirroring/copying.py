@@ -1,4 +1,4 @@
-"""What to write to one cluster, so that it has the keys of another one. No I/O."""
+"""Computation of the writes that replicate one cluster's keys to another (sans-I/O)."""
 
 from __future__ import annotations
 
@@ -14,64 +14,65 @@ from .progress import OWN_KEYS
 
 PAGE_KEYS: Final = 1000
 PAGE_BYTES: Final = 1 << 20
-"""About how much is written at once. etcd refuses requests of more than 1.5 MiB."""
+"""Approximate size of one write request. etcd rejects requests above 1.5 MiB."""
 FIRST_PAGE_KEYS: Final = 100
 READ_BYTES: Final = 4 << 20
-"""About how much is read at once."""
+"""Approximate size of one read."""
 
 
 class Write(NamedTuple):
     """One change to make in the destination."""
 
     key: bytes
-    """The key as the source has it."""
+    """The key's name in the source."""
     value: bytes | None
-    """None: delete it."""
+    """The new value, or None to delete the key."""
 
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """The next keys of one side, by their names in the source."""
+    """A page of keys from either cluster, indexed by their names in the source."""
 
     kvs: Mapping[bytes, KeyValue]
     last: bytes | None
-    """The last key that was read; None: there are no more."""
+    """The last key read, or None on the last page."""
 
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """Which keys are copied, and what they are called in the destination.
+    """The mapping from source keys to destination keys.
 
-    Leases are not copied: a key that has one goes when the source deletes it.
+    Leases are not copied. A leased key is deleted in the destination when the source deletes it.
     """
 
     prefix: bytes
     dest_prefix: bytes
 
     def there(self, key: bytes) -> bytes:
-        """Return the name in the destination of a key in the source."""
+        """Return the destination key for a source key."""
         return self.dest_prefix + key[len(self.prefix) :]
 
     def is_copied(self, key: bytes) -> bool:
-        """Whether a key of the source is copied.
+        """Return whether a source key is copied.
 
-        Not if it is a client's own, on either side; and not if no name would be left of it, because
-        it is called like the prefix, and that is left out.
+        The client's internal keys are skipped on both sides. So is a key whose destination name
+        would be empty, which happens if it equals the prefix and ``dest_prefix`` is empty.
         """
-        there = self.there(key)
-        return bool(there) and not (key.startswith(OWN_KEYS) or there.startswith(OWN_KEYS))
+        dest_key = self.there(key)
+        is_internal = key.startswith(OWN_KEYS) or dest_key.startswith(OWN_KEYS)
+        return bool(dest_key) and not is_internal
 
     def op(self, write: Write) -> Op:
-        """Return the operation for the destination."""
-        there = self.there(write.key)
-        return delete(there) if write.value is None else put(there, write.value)
+        """Return the operation that applies a write to the destination."""
+        dest_key = self.there(write.key)
+        return delete(dest_key) if write.value is None else put(dest_key, write.value)
 
     def source_page(self, found: RangeResult) -> Page:
-        """Return what was read in the source."""
+        """Convert a range read of the source to a page."""
         return self._page([(kv.key, kv) for kv in found], more=found.more)
 
     def dest_page(self, found: RangeResult) -> Page:
-        """Return what was read in the destination."""
+        """Convert a range read of the destination to a page."""
         start = len(self.dest_prefix)
         return self._page([(self.prefix + kv.key[start:], kv) for kv in found], more=found.more)
 
@@ -81,9 +82,10 @@ class Route:
 
 
 def next_page_keys(most: int, page: Sequence[KeyValue], *, was_quick: bool) -> int:
-    """Return how many keys to read at once, after a page of at most ``most``.
+    """Return the key limit for the next read, given the last page and its limit.
 
-    They may have a few bytes each, or a megabyte; then 1000 of them would be too much for a member.
+    The limit adapts because values range from a few bytes to a megabyte, and 1,000 large values
+    would overload a member.
     """
     size = sum(len(kv.value) for kv in page)
     if size > READ_BYTES:
@@ -93,19 +95,19 @@ def next_page_keys(most: int, page: Sequence[KeyValue], *, was_quick: bool) -> i
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """What makes a part of the destination equal to the source."""
+    """The writes that make one key range of the destination match the source."""
 
     writes: list[Write]
     keys: int
-    """How many keys of the source were compared."""
+    """The number of source keys compared."""
     next_key: bytes | None
-    """Where the next part begins; None: this was the last."""
+    """The start of the next range, or None if this was the last one."""
     latest: tuple[bytes, int] | None
-    """The key of the source that was changed last, and when."""
+    """The most recently modified source key, and its mod_revision."""
 
 
 def compare(source: Page, destination: Page) -> Difference:
-    """Compare two pages that begin at the same key, as far as both go."""
+    """Compare two pages that start at the same key, over the range that both cover."""
     last = min((each.last for each in (source, destination) if each.last is not None), default=None)
     wanted = {key: kv for key, kv in source.kvs.items() if last is None or key <= last}
     present = {key: kv for key, kv in destination.kvs.items() if last is None or key <= last}
@@ -125,15 +127,15 @@ def compare(source: Page, destination: Page) -> Difference:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """What one or more revisions of the source change in the destination."""
+    """The net effect of one or more source revisions on the destination."""
 
     revision: int
-    """The last of them."""
+    """The last of these revisions."""
     writes: list[Write]
     growth: int
-    """By how many keys the copy grows."""
+    """The net change in the number of keys."""
     witness: tuple[bytes, int] | None
-    """The key that was put last, and the revision of that."""
+    """The most recently put key, and the revision of that put."""
 
 
 def step(
@@ -142,9 +144,9 @@ def step(
     known: tuple[bytes, int] | None = None,
     end: bytes | None = None,
 ) -> Step:
-    """Return what some revisions change together.
+    """Coalesce consecutive revisions into one set of writes.
 
-    ``known``: the witness before them. ``end``: only keys before this one; None: all.
+    ``known`` is the witness before these revisions. Keys from ``end`` on, if given, are skipped.
     """
     values: dict[bytes, bytes | None] = {}
     revision = growth = 0
@@ -162,13 +164,13 @@ def step(
 
 
 def share(batch: WatchBatch) -> float:
-    """Return which part of a transaction a revision fills; with 1 in all it is enough."""
+    """Return the fraction of a transaction that a revision fills. A total of 1 means full."""
     size = sum(len(event.key) + len(event.value) for event in batch.events)
     return max(len(batch.events) / PAGE_KEYS, size / (PAGE_BYTES // 2))
 
 
 def in_parts(writes: Iterable[Write]) -> list[list[Write]]:
-    """Divide writes that need not happen together into parts that every etcd accepts."""
+    """Split writes that need not be atomic into batches below etcd's request limit."""
     parts: list[list[Write]] = [[]]
     size = 0
     for write in writes:
@@ -182,11 +184,11 @@ def in_parts(writes: Iterable[Write]) -> list[list[Write]]:
 
 
 def nested(ops: Sequence[Op | Txn], most: int) -> Sequence[Op | Txn]:
-    """Return operations as at most ``most``, by means of transactions within the transaction.
+    """Fit operations into at most ``max_ops`` entries by nesting transactions.
 
-    etcd allows 128 operations in one transaction, and in one within it as many as the outer one has
-    left: with 64 outside, that makes 4,096, or more with more levels. All are one revision. There
-    must not be more than :func:`most_nested` says.
+    etcd allows 128 operations per transaction, and a nested transaction gets whatever the outer one
+    leaves unused. 64 outer entries thus hold 4,096 operations, or more with deeper nesting, all in
+    one revision. ``ops`` must not be longer than :func:`most_nested` allows.
     """
     if len(ops) <= most:
         return ops
@@ -197,6 +199,6 @@ def nested(ops: Sequence[Op | Txn], most: int) -> Sequence[Op | Txn]:
 
 
 def most_nested(most: int) -> int:
-    """Return how many operations :func:`nested` can take."""
+    """Return the maximum number of operations that :func:`nested` accepts."""
     outside = most // 2
     return max(most, outside * most_nested(most - outside)) if outside > 1 else most

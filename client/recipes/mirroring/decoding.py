@@ -1,4 +1,4 @@
-"""How values become what a program works with."""
+"""Decoders that convert stored bytes to application types."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from ...errors import InvalidArgument
 V = TypeVar("V")
 
 As: TypeAlias = type[V] | Callable[[bytes], V]
-"""``bytes``, ``str``, ``int``, ...; a dataclass, a pydantic model or a type like ``list[int]``,
-which the value holds as JSON; or a function of the bytes, e.g. ``json.loads``."""
+"""A decoding target: a type such as ``bytes``, ``str`` or ``int``; a dataclass, pydantic model or
+generic such as ``list[int]``, stored as JSON; or a function of bytes, such as ``json.loads``."""
 
 
 def decoder(wanted: As[V]) -> Callable[[bytes], V]:
-    """Return the function that makes a value what was asked for. Raises InvalidArgument."""
+    """Return the function that decodes bytes to the given target. Raises InvalidArgument."""
     if wanted is bytes:
         return cast("Callable[[bytes], V]", bytes)
     if wanted is str:
@@ -28,20 +28,23 @@ def decoder(wanted: As[V]) -> Callable[[bytes], V]:
     if needs_validation(wanted):
         validate: Callable[[bytes], V] = adapter(wanted).validate_json
         return validate
-    if not callable(wanted) or wanted is bool:  # bool(b"false") is true
-        raise InvalidArgument(f"a type, or a function of the value's bytes, is needed: {wanted!r}")
+    if not callable(wanted) or wanted is bool:  # bool(b"false") is True.
+        raise InvalidArgument(
+            f"cannot decode values as {wanted!r}; pass a type other than bool, "
+            "or a function that takes bytes, such as json.loads"
+        )
     return cast("Callable[[bytes], V]", wanted)
 
 
 def _of_type(wanted: type[V], data: bytes) -> V:
     value = json.loads(data)
     if not isinstance(value, wanted):
-        raise ValueError(f"a JSON {wanted.__name__} is needed, not {type(value).__name__}")
+        raise ValueError(f"value must be a JSON {wanted.__name__}; got {type(value).__name__}")
     return value
 
 
 def needs_validation(wanted: Any) -> bool:
-    """Whether values are checked against a type's fields, which pydantic does."""
+    """Return whether decoding to this type requires pydantic validation."""
     is_model = isinstance(wanted, type) and hasattr(wanted, "__pydantic_validator__")
     return (
         is_model or is_dataclass(wanted) or is_typeddict(wanted) or get_origin(wanted) is not None
@@ -49,7 +52,7 @@ def needs_validation(wanted: Any) -> bool:
 
 
 def adapter(wanted: Any) -> Any:
-    """Return pydantic's adapter of a type. Raises InvalidArgument."""
+    """Return a pydantic TypeAdapter for a type. Raises InvalidArgument."""
     try:
         from pydantic import PydanticUserError, TypeAdapter
     except ImportError:

@@ -1,4 +1,4 @@
-"""How far a copy in another cluster is behind. No I/O."""
+"""Replication lag of a mirror (sans-I/O)."""
 
 from __future__ import annotations
 
@@ -8,54 +8,57 @@ from typing import NamedTuple
 
 
 class MirrorLag(NamedTuple):
-    """How far a mirror is behind its source."""
+    """How far a mirror is behind its source.
+
+    Args:
+        revisions: The number of source revisions not yet applied.
+        seconds: An upper bound on the age of the destination's data, or ``math.inf`` until the
+            initial copy is complete. A mirror that keeps up samples the source once per second.
+    """
 
     revisions: int
-    """How many revisions of the source it has not applied."""
     seconds: float
-    """At most so old is the state that the destination shows. A mirror that keeps up asks every
-    second; ``math.inf``: the first copy is not complete."""
 
 
 class Question(NamedTuple):
-    """The source's revision at some moment."""
+    """A sample of the source's revision."""
 
     time: float
-    """In seconds since the epoch."""
+    """Seconds since the epoch."""
     revision: int
 
 
 class LagMeter:
-    """Compares what the source had at some moments with what was applied since.
+    """Lag estimator that compares samples of the source's revision with the applied revision.
 
-    Every second, the source's revision is read, and then the watch is asked how far it is. Its
-    answer comes after all earlier events, so when it is read, they have been applied.
+    Once per second, the mirror reads the source's revision and then requests watch progress. The
+    notification follows all earlier events, so they have been applied by the time it is read.
     """
 
     def __init__(self) -> None:
         self.reached = 0
-        """Everything up to this revision of the source was applied."""
+        """The source revision up to which everything has been applied."""
         self.synced_at = -math.inf
-        """The destination has everything that the source had at this time."""
+        """The destination has all changes that the source had at this time."""
         self._last: Question | None = None
         self._before: Question | None = None
-        """The question before the last one: if it is not covered by now, the mirror is behind."""
+        """The previous sample. The mirror is behind if this one is not covered yet."""
         self._covered = 0
-        """As ``reached``, but including the answers of old members."""
+        """Like ``reached``, but also counting notifications from old etcd versions."""
 
     def ask(self, question: Question) -> None:
-        """Record that the source had reached a revision, and that the watch is asked next."""
+        """Record a sample, just before requesting watch progress."""
         self._before, self._last = self._last, question
 
     def applied(self, revision: int) -> None:
-        """Record that a revision was applied, and all before it."""
+        """Record that all revisions up to this one were applied."""
         self.reached = max(self.reached, revision)
         self._cover(self.reached)
 
     def complete(self, revision: int, synced_at: datetime | None) -> None:
-        """Record what the destination shows when the mirror begins there, or goes on.
+        """Record the destination's state when the mirror starts or resumes.
 
-        That is less than before if the destination was restored from a backup.
+        The revision goes backward if the destination was restored from a backup.
         """
         self.reached = self._covered = revision
         if synced_at is not None:
@@ -63,10 +66,10 @@ class LagMeter:
         self._cover(revision)
 
     def answered(self, revision: int) -> None:
-        """Record the watch's answer: everything up to this revision was delivered, and applied.
+        """Record a progress notification: all events up to this revision were applied.
 
-        etcd before 3.4.25 and 3.5.8 does not tell the revision, and its answer can overtake events
-        by some milliseconds. So it counts for the question before.
+        Before etcd 3.4.25 and 3.5.8, the notification has no usable revision and can overtake
+        events by a few milliseconds. It then counts only for the previous sample.
         """
         tells_nothing = revision <= self.reached
         self.applied(revision)
@@ -74,11 +77,11 @@ class LagMeter:
             self._cover(self._before.revision)
 
     def forget_questions(self) -> None:
-        """Forget what was asked: the watch was interrupted, and has to catch up."""
+        """Discard the samples, because the watch was interrupted and has to catch up."""
         self._last = self._before = None
 
     def lag(self, now: float) -> MirrorLag:
-        """Return how far the copy is behind, at a time in seconds since the epoch."""
+        """Return the lag at ``now``, in seconds since the epoch."""
         newest = self._before or self._last
         revisions = 0 if newest is None else max(0, newest.revision - self._covered)
         return MirrorLag(revisions, max(0.0, now - self.synced_at))

@@ -1,8 +1,8 @@
-"""How far the copy of a prefix in another cluster has got: a key beside the copy.
+"""The progress key, which is a mirror's checkpoint in the destination cluster.
 
-It is written together with every change of the copy, and only if nothing else has written it since.
-So a mirror that starts again continues exactly where the last one was, and two of them cannot write
-at the same time: the later one takes over. If the key is deleted, no mirror continues.
+Every transaction that changes the copy also writes this key, on the condition that no other writer
+has changed it. A restarted mirror therefore resumes exactly where it stopped. Two mirrors cannot
+write concurrently, because the later one takes over. Deleting the key stops the mirror.
 """
 
 from __future__ import annotations
@@ -16,45 +16,52 @@ from typing import Any, Final, Self
 from ...keys import bytes_of, text_of
 
 OWN_KEYS: Final = b"__etcd_pinwheel/"
-"""What clients of this package note for themselves, e.g. for exactly-once writes. Not copied."""
+"""Prefix of the client's internal keys, such as exactly-once markers. They are not copied."""
 MIRRORS: Final = OWN_KEYS + b"mirrors/"
 UNCOUNTED: Final = -1
-"""The keys of a copy that began with a revision: it has only what has changed since."""
+"""The key count of a copy that started from a revision, and so holds only later changes."""
 
 
 @dataclass(frozen=True, slots=True)
 class MirrorProgress:
-    """How far the copy of a prefix has got; see :meth:`Client.stop_mirror`."""
+    """The checkpoint of a mirror, as returned by :meth:`Client.stop_mirror`.
+
+    Args:
+        cluster_id: The ID of the source cluster.
+        prefix: The mirrored prefix in the source.
+        revision: The source revision that the copy reflects.
+        synced_at: The copy has every write made before this time. None if it was never complete.
+        keys: The number of keys in the copy, or -1 if the mirror started from a revision.
+        next_key: During a full comparison, the source key to continue from (empty at the start).
+            Only the keys before it reflect ``revision``. None if the copy is complete.
+        read_at: The start time of the full comparison in progress, if any.
+        mirror: The ID of the mirror that wrote this checkpoint.
+        number: A sequence number that makes each of a mirror's checkpoints unique.
+        part: A revision too large for one transaction, and the number of its changes applied so
+            far. None if no revision is partially applied.
+        witness: The most recently put key and the revision of that put, if any. It detects a
+            restored source, whose history differs. Deleting the key later does not affect it.
+        term: The source's latest Raft term, or 0 if unknown. A restore resets the term.
+    """
 
     cluster_id: int
-    """The cluster that it is copied from."""
     prefix: bytes
-    """The prefix there."""
     revision: int
-    """The source's revision that the copy shows."""
     synced_at: datetime | None = None
-    """The copy has everything that was written until then; None: it was never complete."""
     keys: int = 0
-    """How many keys the copy has, or ``UNCOUNTED``."""
     next_key: bytes | None = None
-    """While all keys are compared, in their order: the source's key to go on with; empty: the first
-    one. Only the keys before it are as of ``revision``. None: the copy is complete."""
     read_at: datetime | None = None
-    """When the comparison began, while it goes on."""
     mirror: str = ""
-    """Which mirror has written it."""
     number: int = 0
-    """Counts what a mirror writes, so that no two of its entries are the same."""
     part: tuple[int, int] | None = None
-    """A revision that was too large for one transaction, and how many changes of it were made."""
     witness: tuple[bytes, int] | None = None
-    """The key that was put last, and the revision of that. A restored source has another history;
-    one that has only deleted the key since has the same."""
     term: int = 0
-    """The source's latest raft term. A restored source begins again with the first one."""
 
     def to_bytes(self) -> bytes:
-        """Return what is written to the key."""
+        """Serialize the checkpoint as the value of the progress key.
+
+        :meta private:
+        """
         facts = {
             "cluster": f"{self.cluster_id:x}",
             "prefix": text_of(self.prefix),
@@ -73,7 +80,10 @@ class MirrorProgress:
 
     @classmethod
     def of(cls, value: bytes) -> Self | None:
-        """Return what was written to the key; None: it was not written by a mirror."""
+        """Parse the value of a progress key. Return None if it is not a checkpoint.
+
+        :meta private:
+        """
         try:
             facts: dict[str, Any] = json.loads(value)
             next_key, part, witness = facts["next_key"], facts["part"], facts["witness"]
@@ -96,7 +106,10 @@ class MirrorProgress:
 
     @staticmethod
     def restart(revision: int, now: datetime) -> dict[str, Any]:
-        """Return what changes when all keys are compared, with the source at a revision."""
+        """Return the field updates that start a full comparison at a source revision.
+
+        :meta private:
+        """
         return {
             "revision": revision,
             "read_at": now,
@@ -107,28 +120,33 @@ class MirrorProgress:
         }
 
     def grown(self, growth: int) -> int:
-        """Return how many keys the copy has with so many more."""
+        """Return the key count after adding ``growth`` keys.
+
+        :meta private:
+        """
         return self.keys if self.keys == UNCOUNTED else self.keys + growth
 
     def compared(
         self, revision: int, keys: int, next_key: bytes | None, latest: tuple[bytes, int] | None
     ) -> dict[str, Any]:
-        """Return what changes when so many keys were compared, of which ``latest`` is a witness.
+        """Return the field updates after comparing ``keys`` more keys.
 
-        All that were compared so far are as the source had them at ``revision``. If a part of the
-        next one was written, it begins again: now it has more keys.
+        ``latest`` is the witness candidate among them. All keys compared so far reflect
+        ``revision``. A partially applied revision starts over, because it now covers more keys.
+
+        :meta private:
         """
         known = self.witness
         is_later = latest is not None and (known is None or latest[1] > known[1])
         found = latest if is_later else known
-        then = {
+        updates = {
             "revision": revision,
             "keys": self.keys + keys,
             "next_key": next_key,
             "part": None,
             "witness": found,
         }
-        return then if next_key else {**then, "synced_at": self.read_at, "read_at": None}
+        return updates if next_key else {**updates, "synced_at": self.read_at, "read_at": None}
 
     def __str__(self) -> str:
         at = self.synced_at and self.synced_at.astimezone(UTC).isoformat(" ", "seconds")
@@ -136,17 +154,17 @@ class MirrorProgress:
 
 
 def progress_key(dest_prefix: bytes) -> bytes:
-    """Return the key that has the progress of the copy with a prefix."""
+    """Return the progress key for a destination prefix."""
     return MIRRORS + dest_prefix
 
 
 def overlap(one: bytes, other: bytes) -> bool:
-    """Whether a key can have both prefixes."""
+    """Return whether a key can match both prefixes."""
     return one.startswith(other) or other.startswith(one)
 
 
 def overlapping(dest_prefix: bytes, progress_keys: Iterable[bytes]) -> bytes | None:
-    """Return the prefix of another copy that would have some of the same keys."""
+    """Return the prefix of another mirror that overlaps this one, or None."""
     for key in progress_keys:
         prefix = key.removeprefix(MIRRORS)
         if prefix != dest_prefix and overlap(prefix, dest_prefix):

@@ -1,4 +1,4 @@
-"""Whether a mirror may go on where the last one was, or would destroy something. No I/O."""
+"""Safety checks that keep a starting mirror from overwriting data (sans-I/O)."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from .progress import UNCOUNTED, MirrorProgress
 
 
 class Source(NamedTuple):
-    """What is known about the source when a mirror begins."""
+    """The state of the source when a mirror starts."""
 
     cluster_id: int
     revision: int
     witness_revision: int | None
-    """When the witness was changed, as of that revision; None: that is compacted."""
+    """The witness key's mod_revision as of the witness revision, or None if that is compacted."""
     term: int = 0
-    """Its raft term; 0: not known."""
+    """The Raft term, or 0 if unknown."""
     has_compacted: bool = False
-    """Whether it has compacted changes that a copy which began with a revision lacks. Other copies
-    find them by comparing all keys."""
+    """Whether the source compacted changes that are missing from a copy started at a revision.
+    Other copies recover such changes with a full comparison."""
 
 
 class Destination(NamedTuple):
-    """The keys that the destination has already, without those that are not copied."""
+    """The destination's existing keys, excluding keys that are never copied."""
 
     keys: int
     latest: KeyValue | None
-    """The one that was changed last."""
+    """The most recently modified key."""
 
 
 def obstacle(
@@ -38,42 +38,43 @@ def obstacle(
     source: Source,
     destination: Destination,
 ) -> str:
-    """Return why a mirror cannot go on with what the destination has; empty: it can.
+    """Return why a mirror cannot resume on this destination, or an empty string if it can.
 
-    ``written_at``: the destination's revision that wrote the progress.
+    ``written_at`` is the destination revision at which the checkpoint was written.
     """
     if found is None:
-        return f"it has {_keys(destination.keys)} there already" if destination.keys else ""
+        return f"it already has {_keys(destination.keys)}" if destination.keys else ""
     if found.prefix != prefix:
         return f"it is a mirror of the prefix {shown(found.prefix)}"
     if found.cluster_id != source.cluster_id:
         return (
-            f"it is a mirror of the cluster {found.cluster_id:x}, and this is {source.cluster_id:x}"
+            f"it is a mirror of the cluster {found.cluster_id:x}, "
+            f"but the source is {source.cluster_id:x}"
         )
     if found.revision > source.revision:
         return (
-            f"it shows revision {found.revision}, and the source is at {source.revision}:"
-            " it was restored, or has lost its data"
+            f"it is at revision {found.revision}, but the source is at {source.revision}"
+            " (the source was restored or lost its data)"
         )
     if not is_same_history(found, source):
-        return f"the source has another history than before, up to revision {found.revision}"
+        return f"the source's history up to revision {found.revision} has changed"
     if source.has_compacted:
-        return f"the source has compacted what it has changed since revision {found.revision}"
+        return f"the source has compacted changes made since revision {found.revision}"
     return interference(found, written_at, destination)
 
 
 def interference(found: MirrorProgress, written_at: int, destination: Destination) -> str:
-    """Return what something else has changed in the copy; empty: nothing that can be told."""
+    """Describe another writer's change to the copy. Return an empty string if none is found."""
     if destination.latest is not None and destination.latest.mod_revision > written_at:
-        return f"something else has changed {shown(destination.latest.key)} there"
+        return f"another client has changed {shown(destination.latest.key)}"
     is_known = found.next_key is None and found.part is None and found.keys != UNCOUNTED
     if is_known and found.keys != destination.keys:
-        return f"it has {_keys(destination.keys)} there, and the mirror had made {found.keys}"
+        return f"it has {_keys(destination.keys)}, but the mirror wrote {found.keys}"
     return ""
 
 
 def is_same_history(found: MirrorProgress, source: Source) -> bool:
-    """Whether the source still has the history that was copied, as far as that can be told."""
+    """Return False if the term or the witness shows that the source's history has diverged."""
     if 0 < source.term < found.term:
         return False
     if found.witness is None or source.witness_revision is None:

@@ -76,7 +76,7 @@ def test_dynaconf_with_files_and_variables(
     monkeypatch: pytest.MonkeyPatch,
     proxy: FaultProxy,
 ) -> None:
-    """Releases override files, lists as a whole; environment variables override both."""
+    """Releases override files and replace whole lists. Environment variables override both."""
     file = tmp_path / "settings.toml"
     file.write_text(
         '[default]\nallowed = ["localhost"]\npool = 1\n'
@@ -132,5 +132,5 @@ def test_dynaconf_has_only_what_is_published(
 def test_dynaconf_needs_an_application() -> None:
     assert Dynaconf(LOADERS_FOR_DYNACONF=LOADERS).get("name") is None, "not set up, so not asked"
     unnamed = Dynaconf(LOADERS_FOR_DYNACONF=LOADERS, ETCD_FOR_DYNACONF={"timeout": 0.3})
-    with pytest.raises(InvalidArgument, match="ETCD_FOR_DYNACONF: 'app' is needed"):
+    with pytest.raises(InvalidArgument, match="ETCD_FOR_DYNACONF must include 'app'"):
         unnamed.get("name")

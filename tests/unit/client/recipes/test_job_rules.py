@@ -1,4 +1,4 @@
-"""What a job holds, when it is due, and how often it is tried, as data."""
+"""Job values, due times and retry rules."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def circular() -> list[Any]:
     ],
 )
 def test_what_json_cannot_hold(value: Any, problem: str) -> None:
-    with pytest.raises(InvalidArgument, match=f"what JSON has: .*{problem}"):
+    with pytest.raises(InvalidArgument, match=f"JSON-serializable: .*{problem}"):
         job_value(value)
 
 
@@ -80,9 +80,9 @@ def test_when_a_job_is_due(delay: float | None, at: datetime | None, due: float 
 @pytest.mark.parametrize(
     ("delay", "at", "problem"),
     [
-        (-1, None, "delay: a number of seconds"),
-        (math.nan, None, "delay: a number of seconds"),
-        (math.inf, None, "delay: a finite"),
+        (-1, None, "delay.* number of seconds"),
+        (math.nan, None, "delay.* number of seconds"),
+        (math.inf, None, "delay must be a finite"),
         (1, NOON, "either delay or at"),
         (None, NOON.replace(tzinfo=None), "time zone"),
         (None, date(2030, 1, 2), "time zone"),

@@ -1,4 +1,4 @@
-"""Which period a task is done in, by the clocks of several machines."""
+"""Period names of periodic tasks, across time zones and late machines."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def test_names(every: str, name: str) -> None:
 
 @pytest.mark.parametrize("every", KINDS)
 def test_cron_starts_each_job_in_a_period_of_its_own(every: str) -> None:
-    """Also when summer time begins or ends, and at whichever hour the job is."""
+    """This holds at every hour of the day, and across daylight saving time changes."""
     steps = {"minute": timedelta(minutes=1), "hour": timedelta(hours=1)}
     for month in (3, 10):
         last_sunday = 28 if month == 3 else 25
@@ -53,12 +53,12 @@ def test_cron_starts_each_job_in_a_period_of_its_own(every: str) -> None:
 
 @pytest.mark.parametrize("every", ["daily", "", None, 60])
 def test_other_periods_are_refused(every: Any) -> None:
-    with pytest.raises(InvalidArgument, match="every: one of minute, hour, day, week, month"):
+    with pytest.raises(InvalidArgument, match="every must be one of 'minute', 'hour', 'day'"):
         task_for("job", every, None, datetime.now(BERLIN))
 
 
 def test_a_machine_that_is_late_for_a_time_before_midnight() -> None:
-    """It takes the work for the next day's, unless the scheduler says which day it is for."""
+    """A late machine computes the next day's period, unless the scheduler names the period."""
     planned = datetime(2026, 12, 22, 23, 59, tzinfo=BERLIN)
     late = planned + timedelta(seconds=70)
     assert (period("day", planned), period("day", late)) == ("2026-12-22", "2026-12-23")
@@ -68,5 +68,5 @@ def test_a_machine_that_is_late_for_a_time_before_midnight() -> None:
 
 @pytest.mark.parametrize("wrong", ["", 20261222, b"2026-12-22"])
 def test_a_period_has_a_name(wrong: Any) -> None:
-    with pytest.raises(InvalidArgument, match="period: its name is needed, as '2026-12-22'"):
+    with pytest.raises(InvalidArgument, match="period must be a name such as '2026-12-22'"):
         task_for("job", "day", wrong, datetime.now(BERLIN))

@@ -21,14 +21,14 @@ from tests.support.waiting import wait_until
 SOON = 30.0
 
 
-# Beside a member of etcd on the same machine
+# With an etcd member on the same machine
 
 OTHER_MACHINE = "http://10.77.0.2:2379"
 
 
 @pytest.fixture
 def routes(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
-    """This machine's address towards others, by their URLs; 127.0.0.1 towards the rest."""
+    """Fake routes: the local address for each URL, defaulting to 127.0.0.1."""
     known: dict[str, str] = {}
     for module in (registration, registration_of_aio):
         monkeypatch.setattr(module, "own_host", lambda url: known.get(url, "127.0.0.1"))
@@ -37,7 +37,7 @@ def routes(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
 
 @pytest.fixture
 def advertising_member(make: str) -> Iterator[LocalMember]:
-    """A member that says where other machines reach it."""
+    """Run a member that advertises a URL for other machines."""
     advertise = f"--advertise-client-urls={OTHER_MACHINE}"
     with LocalMember(QUICK, advertise, binary=BINARIES[make]) as member:
         yield member
@@ -70,7 +70,7 @@ def test_an_address_for_this_machine_only_is_a_warning(etcd: Any, routes: dict[s
         etcd.register("web", "127.0.0.1:80", drain=0).open()
 
 
-# With an interface of its own
+# With a dedicated network interface
 
 MACHINE = """
 ip link set lo up && ip link add eth0 type veth peer name eth1 && ip link set eth1 up &&
@@ -87,7 +87,7 @@ with LocalMember("--advertise-client-urls=http://10.77.0.1:2379") as member:
 
 
 def has_networks() -> bool:
-    """Whether this user may have network interfaces that no other process sees."""
+    """Return whether this user can create a private network namespace."""
     if shutil.which("unshare") is None or shutil.which("ip") is None or os.geteuid() != 0:
         return False
     make = ["unshare", "-n", "ip", "link", "add", "eth0", "type", "veth"]

@@ -1,6 +1,6 @@
-"""What Go programs with etcd's own packages find, and share with this client.
+"""Interoperability of discovery, barriers and locks with etcd's Go packages.
 
-They need Go and etcd's packages for it, as Debian's golang-go and golang-etcd-server-dev have them.
+These tests require Go and etcd's Go sources (Debian: golang-go and golang-etcd-server-dev).
 """
 
 from __future__ import annotations

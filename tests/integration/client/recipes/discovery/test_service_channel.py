@@ -28,7 +28,7 @@ SOON = 30.0
 
 
 class Greeter(grpc.GenericRpcHandler):
-    """A server that says who it is."""
+    """A gRPC server that responds with its name."""
 
     def __init__(self, name: bytes) -> None:
         self.name = name
@@ -127,9 +127,9 @@ class Secured:
 
     listens_on: str
     registers: str
-    """The host of its address; empty: the same."""
+    """The host in its address, or empty to use the same one."""
     certified: str
-    """What its certificate is for."""
+    """The name in its certificate."""
 
 
 ONE_HOST = Secured("127.0.0.1", "", "127.0.0.1")

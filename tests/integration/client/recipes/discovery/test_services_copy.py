@@ -80,7 +80,9 @@ def test_without_a_usable_copy_the_error_says_why(
 ) -> None:
     proxy.refuse()
     etcd, path = connect([proxy.endpoint], timeout=0.1), tmp_path / "web.json"
-    with pytest.raises(NotSent, match=r"instances of web: there is no local copy .*web\.json yet"):
+    with pytest.raises(
+        NotSent, match=r"instances of web: cache file .*web\.json does not exist yet"
+    ):
         etcd.services("web", copy=path).open()
     saved(path, A)
     with pytest.raises(NotSent, match="not of test/services/web/"):

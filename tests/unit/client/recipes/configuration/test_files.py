@@ -1,4 +1,4 @@
-"""Files of settings, as people save them: the right values, or a message that names the cause."""
+"""Settings files as users save them load correctly, or fail with a message that names the cause."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ ENCODINGS = ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]
 
 
 def expected(name: str) -> dict[str, Any]:
-    """A ``.env`` file has only texts; the model makes numbers of them."""
+    """A ``.env`` file holds only strings. The model converts them to numbers."""
     as_text = {"name": "Jürgen", "ratio": "0.5", "db": {"size": "10"}}
     return as_text if name.endswith("env") else VALUES
 
@@ -49,7 +49,7 @@ def test_other_code_pages_need_to_be_named(name: str, tmp_path: Path) -> None:
     with pytest.raises(InvalidArgument, match=r"line 1 is not UTF-8.*encoding="):
         load_settings(file)
     assert load_settings(file, encoding="cp1252") == expected(name)
-    with pytest.raises(InvalidArgument, match="none called 'klingon'"):
+    with pytest.raises(InvalidArgument, match="unknown encoding 'klingon'"):
         load_settings(file, encoding="klingon")
 
 
@@ -68,10 +68,10 @@ def test_what_is_saved_can_be_read(name: str, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("at", [",", "}"])
 def test_a_comma_is_found_where_pythons_report_it(at: str) -> None:
-    """From Python 3.13 on, the error is at the comma, and no longer at what follows it."""
+    """Since Python 3.13, the error points at the comma instead of the token after it."""
     text = '{"a": 1,\n}'
     error = json.JSONDecodeError("", text, text.index(at))
-    assert json_problem(error).startswith("line 1 ends with a comma")
+    assert json_problem(error).startswith("line 1 has a trailing comma")
 
 
 def test_empty_files_have_no_settings(tmp_path: Path) -> None:
@@ -84,7 +84,7 @@ def test_empty_files_have_no_settings(tmp_path: Path) -> None:
 
 
 def test_yaml_is_that_of_today(tmp_path: Path) -> None:
-    """In YAML 1.1, Norway was false, and a time of day a number."""
+    """YAML 1.1 reads Norway's country code as false, and a time of day as a number."""
     (tmp_path / "s.yml").write_text("country: NO\ntime: 12:30\ncode: 010\n")
     found = load_settings(tmp_path / "s.yml")
     assert found == {"country": "NO", "time": "12:30", "code": 10}
@@ -110,8 +110,9 @@ def test_a_value_with_a_variable_that_is_none(tmp_path: Path) -> None:
     file.write_text("A='x${NOT_SET_ANYWHERE}'")
     with pytest.raises(InvalidArgument) as caught:
         load_settings(file)
-    problem = "A has ${NOT_SET_ANYWHERE}, set neither above nor in the environment"
-    advice = "a value meant as it stands goes into a .yaml file"
+    problem = "A refers to ${NOT_SET_ANYWHERE}, which is not set earlier in the file"
+    problem += " or in the environment"
+    advice = "use a .yaml file for literal values"
     assert str(caught.value) == f"{file}: {problem}; {advice}"
     (tmp_path / "s.yaml").write_text("a: x${NOT_SET_ANYWHERE}")
     assert load_settings(tmp_path / "s.yaml") == {"a": "x${NOT_SET_ANYWHERE}"}
@@ -120,10 +121,10 @@ def test_a_value_with_a_variable_that_is_none(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("values", "message"),
     [
-        ({"a": "${HOME}"}, "A has .*, which readers of a .env file replace"),
-        ({"a b": 1}, "'A B' cannot be a name"),
-        ({"a": 1, "A": 2}, "two settings would be called A"),
-        ({"a": {"b": 1}, "a__b": 2}, "two settings would be called A__B"),
+        ({"a": "${HOME}"}, "A contains .*, which .env readers expand"),
+        ({"a b": 1}, "'A B' is not a valid name"),
+        ({"a": 1, "A": 2}, "two settings would be named A"),
+        ({"a": {"b": 1}, "a__b": 2}, "two settings would be named A__B"),
     ],
 )
 def test_what_an_env_file_cannot_say(values: Any, message: str, tmp_path: Path) -> None:
@@ -136,13 +137,13 @@ def test_what_an_env_file_cannot_say(values: Any, message: str, tmp_path: Path) 
 @pytest.mark.parametrize(
     ("name", "text", "message"),
     [
-        ("s.json", '{"a": 1, "a": 2}', "'a' is there twice"),
-        ("s.json", "[1]", "names with values"),
-        ("s.json", '{\n"a": 1 // more load\n}', "line 2 has a comment, and JSON has none"),
+        ("s.json", '{"a": 1, "a": 2}', "duplicate key 'a'"),
+        ("s.json", "[1]", "must be a mapping"),
+        ("s.json", '{\n"a": 1 // more load\n}', "line 2 has a comment, which JSON forbids"),
         ("s.json", '{\n# more load\n"a": 1}', "line 2 has a comment"),
         ("s.json", '/* more load */ {"a": 1}', "line 1 has a comment"),
-        ("s.json", '{\n"a": [1, 2],\n}', "line 2 ends with a comma, and nothing follows"),
-        ("s.json", '{"a": [\n1,\n2,\n\n]}', "line 3 ends with a comma, and nothing follows"),
+        ("s.json", '{\n"a": [1, 2],\n}', "line 2 has a trailing comma"),
+        ("s.json", '{"a": [\n1,\n2,\n\n]}', "line 3 has a trailing comma"),
         ("s.json", '{"a": {{ size }}}', "line 1 has {{ size }}: fill in the template"),
         ("s.toml", "a = 1\nb = {{ size }}", "line 2 has {{ size }}: fill in the template"),
         ("s.json", "{“a”: 1}", "typographic quotes"),
@@ -150,13 +151,13 @@ def test_what_an_env_file_cannot_say(values: Any, message: str, tmp_path: Path) 
         ("s.toml", '```\na = "1"\n```', "remove the lines"),
         ("s.yaml", "a: 1\n\tb: 2", r"at line 2"),
         ("s.yaml", "a: 1\na: 2", "duplicate"),
-        ("s.env", "A=1\nA__B=2", "'A__B' is within a setting that has a value: 'A'"),
-        ("s.env", "A__B=2\nA=1", "'A__B' is within a setting that has a value: 'A'"),
+        ("s.env", "A=1\nA__B=2", "'A__B' is nested under 'A', which already has a value"),
+        ("s.env", "A__B=2\nA=1", "'A__B' is nested under 'A', which already has a value"),
         ("s.env", "A=1\na=2", "'a' and 'A' are the same setting"),
         ("s.env", "A", "has no '='"),
-        ("s.env", "A=1\n\n\nB='1", "line 4 is not like"),
-        ("s.ini", "a=1", "has to end in one of"),
-        ("s.json", " " * 4_000_001, "bytes at most"),
+        ("s.env", "A=1\n\n\nB='1", "line 4 must have the form"),
+        ("s.ini", "a=1", "must end in one of"),
+        ("s.json", " " * 4_000_001, "at most 4,000,000 bytes"),
     ],
 )
 def test_what_is_wrong_is_said(name: str, text: str, message: str, tmp_path: Path) -> None:

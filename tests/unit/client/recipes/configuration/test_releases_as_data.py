@@ -72,14 +72,14 @@ def test_a_damaged_release_says_so(data: bytes) -> None:
 
 def test_what_cannot_be_stored_is_refused() -> None:
     for values in ({"x": object()}, {"x": float("nan")}):
-        with pytest.raises(InvalidArgument, match="what JSON has"):
+        with pytest.raises(InvalidArgument, match="JSON-serializable"):
             Release.new(1, values, "", "").to_json()
-    with pytest.raises(InvalidArgument, match="1,000,000 bytes at most"):
+    with pytest.raises(InvalidArgument, match="at most 1,000,000 bytes"):
         Release.new(1, {"x": "y" * 1_000_000}, "", "").to_json()
 
 
 def test_instances_on_trial_are_always_the_same_ones() -> None:
-    """apolloconfig/apollo#3288, alibaba/nacos#13057: they flipped between versions."""
+    """Regression seen in apolloconfig/apollo#3288 and alibaba/nacos#13057: flapping versions."""
 
     def chosen(percent: float, release: int = 7) -> set[str]:
         trial = Canary(release, {}, percent)
@@ -109,7 +109,7 @@ def test_the_life_of_a_trial() -> None:
     assert pointer.publish(1).trials == pointer.trials
     assert Pointer.from_json(None).chosen_by("x", {}) == 0
     again = pointer.start_trial(Canary(3, {}, 100)).start_trial(Canary(2, {}, 100))
-    assert again.chosen_by("x", {}) == 3, "the later trial, also if the other one changes"
+    assert again.chosen_by("x", {}) == 3, "the later canary wins after an update"
     for wrong in (b"{}", b"12", b'{"release": 1, "latest": 1, "trials": [1]}'):
         with pytest.raises(SettingsError, match="pointer"):
             Pointer.from_json(wrong)
@@ -128,7 +128,7 @@ def test_layers_override_each_other_in_order() -> None:
     assert found[-1].release(12) == "settings/billing/prod/releases/0000000012"
     assert layers("billing", "default", "common") == layers("billing", "default", ["common"])
     for wrong in (("a/b", "prod", ()), ("a", "", ()), ("a", "prod", [1])):
-        with pytest.raises(InvalidArgument, match="a name"):
+        with pytest.raises(InvalidArgument, match="must be a non-empty name"):
             layers(*wrong)  # type: ignore[arg-type]
 
 
@@ -162,7 +162,7 @@ def test_a_name_with_dots_is_told_from_nested_settings() -> None:
     assert name_with_dots(as_one).startswith('"db.pool" is one name with dots')
     assert name_with_dots({"spring": {"data.source.url": "x"}}) == (
         'spring."data.source.url" is one name with dots; '
-        "nested settings are {data: {source: {url: ...}}}"
+        "for nested settings, write {data: {source: {url: ...}}}"
     )
     assert path_with_two_values(as_one) == path_with_two_values(nested) == ""
     assert '"db.pool" and db.pool are two' in path_with_two_values(as_one | nested)
@@ -200,7 +200,9 @@ def test_settings_without_a_model() -> None:
     assert find(settings, "db.nothing.there") is None
     with pytest.raises(AttributeError, match="cannot be changed"):
         settings.db = 1
-    with pytest.raises(AttributeError, match="no setting 'port', but hosts, password"):
+    with pytest.raises(
+        AttributeError, match="no setting 'port'; available settings: hosts, password"
+    ):
         _ = settings.db.port
 
 
@@ -260,9 +262,9 @@ def test_the_local_copy(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("other", "problem"),
     [
-        (layers("billing", "staging", ()), "of billing/staging"),
-        (layers("billing", "default", ()), "of billing/default"),
-        (layers("web", "prod", ["billing"]), "of web/prod"),
+        (layers("billing", "staging", ()), "belongs to billing/staging"),
+        (layers("billing", "default", ()), "belongs to billing/default"),
+        (layers("web", "prod", ["billing"]), "belongs to web/prod"),
         (layers("billing", "prod", ["common"]), ""),
     ],
 )
@@ -275,7 +277,7 @@ def test_a_copy_of_other_settings_is_none(
     if problem:
         with pytest.raises(SettingsError, match=problem):
             copy.read(BILLING)
-        assert copy.write(BILLING, {}) == str(other[-1]), "who lost it is told"
+        assert copy.write(BILLING, {}) == str(other[-1]), "the previous owner is reported"
     else:
         assert copy.read(BILLING) == ({each: releases[each] for each in BILLING}, "")
 
@@ -285,7 +287,7 @@ def test_a_copy_of_another_namespace_is_none(tmp_path: Path) -> None:
     assert ReleaseCacheFile(path, "live/").write(BILLING, {}) == ""
     assert ReleaseCacheFile(path, "live/").read(BILLING) == ({}, "")
     for other in ("", "test/"):
-        with pytest.raises(SettingsError, match="of live/billing/prod"):
+        with pytest.raises(SettingsError, match="belongs to live/billing/prod"):
             ReleaseCacheFile(path, other).read(BILLING)
 
 
@@ -294,12 +296,12 @@ def test_a_copy_without_what_is_inherited_now_is_used(tmp_path: Path) -> None:
     releases = {BILLING[1]: (12, {"a": 1})}
     copy.write(BILLING, releases)
     found = copy.read(layers("billing", "prod", ["common"]))
-    doubt = "it has no settings of common/default, common/prod, which are inherited now"
+    doubt = "it lacks the newly inherited settings of common/default, common/prod"
     assert found == (releases, doubt)
 
 
 def test_a_copy_of_an_earlier_version(tmp_path: Path) -> None:
-    """It does not say whose it is, but the owner's own settings are the last ones in it."""
+    """An old file does not name its owner, but the owner's settings come last in it."""
     copy = ReleaseCacheFile(tmp_path / "copy.json")
     shared = {"billing/default": {"release": 3, "values": {"a": 1}}}
     copy.path.write_text(json.dumps(shared))
@@ -310,7 +312,7 @@ def test_a_copy_of_an_earlier_version(tmp_path: Path) -> None:
     assert "an earlier version wrote it" in doubt
     for other in ("billing/staging", "web/prod"):
         copy.path.write_text(json.dumps({**shared, other: shared["billing/default"]}))
-        with pytest.raises(SettingsError, match=f"other settings: it has billing/default, {other}"):
+        with pytest.raises(SettingsError, match=f"other settings: billing/default, {other}"):
             copy.read(BILLING)
     copy.path.write_text(json.dumps({"common/prod": shared["billing/default"], **shared}))
     assert copy.read(BILLING) == found, "what was inherited then is left out"
@@ -322,6 +324,6 @@ def test_names_without_releases_are_told() -> None:
     assert unpublished(own, own[:1]) == unpublished(own, own[1:]) == ""
     assert "for billing/default, billing/prod:" in unpublished(own, ())
     assert "for common/default, common/prod:" in unpublished(both, own)
-    assert unpublished(both, other) == "", "an application may need nothing of its own"
+    assert unpublished(both, other) == "", "an application may inherit everything"
     everywhere = "common/default, common/prod, billing/default, billing/prod"
     assert f"for {everywhere}:" in unpublished(both, ())

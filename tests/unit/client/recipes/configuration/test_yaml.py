@@ -1,4 +1,4 @@
-"""YAML as people write it for this and for other readers, most of which follow YAML 1.1."""
+"""YAML 1.2 parsing, and warnings about values that YAML 1.1 parsers read differently."""
 
 from __future__ import annotations
 
@@ -15,20 +15,26 @@ from etcd_pinwheel import InvalidArgument, load_settings, save_settings
 from etcd_pinwheel.client.recipes.configuration.files import MAX_REMARKS, read_settings
 from etcd_pinwheel.client.recipes.configuration.yaml_file import in_yaml_1_1, read_yaml, write_yaml
 
-OCTAL = "a number that is octal in YAML 1.1"
+OCTAL = (
+    "a number that is octal in YAML 1.1: "
+    "put it in quotes if it is a string, or write it in decimal if it is octal"
+)
+STRING_IN_1_1 = "a number that is a string in YAML 1.1: put it in quotes if it is a string"
+NUMBER_IN_1_1 = "a string that is a number in YAML 1.1: put it in quotes"
+BOOLEAN = "{0}, which is a string in YAML 1.2 but {1} in YAML 1.1: write {1}, or put it in quotes"
 SWITCHES = {
-    "off": "off, a text here, and false in YAML 1.1: write false, or put it in quotes",
-    "Yes": "Yes, a text here, and true in YAML 1.1: write true, or put it in quotes",
-    "0644": f"{OCTAL}: put it in quotes if it is a text, or write it in decimal if it is octal",
-    "-012": f"{OCTAL}: put it in quotes if it is a text, or write it in decimal if it is octal",
-    "08540": "a number that is a text in YAML 1.1: put it in quotes if it is one",
-    "0o14": "a number that is a text in YAML 1.1: put it in quotes if it is one",
-    "1e3": "a number that is a text in YAML 1.1: put it in quotes if it is one",
-    "12:30": "a text that is a number in YAML 1.1: put it in quotes",
-    "0x_": "a text that is a number in YAML 1.1: put it in quotes",
-    "-0b__": "a text that is a number in YAML 1.1: put it in quotes",
+    "off": BOOLEAN.format("off", "false"),
+    "Yes": BOOLEAN.format("Yes", "true"),
+    "0644": OCTAL,
+    "-012": OCTAL,
+    "08540": STRING_IN_1_1,
+    "0o14": STRING_IN_1_1,
+    "1e3": STRING_IN_1_1,
+    "12:30": NUMBER_IN_1_1,
+    "0x_": NUMBER_IN_1_1,
+    "-0b__": NUMBER_IN_1_1,
 }
-"""Never a text itself, which may be a secret: what a warning says is logged."""
+"""The warning for each value. Warnings are logged, so they omit values that may be secrets."""
 SAME = [
     *("true", "12", "-1.5", "0x1F", "007", "1_000", ".inf", ".nan", "text", "2026-01-02", "~", "y"),
     *("'off'", '"12:30"', "!!str off", "&x !!str off", "|\n  off"),
@@ -98,7 +104,7 @@ def test_a_program_without_logging_is_told(
     file = tmp_path / "a.yaml"
     file.write_text("signup: off\n")
     log = logging.getLogger("etcd_pinwheel")
-    monkeypatch.setattr(log, "propagate", False)  # pytest listens above
+    monkeypatch.setattr(log, "propagate", False)  # pytest captures at the root logger.
     assert load_settings(file) == {"signup": "off"}
     told = capfd.readouterr().err
     assert str(file) in told
@@ -108,7 +114,7 @@ def test_a_program_without_logging_is_told(
 def test_a_long_list_is_not_told_as_a_whole(tmp_path: Path, logged: Any) -> None:
     file = tmp_path / "a.yaml"
     file.write_text("- NO\n" * 12)
-    with pytest.raises(InvalidArgument, match="names with values"):
+    with pytest.raises(InvalidArgument, match="must be a mapping"):
         read_settings(file)
     file.write_text("a:\n" + "- NO\n" * 12)
     load_settings(file)
@@ -143,11 +149,11 @@ def test_tabs_after_a_dash() -> None:
         ("a: 1\nhost: {{ db_host }}\n", "line 2 has {{ db_host }}: fill in the template"),
         ("a: 1\nhost: {{ db_host }}.example\n", "line 2 has {{ db_host }}: fill in the template"),
         ("{% if x %}\na: 1\n", "line 1 has {% if x %}: fill in the template"),
-        ("title: Billing: all\n", "has to be in quotes.*line 1"),
-        ("owner: @ann\n", "has to be in quotes.*line 1"),
-        ("files: *.txt\n", "has to be in quotes.*line 1"),
-        ('ports:\n  8080: a\n  "8080": b\n', "ports.8080 is there twice, as 8080 and as '8080'"),
-        ('true: a\n"true": b\n', "true is there twice"),
+        ("title: Billing: all\n", "must be quoted.*line 1"),
+        ("owner: @ann\n", "must be quoted.*line 1"),
+        ("files: *.txt\n", "must be quoted.*line 1"),
+        ('ports:\n  8080: a\n  "8080": b\n', "ports.8080 appears twice, as 8080 and as '8080'"),
+        ('true: a\n"true": b\n', "true appears twice"),
     ],
 )
 def test_messages_name_the_cause(text: str, message: str, tmp_path: Path) -> None:
@@ -158,9 +164,9 @@ def test_messages_name_the_cause(text: str, message: str, tmp_path: Path) -> Non
     assert str(caught.value).startswith(str(file))
 
 
-QUOTES = "a text with ': ' has to be in quotes"
+QUOTES = "a string that contains ': ' must be quoted"
 SPACE = "a space is missing after the ':'"
-WITHIN = "this line is within a setting that has a value"
+WITHIN = "this line is nested under a setting that already has a value"
 ANY = f"{QUOTES}, or the line above has no ': ', or it has a value and is indented less"
 
 

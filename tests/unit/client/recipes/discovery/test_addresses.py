@@ -43,8 +43,8 @@ def test_hosts_and_ports(address: str, expected: tuple[str, str]) -> None:
             (wrong, "'10.0.0.7:8080', or ':8080' for")
             for wrong in ("8080", ":99999", "fe80::1", 80)
         ),
-        (":8080 ", "as ':8080', not"),
-        ("http://::1:80", "as '[::1]:80', not"),
+        (":8080 ", "as ':8080'; got"),
+        ("http://::1:80", "as '[::1]:80'; got"),
     ],
 )
 def test_wrong_addresses_are_refused_with_what_to_write(address: Any, advice: str) -> None:
@@ -67,7 +67,7 @@ def test_wrong_addresses_are_refused_with_what_to_write(address: Any, advice: st
 def test_an_address_that_others_reach_comes_first(
     routes: list[str | None], expected: str | None
 ) -> None:
-    """gliderlabs/registrator#587: that of another network interface was registered."""
+    """In gliderlabs/registrator#587, the address of the wrong interface was registered."""
     by_url = {f"http://m{number}": route for number, route in enumerate(routes)}
     assert host_towards(by_url, by_url.get) == expected
 
@@ -79,7 +79,7 @@ def test_the_own_address_is_found_without_sending() -> None:
 
 @pytest.fixture
 def routes(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
-    """This machine's address towards others, by their URLs; 127.0.0.1 towards the rest."""
+    """Fake routes: the local address for each URL, defaulting to 127.0.0.1."""
     known: dict[str, str] = {}
     for module in (registration, registration_of_aio):
         monkeypatch.setattr(module, "own_host", lambda url: known.get(url, "127.0.0.1"))

@@ -1,4 +1,4 @@
-"""Which instances are registered, from the keys of several frameworks."""
+"""The catalog of registered instances, in the key formats of several frameworks."""
 
 import json
 
@@ -27,7 +27,7 @@ def one(address="10.0.0.7:8080", **facts):
 
 @pytest.mark.parametrize("name", FORMATS)
 def test_every_format(name):
-    """What a layout has written is found under its service's name."""
+    """The catalog lists each layout's keys under the right service."""
     form = format_of(name, None)
     catalog = Catalog(form, None)
     service = "web.example.org" if name == "skydns" else "web"
@@ -81,5 +81,5 @@ def test_a_value_in_another_form_hides_no_others():
 
 
 def test_go_zero_has_no_root():
-    with pytest.raises(InvalidArgument, match="begin with the service's name"):
+    with pytest.raises(InvalidArgument, match="root cannot be set for go-zero"):
         format_of("go-zero", "x")

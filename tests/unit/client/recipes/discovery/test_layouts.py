@@ -1,4 +1,4 @@
-"""The formats of instances, against the examples that their readers publish."""
+"""Instance layouts, checked against the examples that each framework publishes."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_go_grpc() -> None:
 
 
 def test_kratos() -> None:
-    """``ServiceInstance`` of go-kratos, whose metadata has text only; selector/default_node.go."""
+    """``ServiceInstance`` of go-kratos, with string-only metadata (selector/default_node.go)."""
     assert written(KratosLayout(version="v1")) == {
         "/microservices/web/web-1": {
             "id": "web-1",
@@ -53,7 +53,7 @@ def test_kratos() -> None:
     ("metadata", "weight"), [({}, 3), ({"zone": "a"}, 3), ({"zone": "a", "weight": "50"}, 0.5)]
 )
 def test_kratos_keeps_the_metadata_as_it_was(metadata: dict[str, str], weight: float) -> None:
-    """An instance's own field ``weight`` counts, as it does for go-kratos."""
+    """A ``weight`` field in the instance's metadata takes precedence, as in go-kratos."""
     instance = Instance("x", "10.0.0.8:80", metadata, 3)
     ((key, value),) = KratosLayout().write("web", instance, 0x7B).items()
     found = KratosLayout().read("web", key, value.encode())
@@ -95,7 +95,7 @@ def test_each_layout_reads_what_it_writes(layout: Layout) -> None:
 @pytest.mark.parametrize("weight", [0, 3])
 @pytest.mark.parametrize("layout", [OwnLayout(), SkyDnsLayout(), TraefikLayout()])
 def test_one_that_leaves_says_so_whatever_its_weight(layout: Layout, weight: int) -> None:
-    """Else a view would take it for a crash, and may keep it for a while."""
+    """Otherwise a watcher would assume a crash, and might keep the instance as stale."""
     instance = Instance(WEB.id, WEB.address, weight=weight)
     key, value = next(iter(layout.write("web", instance, 0x7B, leaving=True).items()))
     assert key in layout.write("web", WEB, 0x7B), "the same key"
@@ -106,7 +106,7 @@ def test_one_that_leaves_says_so_whatever_its_weight(layout: Layout, weight: int
 
 @pytest.mark.parametrize("layout", [GoZeroLayout(), SkyDnsLayout(), TraefikLayout()])
 def test_where_a_weight_of_0_cannot_be_said_there_is_no_key(layout: Layout) -> None:
-    """CoreDNS takes it for "not set", which is 100 (plugin/backend_lookup.go)."""
+    """CoreDNS treats 0 as unset, which means 100 (plugin/backend_lookup.go)."""
     idle = Instance("idle", "10.0.0.9:80", weight=0)
     assert layout.write("web", idle, 0x7B) == {}
 
@@ -139,7 +139,7 @@ def test_weights_of_other_programs(written: Any, weight: float) -> None:
     ("metadata", "weight"), [({}, 1), ({"weight": "50"}, 0.5), ({"weight": "0"}, 0)]
 )
 def test_kratos_counts_in_hundreds(metadata: dict[str, str], weight: float) -> None:
-    """An instance without a weight has 100 there (selector/node/direct/direct.go)."""
+    """The default weight in go-kratos is 100 (selector/node/direct/direct.go)."""
     endpoints = ["grpc://10.0.0.8:80"]
     value = {"id": "x", "name": "web", "metadata": metadata, "endpoints": endpoints}
     found = KratosLayout().read("web", "/microservices/web/x", json.dumps(value).encode())
@@ -183,7 +183,7 @@ def test_keys_of_other_services_are_left_out(
 
 
 def test_wrong_instances_are_refused() -> None:
-    wrong = {"x": {1}}  # a set is no JSON
+    wrong = {"x": {1}}  # A set is not JSON-serializable.
     for arguments in (("", None, 1), ("a/b", None, 1), (None, wrong, 1), (None, None, -1)):
         with pytest.raises(InvalidArgument):
             check_instance("10.0.0.7:80", *arguments)  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""Which instances a view shows, event by event, without a server."""
+"""Liveness tracking of service instances, event by event, without a server."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ GRACE = 30.0
 
 
 class Registry:
-    """The keys of a service, and a view of it."""
+    """A fake store with one service's keys, and the LiveInstances that tracks them."""
 
     def __init__(self, protected_share: float = 0.5) -> None:
         self.view = LiveInstances("web", LAYOUT, protected_share, GRACE)
@@ -47,7 +47,7 @@ class Registry:
 
     @property
     def shown(self) -> str:
-        """The ids that are shown; stale ones in brackets."""
+        """The visible IDs, with stale ones in brackets."""
         found = sorted(self.view.values.items())
         return " ".join(f"({name})" if each.stale else name for name, each in found)
 
@@ -74,7 +74,7 @@ def test_one_that_crashes_is_gone_at_once() -> None:
 
 
 def test_when_most_vanish_all_are_kept_for_a_while() -> None:
-    """alibaba/nacos#4470, apache/dubbo#9213: an empty list was handed out because of a fault."""
+    """In alibaba/nacos#4470 and apache/dubbo#9213, a fault gave callers an empty list."""
     service = registry("a", "b", "c")
     for name in "abc":
         service.vanish(name, now=100.0)
@@ -105,7 +105,7 @@ def test_reading_again_protects_too() -> None:
 
 
 def test_processes_with_one_id_are_one_instance() -> None:
-    """benoitc/gunicorn#3074: a registration for each worker."""
+    """Each worker process registers separately, as in benoitc/gunicorn#3074."""
     service = registry("a")
     service.register("a", lease=2)
     service.vanish("a", lease=1)

@@ -1,4 +1,4 @@
-"""gRPC channels that follow the registry."""
+"""Targets and channel selection for gRPC calls to discovered instances."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def test_calls_go_to_connected_channels_in_turn(states: Any, used: str) -> None:
 
 
 def test_a_call_may_be_dropped_after_its_loop() -> None:
-    """As one whose last answer was read, but not its status, before ``asyncio.run`` returned."""
+    """This happens if ``asyncio.run`` returns after the last response but before the status."""
 
     async def begin() -> tuple[Any, Any]:
         channel = AsyncServiceChannel(None, "greeter", None, ())

@@ -1,4 +1,4 @@
-"""The local copy of a service's instances: its file, what a view makes of it, and both clients."""
+"""The cache file of a service's instances, and its reconciliation with etcd."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_a_copy_keeps_all_of_an_instance(tmp_path: Path) -> None:
 def test_a_copy_is_not_rewritten_for_nothing(tmp_path: Path) -> None:
     path = tmp_path / "web.json"
     saved(path, A, B)
-    with path.open():  # so that no new file gets its number
+    with path.open():  # Prevents reuse of the inode number.
         first = path.stat().st_ino
         saved(path, B, replace(A, stale=True))
         assert path.stat().st_ino == first
@@ -76,8 +76,8 @@ def of_web(**fields: Any) -> str:
     [
         ("", "JSONDecodeError"),
         ("7", "TypeError"),
-        ('{"layers": ["billing/prod"]}', "not of a service"),
-        ('{"service": "test/services/web/"}', "of test/services/web/, not of services/web/"),
+        ('{"layers": ["billing/prod"]}', "not a service cache file"),
+        ('{"service": "test/services/web/"}', "to test/services/web/, not services/web/"),
         (of_web(address="a"), "host:port"),
         (of_web(weight="1"), "TypeError"),
         (of_web(metadata=None), "TypeError"),
@@ -94,14 +94,14 @@ def test_a_bad_copy_says_why_and_is_replaced(tmp_path: Path, text: str, problem:
 
 def test_writers_that_share_a_copy_never_leave_half_of_one(tmp_path: Path) -> None:
     path = tmp_path / "web.json"
-    with ThreadPoolExecutor(3) as pool:  # each reads the file first, and says what is wrong
+    with ThreadPoolExecutor(3) as pool:  # Each save reads the file first, and reports corruption.
         assert set(pool.map(lambda each: saved(path, each), [A, B, C] * 5)) == {""}
     assert [each.name for each in tmp_path.iterdir()] == ["web.json"]
 
 
 @pytest.mark.parametrize("path", ["", True, b"web.json"])
 def test_a_copy_needs_a_path(path: Any) -> None:
-    with pytest.raises(InvalidArgument, match="copy: the path of a file"):
+    with pytest.raises(InvalidArgument, match="cache file must be a file path"):
         InstanceCacheFile(path, PREFIX)
 
 
@@ -109,7 +109,7 @@ def test_a_copy_needs_a_path(path: Any) -> None:
 
 
 def back(*registered: Instance, share: float = 0.5) -> tuple[LiveInstances, dict[str, str]]:
-    """Return a view that had a and b of a copy until etcd answered at 1000, and its changes."""
+    """Start from cached instances a and b, load etcd at time 1000, and return view and changes."""
     view = LiveInstances("web", OwnLayout(), share, GRACE)
     view.start_from([A, B])
     assert shown(view.values) == "(a) (b)"

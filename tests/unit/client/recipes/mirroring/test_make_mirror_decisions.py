@@ -1,4 +1,4 @@
-"""What a mirror into another cluster writes, and when it refuses to, without a server."""
+"""A mirror's writes, safety checks and lag, without a server."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def event(key: bytes, value: bytes | None, revision: int, created: int = 0) -> W
 
 
 def pages_of(keys: dict[bytes, bytes], start: bytes, size: int) -> Page:
-    """The next keys of a store, as a limited read returns them."""
+    """Return the next page of a store, as a range read with a limit would."""
     found = sorted(key for key in keys if key >= start)
     page = found[:size]
     return Page({key: kv(key, keys[key]) for key in page}, page[-1] if len(found) > size else None)
@@ -68,7 +68,7 @@ stores = st.dictionaries(
 def test_comparing_makes_the_copy_equal(
     source: dict[bytes, bytes], copy: dict[bytes, bytes], size: int, copy_size: int
 ) -> None:
-    """Whatever both have, and however large the pages are; equal keys are not written."""
+    """This holds for any contents and page sizes, and equal keys are not rewritten."""
     before, written, keys = dict(copy), [], 0
     start: bytes | None = b""
     while start is not None:
@@ -131,7 +131,7 @@ def test_what_clients_note_for_themselves_is_not_copied() -> None:
 
 
 def test_a_key_needs_a_name_in_the_copy() -> None:
-    """One that is called like the prefix has none left when that is left out."""
+    """A key equal to the prefix has an empty name once the prefix is stripped."""
     assert not Route(b"a/", b"").is_copied(b"a/")
     assert Route(b"a/", b"b/").is_copied(b"a/")
 
@@ -172,13 +172,13 @@ def test_a_transaction_is_full_by_keys_or_by_bytes() -> None:
 
 
 def test_the_witness_may_be_deleted() -> None:
-    """Otherwise a source where keys come and go could be restored without being noticed."""
+    """Otherwise the restore of a source with short-lived keys could go unnoticed."""
     deleted = [WatchBatch(6, (event(b"a/y", None, 6),))]
     assert step(deleted, ROUTE, (b"a/y", 5)).witness == (b"a/y", 5)
 
 
 class History:
-    """A store that knows when a key was changed, as of each revision."""
+    """A fake store that returns a key's mod_revision as of each revision."""
 
     def __init__(self, changes: dict[int, int]) -> None:
         self.changes = changes
@@ -195,7 +195,7 @@ def test_the_source_tells_what_the_witness_was(changed_at: int) -> None:
 
 
 def test_the_witness_is_a_key_that_is_copied() -> None:
-    """Nothing is written when another one is deleted, so the progress would still name it."""
+    """Deleting an uncopied key writes nothing, so the checkpoint would still name that key."""
     everything = Route(b"", b"")
     slot = event(b"__etcd_pinwheel/once/1", b"", 3)
     assert step([WatchBatch(3, (event(b"x", b"1", 3), slot))], everything).witness == (b"x", 3)
@@ -203,7 +203,7 @@ def test_the_witness_is_a_key_that_is_copied() -> None:
 
 @pytest.mark.parametrize("count", [0, 1, 127, 128, 4000, 5000, 70_000])
 def test_large_revisions_are_nested(count: int) -> None:
-    """etcd allows 128 operations, and inside a transaction what the outer one has left."""
+    """etcd allows 128 operations, and a nested transaction gets what the outer one leaves."""
     ops = [put(str(number)) for number in range(count)]
 
     def flat(nodes: Sequence[Any], most: int) -> list[Any]:
@@ -254,7 +254,7 @@ def test_what_no_mirror_has_written_is_no_progress(value: bytes) -> None:
 
 def test_copies_must_not_overlap() -> None:
     others = [progress_key(b"app/"), progress_key(b"b/")]
-    assert overlapping(b"app/", others) is None, "the same one goes on"
+    assert overlapping(b"app/", others) is None, "the same mirror may resume"
     assert overlapping(b"c/", others) is None
     assert overlapping(b"app/x/", others) == b"app/"
     assert overlapping(b"", others) == b"app/"
@@ -270,27 +270,32 @@ THERE = Destination(2, kv(b"copy/x", revision=30))
     ("found", "source", "there", "why"),
     [
         (None, SOURCE, Destination(0, None), ""),
-        (None, SOURCE, THERE, "2 keys there already"),
+        (None, SOURCE, THERE, "already has 2 keys"),
         (DONE, SOURCE, THERE, ""),
         (DONE, SOURCE._replace(witness_revision=None), THERE, ""),
         (replace(DONE, witness=None), SOURCE, THERE, ""),
         (replace(DONE, prefix=b"b/"), SOURCE, THERE, "mirror of the prefix 'b/'"),
-        (DONE, SOURCE._replace(cluster_id=2), THERE, "mirror of the cluster 1, and this is 2"),
-        (DONE, SOURCE._replace(revision=9), THERE, "source is at 9: it was restored"),
-        (DONE, SOURCE._replace(witness_revision=7), THERE, "another history"),
-        (DONE, SOURCE._replace(witness_revision=0), THERE, "another history"),
+        (
+            DONE,
+            SOURCE._replace(cluster_id=2),
+            THERE,
+            "mirror of the cluster 1, but the source is 2",
+        ),
+        (DONE, SOURCE._replace(revision=9), THERE, "at 9 (the source was restored"),
+        (DONE, SOURCE._replace(witness_revision=7), THERE, "history up to revision 10"),
+        (DONE, SOURCE._replace(witness_revision=0), THERE, "history up to revision 10"),
         (replace(DONE, term=5), SOURCE._replace(term=5), THERE, ""),
         (replace(DONE, term=5), SOURCE._replace(term=0), THERE, ""),
-        (replace(DONE, term=5), SOURCE._replace(term=2), THERE, "another history"),
-        (DONE, SOURCE, Destination(2, kv(b"copy/y", revision=31)), "changed 'copy/y' there"),
-        (DONE, SOURCE, THERE._replace(keys=1), "has 1 key there, and the mirror had made 2"),
+        (replace(DONE, term=5), SOURCE._replace(term=2), THERE, "history up to revision 10"),
+        (DONE, SOURCE, Destination(2, kv(b"copy/y", revision=31)), "changed 'copy/y'"),
+        (DONE, SOURCE, THERE._replace(keys=1), "has 1 key, but the mirror wrote 2"),
         (replace(DONE, next_key=b"a/k"), SOURCE, THERE._replace(keys=1), ""),
         (replace(DONE, keys=UNCOUNTED), SOURCE, THERE, ""),
         (
             replace(DONE, keys=UNCOUNTED),
             SOURCE._replace(has_compacted=True),
             THERE,
-            "compacted what it has changed since revision 10",
+            "compacted changes made since revision 10",
         ),
         (replace(DONE, part=(11, 5)), SOURCE, THERE._replace(keys=1), ""),
     ],
@@ -329,7 +334,7 @@ def test_the_time_of_a_first_copy_is_when_the_source_was_read() -> None:
 
 
 def test_a_part_of_a_revision_counts_until_more_keys_are_compared() -> None:
-    """The next page may have other keys of that revision, before those that were written."""
+    """The next page may hold keys of that revision that precede those already written."""
     half = replace(MirrorProgress(1, b"", 9, next_key=b"k"), part=(10, 64))
     assert replace(half, **half.compared(9, 5, b"p", None)).part is None
 
@@ -347,7 +352,7 @@ def test_the_lag_is_the_age_of_the_last_covered_question() -> None:
     meter.answered(100)
     assert meter.lag(1.5) == (0, 0.5)
     meter.ask(Question(2.0, 110))
-    assert meter.lag(2.1).revisions == 0, "there was no time to answer yet"
+    assert meter.lag(2.1).revisions == 0, "no notification is due yet"
     meter.ask(Question(3.0, 130))
     assert meter.lag(3.0) == (10, 2.0)
     meter.applied(120)
@@ -357,7 +362,7 @@ def test_the_lag_is_the_age_of_the_last_covered_question() -> None:
 
 
 def test_an_answer_without_a_revision_covers_the_question_before() -> None:
-    """etcd before 3.5.8 does not say how far a watch is."""
+    """Before etcd 3.5.8, a progress notification has no usable revision."""
     meter = LagMeter()
     meter.applied(5)
     meter.ask(Question(1.0, 100))

@@ -1,4 +1,4 @@
-"""What a mirror shows after reads and events, without a server."""
+"""The contents of a watch cache after reads and events, without a server."""
 
 from __future__ import annotations
 
@@ -143,5 +143,5 @@ def test_values_of_another_form_are_refused(wanted: Any, value: bytes) -> None:
 
 
 def test_what_is_no_decoder_is_refused() -> None:
-    with pytest.raises(InvalidArgument, match="a type, or a function"):
+    with pytest.raises(InvalidArgument, match="cannot decode values as 'json'"):
         decoder("json")  # type: ignore[arg-type]
