@@ -293,15 +293,15 @@ def _while_held(taken: Taken) -> Txn:
     return Txn().when(create_revision(taken.claim.key) == taken.claim.create_revision)
 
 
-def _found(answer: TxnResult) -> list[KeyValue | None]:
+def _found(response: TxnResult) -> list[KeyValue | None]:
     """Return the key found by each read of a transaction, or None where it found nothing."""
-    reads = (each for each in answer.responses if isinstance(each, RangeResult))
+    reads = (each for each in response.responses if isinstance(each, RangeResult))
     return [read[0] if read.kvs else None for read in reads]
 
 
-def claimed(answer: TxnResult, worker: bytes) -> Taken | None:
+def claimed(response: TxnResult, worker: bytes) -> Taken | None:
     """Return the job if this worker holds it, possibly from an attempt whose response was lost."""
-    claim, job, noted, withdrawn = _found(answer)
+    claim, job, noted, withdrawn = _found(response)
     if claim is None or job is None or claim.value != worker:
         return None
     note = Note.from_json(noted.value) if noted else Note()
@@ -309,15 +309,15 @@ def claimed(answer: TxnResult, worker: bytes) -> Taken | None:
     return Taken(job, claim, note, attempts, tuple(kv.key for kv in (noted, withdrawn) if kv))
 
 
-def is_overtaken(answer: TxnResult, job: KeyValue) -> bool:
+def is_overtaken(response: TxnResult, job: KeyValue) -> bool:
     """Return whether a claim failed only because a delayed job is due."""
-    claim, present, *_ = _found(answer)
+    claim, present, *_ = _found(response)
     return claim is None and present is not None and present.mod_revision == job.mod_revision
 
 
-def is_lost(answer: TxnResult) -> bool:
+def is_lost(response: TxnResult) -> bool:
     """Return whether removing a job failed and the job is still unfinished.
 
     If no key of the job remains, an earlier attempt removed it or another worker finished it.
     """
-    return not answer.succeeded and any(_found(answer))
+    return not response.succeeded and any(_found(response))

@@ -21,7 +21,7 @@ RetryDelay: TypeAlias = float | Callable[[int], float]
 
 MAX_SCHEDULED_BYTES: Final = 1_500_000
 """Slightly below etcd's request limit, because moving a job takes more keys than the put."""
-MAX_ERROR_LETTERS: Final = 1000
+MAX_ERROR_CHARS: Final = 1000
 
 GIVEN_BACK: Final = "it was given back"
 WORKER_LOST: Final = "its last worker died, lost its lease, or did not say why"
@@ -102,7 +102,7 @@ def error_text(error: BaseException | str) -> str:
         error = "".join(traceback.format_exception_only(error)).strip()
     elif not isinstance(error, str):
         raise InvalidArgument(f"error must be a string or an exception; got {error!r}")
-    return error[:MAX_ERROR_LETTERS]
+    return error[:MAX_ERROR_CHARS]
 
 
 @dataclass(frozen=True, slots=True)

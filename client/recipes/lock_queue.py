@@ -115,9 +115,9 @@ def change(known: KeyValue, lease_id: int, value: bytes) -> Txn:
     return Txn().when(*is_unchanged).then(write, get(known.key)).otherwise(get(known.key))
 
 
-def changed(answer: TxnResult, known: KeyValue) -> KeyValue | None:
+def changed(response: TxnResult, known: KeyValue) -> KeyValue | None:
     """Return the claim after :func:`change`, or None if it is gone."""
-    return _same_claim(_ranges(answer)[-1], known)
+    return _same_claim(_ranges(response)[-1], known)
 
 
 def leave(key: bytes, lease_id: int, fence: int | None) -> Txn:
@@ -137,9 +137,9 @@ class Joined:
     """The oldest claim that can block this one, which may be the claim itself."""
 
     @classmethod
-    def of(cls, answer: TxnResult) -> Joined:
-        own, oldest = _ranges(answer)[-2:]
-        return cls(own[0], answer.revision, oldest[0] if oldest.kvs else None)
+    def of(cls, response: TxnResult) -> Joined:
+        own, oldest = _ranges(response)[-2:]
+        return cls(own[0], response.revision, oldest[0] if oldest.kvs else None)
 
     @property
     def holds(self) -> bool:
@@ -159,10 +159,10 @@ class Position:
     holder: KeyValue | None
 
     @classmethod
-    def of(cls, answer: TxnResult, own: KeyValue) -> Position:
-        found, ahead, oldest = _ranges(answer)
+    def of(cls, response: TxnResult, own: KeyValue) -> Position:
+        found, ahead, oldest = _ranges(response)
         holder = oldest[0] if oldest.kvs else None
-        return cls(answer.revision, _same_claim(found, own), ahead.kvs, holder)
+        return cls(response.revision, _same_claim(found, own), ahead.kvs, holder)
 
 
 def holder_among(claims: Iterable[KeyValue]) -> KeyValue | None:
@@ -175,5 +175,5 @@ def _same_claim(found: RangeResult, own: KeyValue) -> KeyValue | None:
     return found[0] if exists else None
 
 
-def _ranges(answer: TxnResult) -> list[RangeResult]:
-    return [each for each in answer.responses if isinstance(each, RangeResult)]
+def _ranges(response: TxnResult) -> list[RangeResult]:
+    return [each for each in response.responses if isinstance(each, RangeResult)]

@@ -21,7 +21,7 @@ DAY_SECONDS: Final = 86400
 
 
 @dataclass(frozen=True, slots=True)
-class _Kind:
+class _PeriodKind:
     """A period length, such as an hour or a day."""
 
     name_format: str
@@ -35,12 +35,12 @@ class _Kind:
     """
 
 
-KINDS: Final[dict[str, _Kind]] = {
-    "minute": _Kind("%Y-%m-%dT%H:%MZ", 3600, is_local=False),
-    "hour": _Kind("%Y-%m-%dT%HZ", 2 * 3600, is_local=False),
-    "day": _Kind("%Y-%m-%d", 2 * DAY_SECONDS),
-    "week": _Kind("%G-W%V", 14 * DAY_SECONDS),
-    "month": _Kind("%Y-%m", 62 * DAY_SECONDS),
+KINDS: Final[dict[str, _PeriodKind]] = {
+    "minute": _PeriodKind("%Y-%m-%dT%H:%MZ", 3600, is_local=False),
+    "hour": _PeriodKind("%Y-%m-%dT%HZ", 2 * 3600, is_local=False),
+    "day": _PeriodKind("%Y-%m-%d", 2 * DAY_SECONDS),
+    "week": _PeriodKind("%G-W%V", 14 * DAY_SECONDS),
+    "month": _PeriodKind("%Y-%m", 62 * DAY_SECONDS),
 }
 
 

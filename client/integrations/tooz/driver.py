@@ -25,7 +25,7 @@ from .errors import tooz_errors
 from .groups import Group, group_ids
 from .lock import PinwheelLock
 from .options import Options
-from .session import Session
+from .session import CoordinatorSession
 
 T = TypeVar("T")
 
@@ -61,13 +61,13 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
         super().__init__(member_id, parsed_url, options)
         with tooz_errors():
             self._settings = Options.of(parsed_url, self._options)
-        self._session: Session | None = None
+        self._session: CoordinatorSession | None = None
 
     # Lifecycle
 
     @tooz_errors()
     def _start(self) -> None:
-        self._session = Session(_bytes(self._member_id), self._settings)
+        self._session = CoordinatorSession(_bytes(self._member_id), self._settings)
 
     def stop(self) -> None:
         """Leave all groups and release all locks. If etcd is unreachable, they expire instead."""
@@ -94,18 +94,18 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
         """
         if (session := self._session) is not None:
             try:
-                session.beat()
+                session.heartbeat()
             except EtcdError:
                 if self._session is session:  # Ignore errors caused by a concurrent stop().
                     raise
         return self._settings.membership_ttl_seconds / 2
 
-    def _running(self) -> Session:
+    def _running(self) -> CoordinatorSession:
         if (session := self._session) is None:
             raise ToozError("the coordinator is not started")
         return session
 
-    def _submit(self, call: Callable[[Session], T]) -> CoordAsyncResult[T]:
+    def _submit(self, call: Callable[[CoordinatorSession], T]) -> CoordAsyncResult[T]:
         @tooz_errors()
         def run() -> T:
             return call(self._running())
@@ -131,14 +131,14 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
     def join_group(
         self, group_id: bytes, capabilities: Capabilities | None = None
     ) -> CoordAsyncResult[None]:
-        def join(session: Session) -> None:
+        def join(session: CoordinatorSession) -> None:
             session.join(_bytes(group_id), utils.dumps(capabilities))
             self._joined_groups.add(group_id)
 
         return self._submit(join)
 
     def leave_group(self, group_id: bytes) -> CoordAsyncResult[None]:
-        def leave(session: Session) -> None:
+        def leave(session: CoordinatorSession) -> None:
             self._joined_groups.discard(group_id)
             session.leave(_bytes(group_id))
 
@@ -224,7 +224,7 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
 
     @tooz_errors()
     def stand_down_group_leader(self, group_id: bytes) -> bool:
-        return self._running().stand_down(_bytes(group_id))
+        return self._running().resign(_bytes(group_id))
 
     # Locks
 

@@ -18,10 +18,10 @@ def tooz_errors() -> Iterator[None]:
     try:
         yield
     except EtcdError as error:
-        raise _kind_of(error)(str(error), cause=error) from error
+        raise _tooz_error_type(error)(str(error), cause=error) from error
 
 
-def _kind_of(error: EtcdError) -> type[ToozError]:
+def _tooz_error_type(error: EtcdError) -> type[ToozError]:
     if isinstance(error, TimeoutError):
         return OperationTimedOut
     # Applications retry after a ToozConnectionError, which is right for any temporary failure.

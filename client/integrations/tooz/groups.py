@@ -72,9 +72,11 @@ class Group:
         """Add a member. Raises GroupNotCreated, MemberAlreadyExist or LeaseNotFound."""
         key = self._key + member_id
         txn = self._etcd.txn().when(version(self._key) > 0, version(key) == 0)
-        answer = txn.then(put(key, capabilities, lease=lease_id)).otherwise(get(self._key)).commit()
-        if not answer:
-            exists = answer.responses[0]
+        response = (
+            txn.then(put(key, capabilities, lease=lease_id)).otherwise(get(self._key)).commit()
+        )
+        if not response:
+            exists = response.responses[0]
             raise MemberAlreadyExist(self._id, member_id) if exists else GroupNotCreated(self._id)
 
     def update(self, member_id: bytes, capabilities: bytes, lease_id: int) -> None:

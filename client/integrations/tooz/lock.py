@@ -97,7 +97,10 @@ class PinwheelLock(locking.Lock):
         with ExitStack() as stack:
             claim = stack.enter_context(
                 etcd.lock(
-                    self._queue, ttl=self._ttl_seconds, shared=shared, timeout=_left(deadline)
+                    self._queue,
+                    ttl=self._ttl_seconds,
+                    shared=shared,
+                    timeout=_remaining_seconds(deadline),
                 )
             )
             conditions: tuple[Compare, ...] = (claim.condition,)
@@ -118,7 +121,7 @@ class PinwheelLock(locking.Lock):
             if found[0].lease == lease_id:
                 return lease(key) == lease_id
             with suppress(Compacted), etcd.watch(key, start_revision=found.revision + 1) as watch:
-                watch.next_event(_left(deadline))
+                watch.next_event(_remaining_seconds(deadline))
 
     @tooz_errors()
     def release(self) -> bool:
@@ -193,5 +196,5 @@ class PinwheelLock(locking.Lock):
         return [hold for hold in holds if hold.thread is current_thread()] or holds
 
 
-def _left(deadline: float) -> float | None:
+def _remaining_seconds(deadline: float) -> float | None:
     return None if deadline == math.inf else max(deadline - monotonic(), 0.0)

@@ -25,7 +25,7 @@ LEADERS: Final = b"tooz/leaders/"
 _log: Final = logging.getLogger(__name__)
 
 
-class Session:
+class CoordinatorSession:
     """The memberships and leaderships of one member. The class is thread-safe.
 
     They share one lease. As tooz requires, only heartbeats renew it, so an application that hangs
@@ -59,13 +59,13 @@ class Session:
 
     # Lease
 
-    def beat(self) -> None:
+    def heartbeat(self) -> None:
         """Renew the lease."""
-        self._on_lease(self.etcd.leases.keep_alive_once)
+        self._with_lease(self.etcd.leases.keep_alive_once)
         if self._to_rejoin:  # An outage interrupted an earlier rejoin.
             self._rejoin()
 
-    def _on_lease(self, call: Callable[[int], T]) -> T:
+    def _with_lease(self, call: Callable[[int], T]) -> T:
         """Call with the lease ID, and retry with a new lease if the current one has expired."""
         lease_id = self._lease_id
         try:
@@ -119,7 +119,7 @@ class Session:
     ) -> None:
         group = Group(self.etcd, group_id)
         with self._mutex:
-            self._on_lease(lambda lease_id: write(group, self._member_id, value, lease_id))
+            self._with_lease(lambda lease_id: write(group, self._member_id, value, lease_id))
             self._capabilities[group_id] = value
 
     def leave(self, group_id: bytes) -> None:
@@ -127,7 +127,7 @@ class Session:
         with self._mutex:
             self._capabilities.pop(group_id, None)
             Group(self.etcd, group_id).leave(self._member_id)
-        self.stand_down(group_id)
+        self.resign(group_id)
 
     # Leaderships
 
@@ -145,7 +145,7 @@ class Session:
         key = LEADERS + group_id
         if (found := self.etcd.get(key)) is None:
             if_vacant = self.etcd.txn().when(version(key) == 0)
-            self._on_lease(
+            self._with_lease(
                 lambda lease_id: if_vacant.then(put(key, self._member_id, lease=lease_id)).commit()
             )
             found = self.etcd.get(key)
@@ -156,7 +156,7 @@ class Session:
             self._terms[group_id] = found.create_revision
         return is_new
 
-    def stand_down(self, group_id: bytes) -> bool:
+    def resign(self, group_id: bytes) -> bool:
         """Resign as a group's leader, and return whether this member was the leader."""
         key = LEADERS + group_id
         return bool(self.etcd.txn().when(lease(key) == self._lease_id).then(delete(key)).commit())

@@ -53,7 +53,7 @@ def create_handler(parameters: RendezvousParameters) -> RendezvousHandler:
 
 
 @contextmanager
-def _raising(kind: type[Exception]) -> Iterator[None]:
+def _translate_errors(kind: type[Exception]) -> Iterator[None]:
     """Re-raise client errors as the given torch error."""
     try:
         yield
@@ -71,11 +71,11 @@ class JobBackend(dynamic_rendezvous.RendezvousBackend):  # type: ignore[misc]
     def name(self) -> str:
         return NAME
 
-    @_raising(RendezvousConnectionError)
+    @_translate_errors(RendezvousConnectionError)
     def get_state(self) -> tuple[bytes, int] | None:
         return self._job.get_state()
 
-    @_raising(RendezvousConnectionError)
+    @_translate_errors(RendezvousConnectionError)
     def set_state(self, state: bytes, token: int | None = None) -> tuple[bytes, int, bool] | None:
         present, was_set = self._job.set_state(state, token)
         return None if present is None else (present.encoded, present.token, was_set)
@@ -88,39 +88,39 @@ class JobStore(Store):  # type: ignore[misc]
         super().__init__()
         self._job = job
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def set(self, key: str, value: str | bytes) -> None:
         self._job.set(key, to_bytes(value, "value"))
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def get(self, key: str) -> bytes:
         return self._job.wait([key], _seconds(self.timeout))[0]
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def wait(self, keys: list[str], timeout: timedelta | None = None) -> None:
         self._job.wait(keys, _seconds(self.timeout if timeout is None else timeout))
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def check(self, keys: list[str]) -> bool:
         return self._job.has(keys)
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def add(self, key: str, amount: int) -> int:
         return self._job.add(key, amount)
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def append(self, key: str, value: str | bytes) -> None:
         self._job.append(key, to_bytes(value, "value"))
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def compare_set(self, key: str, expected: str | bytes, desired: str | bytes) -> bytes:
         return self._job.compare_set(key, to_bytes(expected, "value"), to_bytes(desired, "value"))
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def delete_key(self, key: str) -> bool:
         return self._job.delete(key)
 
-    @_raising(DistStoreError)
+    @_translate_errors(DistStoreError)
     def num_keys(self) -> int:
         return self._job.count()
 

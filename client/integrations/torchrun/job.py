@@ -57,12 +57,12 @@ class Job:
         """
         key = self._state
         txn = self._etcd.txn().when(mod_revision(key) == (token or 0)).otherwise(get(key))
-        answer = self._lease.write(
+        response = self._lease.write(
             lambda lease_id: txn.then(put(key, encoded, lease=lease_id)).commit()
         )
-        if answer:
-            return State(encoded, answer.revision), True
-        found = answer.responses[0]
+        if response:
+            return State(encoded, response.revision), True
+        found = response.responses[0]
         assert isinstance(found, RangeResult)
         return (State(found[0].value, found[0].mod_revision) if found else None), False
 

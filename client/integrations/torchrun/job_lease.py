@@ -30,30 +30,30 @@ class JobLease:
         self._etcd = etcd
         self._ttl_seconds = ttl_seconds
         self._mutex = Lock()
-        self._renewed: Lease | None = None
+        self._keep_alive: Lease | None = None
 
     def write(self, call: Callable[[int], T]) -> T:
         """Run a write with the lease ID, granting the lease first if necessary."""
         with self._mutex:
-            if self._renewed is None or self._renewed.lost:
-                self._renew()
+            if self._keep_alive is None or self._keep_alive.lost:
+                self._start_keep_alive()
         try:
             return call(self._id)
         except LeaseNotFound:  # The lease was revoked, and the keep-alive has not noticed yet.
             with self._mutex:
-                self._renew()
+                self._start_keep_alive()
             return call(self._id)
 
-    def _renew(self) -> None:
+    def _start_keep_alive(self) -> None:
         """Start the keep-alive, granting the lease if it does not exist."""
         leases = self._etcd.leases
-        if self._renewed is not None:
-            self._renewed.close()
+        if self._keep_alive is not None:
+            self._keep_alive.close()
         deadline = monotonic() + self._etcd.config.timeout
         while True:
             try:
                 leases.keep_alive_once(self._id)  # The lease may be about to expire.
-                self._renewed = leases.keep_alive(self._id).open()
+                self._keep_alive = leases.keep_alive(self._id).open()
                 return
             except LeaseNotFound:
                 if monotonic() > deadline:

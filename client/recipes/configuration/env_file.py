@@ -23,7 +23,7 @@ def read_env(text: str) -> dict[str, Any]:
     found: dict[str, str] = {}
     known = ChainMap(found, os.environ)
     for name, value in _lines(text):
-        found[name] = _filled_in(name, value, known)
+        found[name] = _expand_variables(name, value, known)
     return _nested(found.items())
 
 
@@ -57,7 +57,7 @@ def _lines(text: str) -> Iterator[tuple[str, str]]:
             yield each.key, each.value
 
 
-def _filled_in(name: str, value: str, known: Mapping[str, str]) -> str:
+def _expand_variables(name: str, value: str, known: Mapping[str, str]) -> str:
     """Expand ``${VARIABLE}``. Unlike python-dotenv, reject undefined variables."""
     parts = list(parse_variables(value))
     for part in parts:

@@ -20,11 +20,11 @@ from .values import same_names
 MAX_FILE_BYTES: Final = 4_000_000
 """Larger than any release, even in UTF-16."""
 
-MAX_REMARKS: Final = 5
+MAX_WARNINGS: Final = 5
 """The maximum number of warnings reported per file."""
 
 _Read: TypeAlias = tuple[Any, Sequence[str]]
-_MARKS: Final = (
+_BYTE_ORDER_MARKS: Final = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF32_LE, "utf-32-le"),  # Starts with the UTF-16 LE mark, so it must come first.
     (codecs.BOM_UTF32_BE, "utf-32-be"),
@@ -54,9 +54,9 @@ def load_settings(path: PathLike, *, encoding: str | None = None) -> dict[str, A
         InvalidArgument: The file is malformed or larger than 4 MB, the suffix or encoding is
             unknown, or the format requires the ``settings`` extra and it is not installed.
     """
-    values, remarks = read_settings(path, encoding)
-    if remarks:
-        events.settings_doubtful(str(path), "; ".join(remarks))
+    values, warnings = read_settings(path, encoding)
+    if warnings:
+        events.settings_doubtful(str(path), "; ".join(warnings))
     return values
 
 
@@ -65,18 +65,18 @@ def read_settings(
 ) -> tuple[dict[str, Any], tuple[str, ...]]:
     """Like :func:`load_settings`, but return the warnings instead of logging them."""
     file = Path(path)
-    read = _of_file(file, _READERS)
+    read = _by_suffix(file, _READERS)
     with file.open("rb") as opened:
         data = opened.read(MAX_FILE_BYTES + 1)
     if len(data) > MAX_FILE_BYTES:
         raise InvalidArgument(f"{file}: the file must be at most {MAX_FILE_BYTES:,} bytes")
     text = _decode(data, encoding, file)
     try:
-        values, remarks = read(text)
+        values, warnings = read(text)
     except ImportError as error:
-        raise _missing(file, error) from None
+        raise _missing_dependency(file, error) from None
     except Exception as error:
-        raise InvalidArgument(f"{file}: {_cause(str(error), text)}") from None
+        raise InvalidArgument(f"{file}: {_with_hint(str(error), text)}") from None
     if values is None:  # an empty YAML file
         return {}, ()
     if not isinstance(values, dict):
@@ -84,7 +84,7 @@ def read_settings(
         raise InvalidArgument(f"{file}: the top level must be a mapping; got {kind}")
     if problem := same_names(values):
         raise InvalidArgument(f"{file}: {problem}")
-    return values, _shortened(remarks)
+    return values, _truncated(warnings)
 
 
 def read_defaults(defaults: Mapping[str, Any] | PathLike | None) -> Mapping[str, Any]:
@@ -108,18 +108,18 @@ def save_settings(values: Mapping[str, Any], path: PathLike) -> None:
             format requires the ``settings`` extra and it is not installed.
     """
     file = Path(path)
-    write = _of_file(file, _WRITERS)
+    write = _by_suffix(file, _WRITERS)
     plain = json.loads(to_json(values))
     try:
         text = write(plain)
     except ImportError as error:
-        raise _missing(file, error) from None
+        raise _missing_dependency(file, error) from None
     except (TypeError, ValueError) as error:
         raise InvalidArgument(f"{file}: {error}") from None
     file.write_text(text, encoding="utf-8")
 
 
-def _of_file(file: Path, choices: Mapping[str, Any]) -> Any:
+def _by_suffix(file: Path, choices: Mapping[str, Any]) -> Any:
     """Look up a file's suffix, or its whole name for a file named just ``.env``."""
     suffix = (file.suffix or file.name).lower()
     if suffix not in choices:
@@ -128,7 +128,7 @@ def _of_file(file: Path, choices: Mapping[str, Any]) -> Any:
 
 
 def _decode(data: bytes, encoding: str | None, file: Path) -> str:
-    for mark, name in _MARKS:
+    for mark, name in _BYTE_ORDER_MARKS:
         if data.startswith(mark):
             data, encoding = data.removeprefix(mark), encoding or name
             break
@@ -147,11 +147,11 @@ def _decode(data: bytes, encoding: str | None, file: Path) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def _missing(file: Path, error: ImportError) -> InvalidArgument:
+def _missing_dependency(file: Path, error: ImportError) -> InvalidArgument:
     return InvalidArgument(f"{file}: this format requires {error.name}: {install('settings')}")
 
 
-def _cause(problem: str, text: str) -> str:
+def _with_hint(problem: str, text: str) -> str:
     """Add a hint to a parse error if the file has template syntax or copy-and-paste artifacts."""
     if found := re.search(r"line (\d+)", problem):
         line = text.split("\n")[int(found[1]) - 1 : int(found[1])]
@@ -164,10 +164,10 @@ def _cause(problem: str, text: str) -> str:
     return f"{problem} (it has typographic quotes)" if set(text) & set("“”„‘’") else problem
 
 
-def _shortened(remarks: Sequence[str]) -> tuple[str, ...]:
-    if len(remarks) <= MAX_REMARKS:
-        return tuple(remarks)
-    return *remarks[:MAX_REMARKS], f"and {len(remarks) - MAX_REMARKS} more"
+def _truncated(warnings: Sequence[str]) -> tuple[str, ...]:
+    if len(warnings) <= MAX_WARNINGS:
+        return tuple(warnings)
+    return *warnings[:MAX_WARNINGS], f"and {len(warnings) - MAX_WARNINGS} more"
 
 
 # Readers, which return the values and any warnings about ambiguous values

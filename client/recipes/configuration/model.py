@@ -32,10 +32,10 @@ def checker(model: type[M]) -> Callable[[Mapping[str, Any]], M]:
 
     def check(values: Mapping[str, Any]) -> M:
         try:
-            made: M = validate(values)
+            instance: M = validate(values)
         except Exception as error:
             raise SettingsError("; ".join(_problems(error))) from None
-        return made
+        return instance
 
     return check
 

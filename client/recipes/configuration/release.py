@@ -160,24 +160,24 @@ class Pointer:
 
     def publish(self, number: int) -> Pointer:
         """Activate a release for all instances, ending its canary and those of earlier releases."""
-        left = tuple(trial for trial in self.trials if trial.release > number)
-        return replace(self, release=number, latest=max(self.latest, number), trials=left)
+        remaining = tuple(canary for canary in self.trials if canary.release > number)
+        return replace(self, release=number, latest=max(self.latest, number), trials=remaining)
 
-    def start_trial(self, trial: Canary) -> Pointer:
+    def start_trial(self, canary: Canary) -> Pointer:
         """Add a canary, or replace the existing canary of the same release."""
-        trials = {each.release: each for each in self.trials} | {trial.release: trial}
-        latest = max(self.latest, trial.release)
+        trials = {each.release: each for each in self.trials} | {canary.release: canary}
+        latest = max(self.latest, canary.release)
         return replace(self, latest=latest, trials=tuple(trials.values()))
 
     def trials_until(self, later: Pointer) -> tuple[Canary, ...]:
         """Return the canaries that a later pointer no longer has."""
-        left = {trial.release for trial in later.trials}
-        return tuple(trial for trial in self.trials if trial.release not in left)
+        remaining = {canary.release for canary in later.trials}
+        return tuple(canary for canary in self.trials if canary.release not in remaining)
 
     def end_trial(self, number: int) -> Pointer:
         """End the canary of a release."""
-        left = tuple(trial for trial in self.trials if trial.release != number)
-        return replace(self, trials=left)
+        remaining = tuple(canary for canary in self.trials if canary.release != number)
+        return replace(self, trials=remaining)
 
     def to_json(self) -> str:
         return to_json(asdict(self))

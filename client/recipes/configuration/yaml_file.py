@@ -19,7 +19,7 @@ from ruamel.yaml.nodes import Node, ScalarNode
 from ruamel.yaml.representer import RoundTripRepresenter
 
 from ....yaml_tabs import TabScanner
-from .yaml_problems import explained
+from .yaml_problems import explain_error
 
 _BOOLEANS_1_1: Final = {
     spelled: word in ("true", "yes", "on")
@@ -50,9 +50,9 @@ def read_yaml(text: str) -> tuple[Any, tuple[str, ...]]:
     yaml.Scanner = TabScanner
     yaml.Constructor = _Constructor
     try:
-        return yaml.load(text), tuple(yaml.constructor.remarks)
+        return yaml.load(text), tuple(yaml.constructor.warnings)
     except MarkedYAMLError as error:
-        raise ValueError(explained(error, text)) from None
+        raise ValueError(explain_error(error, text)) from None
 
 
 def write_yaml(values: Mapping[str, Any]) -> str:
@@ -87,7 +87,7 @@ class _Constructor(SafeConstructor):
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self.remarks: list[str] = []
+        self.warnings: list[str] = []
 
     def construct_document(self, node: Any) -> Any:
         for each, is_name in _plain_scalars(node, set()):
@@ -96,7 +96,7 @@ class _Constructor(SafeConstructor):
             if repr(value) != repr(value_1_1):
                 problem, advice = _describe_ambiguity(each.value, value, value_1_1)
                 advice = "put it in quotes" if is_name else advice
-                self.remarks.append(f"line {each.start_mark.line + 1} has {problem}: {advice}")
+                self.warnings.append(f"line {each.start_mark.line + 1} has {problem}: {advice}")
         return super().construct_document(node)
 
     def construct_yaml_int(self, node: Any) -> Any:

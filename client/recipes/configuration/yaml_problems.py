@@ -21,7 +21,9 @@ _NO_SPACE: Final = "a space is missing after the ':'"
 _WITHIN_A_VALUE: Final = (
     "this line is nested under a setting that already has a value: dedent it, or remove the value"
 )
-_ANY: Final = f"{_IN_QUOTES}, or the line above has no ': ', or it has a value and is indented less"
+_POSSIBLE_CAUSES: Final = (
+    f"{_IN_QUOTES}, or the line above has no ': ', or it has a value and is indented less"
+)
 
 _LINE_END: Final = re.compile(r"\r\n?|[\n\x85\u2028\u2029]")
 _INDENTATION: Final = re.compile(r"(?:- +| )*")
@@ -29,7 +31,7 @@ _LACKS_SPACE: Final = re.compile(r"[^\W\d][\w.-]*:[^\s:/\\]")
 _HAS_VALUE: Final = re.compile(r":\s+[^\s#]")
 
 
-def explained(error: MarkedYAMLError, text: str) -> str:
+def explain_error(error: MarkedYAMLError, text: str) -> str:
     """Return an error message with the likely cause and its line number."""
     problem, line = str(error.problem), error.problem_mark.line
     lines = _LINE_END.split(text)
@@ -42,7 +44,7 @@ def explained(error: MarkedYAMLError, text: str) -> str:
             problem = f"{problem}: {_IN_QUOTES}"
         else:
             cause, line = _cause_above(lines, line)
-            problem = cause or f"{problem}: {_ANY}"
+            problem = cause or f"{problem}: {_POSSIBLE_CAUSES}"
     elif "found '<block mapping start>'" in problem:
         cause, line = _cause_above(lines, line)
         problem = cause or problem

@@ -145,11 +145,11 @@ def read_registration(
         return None
     instance, is_leaving = found
     labels = dict(instance.metadata)
-    version = labels.pop(VERSION, None) or _own_version(kv.value)
+    version = labels.pop(VERSION, None) or _top_level_version(kv.value)
     return Registration(service, instance, str(version), labels, kv.create_revision), is_leaving
 
 
-def _own_version(value: bytes) -> str:
+def _top_level_version(value: bytes) -> str:
     """Return go-kratos's top-level ``version`` field, or an empty string."""
     with suppress(ValueError, AttributeError):
         return str(json.loads(value).get(VERSION, ""))

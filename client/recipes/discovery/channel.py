@@ -23,7 +23,7 @@ RESOLVE_SECONDS: Final = 30.0
 ROUND_ROBIN: Final = ("grpc.lb_policy_name", "round_robin")
 AUTHORITY: Final = "grpc.default_authority"
 """The channel option that sets the name to verify server certificates against."""
-CERTIFIED: Final = frozenset({AUTHORITY, "grpc.ssl_target_name_override"})
+AUTHORITY_OPTIONS: Final = frozenset({AUTHORITY, "grpc.ssl_target_name_override"})
 
 
 def resolve(host: str, port: int) -> list[tuple[str, int]]:
@@ -73,7 +73,7 @@ class Targets:
             raise InvalidArgument(f"authority must be a host name; got {authority!r}")
         self._options = (ROUND_ROBIN, *options)
         self._authority = authority
-        has_common_name = authority or any(name in CERTIFIED for name, _ in options)
+        has_common_name = authority or any(name in AUTHORITY_OPTIONS for name, _ in options)
         self._is_by_host = credentials is not None and not has_common_name
 
     def of(self, instances: Iterable[Instance], resolve: Resolve) -> list[Target]:
@@ -128,7 +128,7 @@ class PresentChannels(Generic[C]):
         self._close = close
         self._state = state
         self._present: dict[Target, ChannelUse[C]] = {}
-        self._turn = 0
+        self._next_index = 0
         self._lock = threading.Lock()
         self._is_closed = False
 
@@ -166,8 +166,8 @@ class PresentChannels(Generic[C]):
         uses = list(self._present.values())
         if len(uses) == 1:
             return uses[0]
-        self._turn = (self._turn + 1) % len(uses)
-        candidates = uses[self._turn :] + uses[: self._turn]
+        self._next_index = (self._next_index + 1) % len(uses)
+        candidates = uses[self._next_index :] + uses[: self._next_index]
         others: list[ChannelUse[C]] = []
         for use in candidates:
             state = self._state(use.channel)
@@ -200,11 +200,11 @@ class ServiceMethod(Generic[C]):
         self._arity = arity
         self._args = args
         self._kwargs = kwargs
-        self._made: WeakKeyDictionary[ChannelUse[C], Any] = WeakKeyDictionary()
+        self._methods: WeakKeyDictionary[ChannelUse[C], Any] = WeakKeyDictionary()
 
     def _method(self, use: ChannelUse[C]) -> Any:
         """Return the channel's multicallable, which is cached while the channel is in use."""
-        if (method := self._made.get(use)) is None:
+        if (method := self._methods.get(use)) is None:
             method = getattr(use.channel, self._arity)(*self._args, **self._kwargs)
-            self._made[use] = method
+            self._methods[use] = method
         return method

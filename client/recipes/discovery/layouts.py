@@ -171,7 +171,7 @@ class KratosLayout:
         if address is None:
             return None
         fields = dict(found.get("metadata") or {})
-        weight = _weight(fields.get(WEIGHT), usual=KRATOS_WEIGHT)
+        weight = _weight(fields.get(WEIGHT), scale=KRATOS_WEIGHT)
         if WEIGHT in found:
             fields.pop(WEIGHT, None)
         return Instance(str(found["id"]), address, fields, weight), False
@@ -310,13 +310,13 @@ def _metadata(fields: Mapping[str, Any]) -> Mapping[str, Any]:
     return own if isinstance(own, dict) else fields
 
 
-def _weight(value: Any, usual: int = 1) -> float:
+def _weight(value: Any, scale: int = 1) -> float:
     """Parse a weight written by any framework, falling back to 1 if it is invalid.
 
-    ``usual`` is the stored value that corresponds to a weight of 1.
+    ``scale`` is the stored value that corresponds to a weight of 1.
     """
     try:
-        number = math.nan if isinstance(value, bool) else float(value) / usual
+        number = math.nan if isinstance(value, bool) else float(value) / scale
     except (TypeError, ValueError, OverflowError):
         return 1
     if not abs(number) < 2**63:  # Go's int64 limit. Larger weights could sum to infinity.

@@ -30,9 +30,9 @@ from .instance import Instance
 from .layouts import Layout
 
 
-def is_protected(vanished: int, registered: int, share: float) -> bool:
+def is_protected(missing: int, registered: int, share: float) -> bool:
     """Return whether so many instances are missing that etcd is assumed to be at fault."""
-    return vanished > share * (vanished + registered)
+    return missing > share * (missing + registered)
 
 
 class LiveInstances:
@@ -54,7 +54,7 @@ class LiveInstances:
         """The instance ID that each key registers."""
         self._registered: dict[str, dict[str, Instance]] = {}
         """The registrations of each ID by key, most recent last. Processes may share an ID."""
-        self._vanished: dict[str, tuple[Instance, float]] = {}
+        self._missing: dict[str, tuple[Instance, float]] = {}
         """Each missing instance by ID, with the start of its grace period."""
         self.is_copy = False
         """Whether the instances come from a cache file, because etcd has not responded yet."""
@@ -79,8 +79,8 @@ class LiveInstances:
             self.is_copy = False
             touched += self.values
             if not self._registered:
-                self._vanished = {name: (each, now) for name, each in self.values.items()}
-        changes = self._show(touched)
+                self._missing = {name: (each, now) for name, each in self.values.items()}
+        changes = self._update_visible(touched)
         return [] if is_first else changes
 
     def apply(self, batch: WatchBatch, now: float) -> list[Change[Instance]]:
@@ -93,11 +93,11 @@ class LiveInstances:
             else:
                 touched.append(self._delete(text_of(event.key), now))
         self.revision = max(self.revision, batch.revision)
-        return self._show(touched)
+        return self._update_visible(touched)
 
     @property
     def wake_at(self) -> float:
-        first = min((since for _, since in self._vanished.values()), default=math.inf)
+        first = min((since for _, since in self._missing.values()), default=math.inf)
         return first + self._grace_seconds
 
     def woken(self, now: float, *, synced: bool) -> list[Change[Instance]]:
@@ -105,17 +105,15 @@ class LiveInstances:
         if not synced:
             self._restart_grace(now)
             return []
-        late = [
-            name
-            for name, (_, since) in self._vanished.items()
-            if since + self._grace_seconds <= now
+        expired = [
+            name for name, (_, since) in self._missing.items() if since + self._grace_seconds <= now
         ]
-        for name in late:
-            del self._vanished[name]
-        return self._show(late)
+        for name in expired:
+            del self._missing[name]
+        return self._update_visible(expired)
 
     def _restart_grace(self, now: float) -> None:
-        self._vanished = {name: (each, now) for name, (each, _) in self._vanished.items()}
+        self._missing = {name: (each, now) for name, (each, _) in self._missing.items()}
 
     def _put(self, kv: KeyValue, now: float) -> list[str | None]:
         """Record a registration, and return the affected IDs."""
@@ -135,7 +133,7 @@ class LiveInstances:
         registrations = self._registered.setdefault(instance.id, {})
         registrations.pop(key, None)  # Move the key to the end.
         registrations[key] = instance
-        self._vanished.pop(instance.id, None)
+        self._missing.pop(instance.id, None)
         return [changed, instance.id]
 
     def _delete(self, key: str, now: float) -> str | None:
@@ -144,8 +142,8 @@ class LiveInstances:
         self.invalid.pop(key, None)
         return self._remove(key, now)
 
-    def _remove(self, key: str, vanished_at: float | None) -> str | None:
-        """Remove a registration and return its ID. ``vanished_at`` is None for a graceful exit."""
+    def _remove(self, key: str, missing_since: float | None) -> str | None:
+        """Remove a registration and return its ID. ``missing_since`` is None for a clean exit."""
         name = self._ids.pop(key, None)
         if name is None:
             return None
@@ -153,23 +151,23 @@ class LiveInstances:
         instance = registrations.pop(key)
         if not registrations:
             del self._registered[name]
-            if vanished_at is not None:
-                self._vanished[name] = replace(instance, stale=True), vanished_at
+            if missing_since is not None:
+                self._missing[name] = replace(instance, stale=True), missing_since
         return name
 
-    def _show(self, touched: Iterable[str | None]) -> list[Change[Instance]]:
+    def _update_visible(self, touched: Iterable[str | None]) -> list[Change[Instance]]:
         """Update the visibility of these IDs and of all missing instances. Return the changes."""
-        counts = len(self._vanished), len(self._registered)
+        counts = len(self._missing), len(self._registered)
         protects = is_protected(*counts, self._protected_share)
         changes: list[Change[Instance]] = []
-        for name in dict.fromkeys([*touched, *self._vanished]):
+        for name in dict.fromkeys([*touched, *self._missing]):
             if name is None:
                 continue
             before, shown = self.values.get(name), None
             if registrations := self._registered.get(name):
                 shown = next(reversed(registrations.values()))
-            elif protects and name in self._vanished:
-                shown = self._vanished[name][0]
+            elif protects and name in self._missing:
+                shown = self._missing[name][0]
             if shown is None:
                 if before is not None:
                     del self.values[name]

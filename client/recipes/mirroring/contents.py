@@ -80,7 +80,7 @@ class MirroredKeys(Generic[V]):
         changes = [self._delete(name) for name in self.kvs.keys() - found.keys()]
         changes += [self._put(name, kv) for name, kv in found.items() if self._differs(name, kv)]
         self.revision = revision
-        return [] if is_first else _real(changes)
+        return [] if is_first else _without_none(changes)
 
     def apply(self, batch: WatchBatch, now: float) -> list[Change[V]]:
         changes = [
@@ -90,7 +90,7 @@ class MirroredKeys(Generic[V]):
             for event in batch.events
         ]
         self.revision = max(self.revision, batch.revision)
-        return _real(changes)
+        return _without_none(changes)
 
     def woken(self, now: float, *, synced: bool) -> list[Change[V]]:
         return []
@@ -126,5 +126,5 @@ def shown(key: bytes) -> str:
     return repr(key.decode(errors="replace"))
 
 
-def _real(changes: Iterable[Change[V] | None]) -> list[Change[V]]:
+def _without_none(changes: Iterable[Change[V] | None]) -> list[Change[V]]:
     return [change for change in changes if change is not None]

@@ -81,7 +81,7 @@ class Route:
         return Page(copied, kvs[-1][0] if more and kvs else None)
 
 
-def next_page_keys(most: int, page: Sequence[KeyValue], *, was_quick: bool) -> int:
+def next_page_keys(limit: int, page: Sequence[KeyValue], *, was_quick: bool) -> int:
     """Return the key limit for the next read, given the last page and its limit.
 
     The limit adapts because values range from a few bytes to a megabyte, and 1,000 large values
@@ -90,11 +90,11 @@ def next_page_keys(most: int, page: Sequence[KeyValue], *, was_quick: bool) -> i
     size = sum(len(kv.value) for kv in page)
     if size > READ_BYTES:
         return max(1, len(page) * READ_BYTES // size)
-    return min(PAGE_KEYS, 2 * most) if was_quick else most
+    return min(PAGE_KEYS, 2 * limit) if was_quick else limit
 
 
 @dataclass(frozen=True, slots=True)
-class Difference:
+class PageDiff:
     """The writes that make one key range of the destination match the source."""
 
     writes: list[Write]
@@ -106,7 +106,7 @@ class Difference:
     """The most recently modified source key, and its mod_revision."""
 
 
-def compare(source: Page, destination: Page) -> Difference:
+def compare(source: Page, destination: Page) -> PageDiff:
     """Compare two pages that start at the same key, over the range that both cover."""
     last = min((each.last for each in (source, destination) if each.last is not None), default=None)
     wanted = {key: kv for key, kv in source.kvs.items() if last is None or key <= last}
@@ -117,7 +117,7 @@ def compare(source: Page, destination: Page) -> Difference:
         if found is None or found.value != kv.value or found.lease:
             writes.append(Write(key, kv.value))
     latest = max(((kv.mod_revision, key) for key, kv in wanted.items()), default=None)
-    return Difference(
+    return PageDiff(
         sorted(writes, key=attrgetter("key")),
         len(wanted),
         None if last is None else last + b"\0",
@@ -126,7 +126,7 @@ def compare(source: Page, destination: Page) -> Difference:
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class RevisionDelta:
     """The net effect of one or more source revisions on the destination."""
 
     revision: int
@@ -143,7 +143,7 @@ def step(
     route: Route,
     known: tuple[bytes, int] | None = None,
     end: bytes | None = None,
-) -> Step:
+) -> RevisionDelta:
     """Coalesce consecutive revisions into one set of writes.
 
     ``known`` is the witness before these revisions. Keys from ``end`` on, if given, are skipped.
@@ -160,7 +160,7 @@ def step(
             growth += event.is_create if is_put else -1
             if is_put:
                 known = event.key, event.revision
-    return Step(revision, [Write(*each) for each in values.items()], growth, known)
+    return RevisionDelta(revision, [Write(*each) for each in values.items()], growth, known)
 
 
 def share(batch: WatchBatch) -> float:
@@ -183,22 +183,22 @@ def in_parts(writes: Iterable[Write]) -> list[list[Write]]:
     return parts
 
 
-def nested(ops: Sequence[Op | Txn], most: int) -> Sequence[Op | Txn]:
+def nested(ops: Sequence[Op | Txn], max_ops: int) -> Sequence[Op | Txn]:
     """Fit operations into at most ``max_ops`` entries by nesting transactions.
 
     etcd allows 128 operations per transaction, and a nested transaction gets whatever the outer one
     leaves unused. 64 outer entries thus hold 4,096 operations, or more with deeper nesting, all in
     one revision. ``ops`` must not be longer than :func:`most_nested` allows.
     """
-    if len(ops) <= most:
+    if len(ops) <= max_ops:
         return ops
-    outside = most // 2
+    outside = max_ops // 2
     size = -(-len(ops) // outside)
     groups = [ops[start : start + size] for start in range(0, len(ops), size)]
-    return [Txn().then(*nested(group, most - outside)) for group in groups]
+    return [Txn().then(*nested(group, max_ops - outside)) for group in groups]
 
 
-def most_nested(most: int) -> int:
+def most_nested(max_ops: int) -> int:
     """Return the maximum number of operations that :func:`nested` accepts."""
-    outside = most // 2
-    return max(most, outside * most_nested(most - outside)) if outside > 1 else most
+    outside = max_ops // 2
+    return max(max_ops, outside * most_nested(max_ops - outside)) if outside > 1 else max_ops

@@ -41,14 +41,14 @@ class LagMeter:
         self.synced_at = -math.inf
         """The destination has all changes that the source had at this time."""
         self._last: Question | None = None
-        self._before: Question | None = None
+        self._previous: Question | None = None
         """The previous sample. The mirror is behind if this one is not covered yet."""
         self._covered = 0
         """Like ``reached``, but also counting notifications from old etcd versions."""
 
-    def ask(self, question: Question) -> None:
+    def ask(self, sample: Question) -> None:
         """Record a sample, just before requesting watch progress."""
-        self._before, self._last = self._last, question
+        self._previous, self._last = self._last, sample
 
     def applied(self, revision: int) -> None:
         """Record that all revisions up to this one were applied."""
@@ -71,23 +71,23 @@ class LagMeter:
         Before etcd 3.4.25 and 3.5.8, the notification has no usable revision and can overtake
         events by a few milliseconds. It then counts only for the previous sample.
         """
-        tells_nothing = revision <= self.reached
+        lacks_revision = revision <= self.reached
         self.applied(revision)
-        if tells_nothing and self._before is not None:
-            self._cover(self._before.revision)
+        if lacks_revision and self._previous is not None:
+            self._cover(self._previous.revision)
 
     def forget_questions(self) -> None:
         """Discard the samples, because the watch was interrupted and has to catch up."""
-        self._last = self._before = None
+        self._last = self._previous = None
 
     def lag(self, now: float) -> MirrorLag:
         """Return the lag at ``now``, in seconds since the epoch."""
-        newest = self._before or self._last
+        newest = self._previous or self._last
         revisions = 0 if newest is None else max(0, newest.revision - self._covered)
         return MirrorLag(revisions, max(0.0, now - self.synced_at))
 
     def _cover(self, revision: int) -> None:
         self._covered = max(self._covered, revision)
-        for question in (self._before, self._last):
-            if question is not None and question.revision <= self._covered:
-                self.synced_at = max(self.synced_at, question.time)
+        for sample in (self._previous, self._last):
+            if sample is not None and sample.revision <= self._covered:
+                self.synced_at = max(self.synced_at, sample.time)

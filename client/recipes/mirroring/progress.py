@@ -62,21 +62,21 @@ class MirrorProgress:
 
         :meta private:
         """
-        facts = {
+        fields = {
             "cluster": f"{self.cluster_id:x}",
             "prefix": text_of(self.prefix),
             "revision": self.revision,
-            "synced_at": _written(self.synced_at),
+            "synced_at": _format_time(self.synced_at),
             "keys": self.keys,
             "next_key": None if self.next_key is None else text_of(self.next_key),
-            "read_at": _written(self.read_at),
+            "read_at": _format_time(self.read_at),
             "mirror": self.mirror,
             "number": self.number,
             "part": self.part,
             "witness": self.witness and (text_of(self.witness[0]), self.witness[1]),
             "term": self.term,
         }
-        return json.dumps(facts).encode()
+        return json.dumps(fields).encode()
 
     @classmethod
     def of(cls, value: bytes) -> Self | None:
@@ -85,21 +85,21 @@ class MirrorProgress:
         :meta private:
         """
         try:
-            facts: dict[str, Any] = json.loads(value)
-            next_key, part, witness = facts["next_key"], facts["part"], facts["witness"]
+            fields: dict[str, Any] = json.loads(value)
+            next_key, part, witness = fields["next_key"], fields["part"], fields["witness"]
             return cls(
-                int(facts["cluster"], 16),
-                bytes_of(facts["prefix"]),
-                int(facts["revision"]),
-                _read(facts["synced_at"]),
-                int(facts["keys"]),
+                int(fields["cluster"], 16),
+                bytes_of(fields["prefix"]),
+                int(fields["revision"]),
+                _parse_time(fields["synced_at"]),
+                int(fields["keys"]),
                 None if next_key is None else bytes_of(next_key),
-                _read(facts["read_at"]),
-                str(facts["mirror"]),
-                int(facts["number"]),
+                _parse_time(fields["read_at"]),
+                str(fields["mirror"]),
+                int(fields["number"]),
                 None if part is None else (int(part[0]), int(part[1])),
                 None if witness is None else (bytes_of(witness[0]), int(witness[1])),
-                int(facts.get("term", 0)),
+                int(fields.get("term", 0)),
             )
         except (ValueError, KeyError, TypeError, AttributeError, IndexError):
             return None
@@ -172,9 +172,9 @@ def overlapping(dest_prefix: bytes, progress_keys: Iterable[bytes]) -> bytes | N
     return None
 
 
-def _written(time: datetime | None) -> str | None:
+def _format_time(time: datetime | None) -> str | None:
     return None if time is None else time.isoformat(timespec="milliseconds")
 
 
-def _read(text: str | None) -> datetime | None:
+def _parse_time(text: str | None) -> datetime | None:
     return None if text is None else datetime.fromisoformat(text)

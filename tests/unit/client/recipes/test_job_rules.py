@@ -12,7 +12,7 @@ import pytest
 from etcd_pinwheel import InvalidArgument
 from etcd_pinwheel.client.recipes.job_keys import JobKeys, Note
 from etcd_pinwheel.client.recipes.job_rules import (
-    MAX_ERROR_LETTERS,
+    MAX_ERROR_CHARS,
     RetryRules,
     due_time,
     error_text,
@@ -29,7 +29,7 @@ KEYS = JobKeys(b"q.queue/")
     ("value", "stored"),
     [("é", "é"), (bytearray(b"x"), "x"), ({"é": [1, None]}, '{"é":[1,null]}'), ([], "[]")],
 )
-def test_what_is_stored(value: Any, stored: str) -> None:
+def test_job_value_encoding(value: Any, stored: str) -> None:
     assert job_value(value) == stored.encode()
 
 
@@ -58,7 +58,7 @@ def circular() -> list[Any]:
         (circular(), "Circular"),
     ],
 )
-def test_what_json_cannot_hold(value: Any, problem: str) -> None:
+def test_unserializable_values_are_rejected(value: Any, problem: str) -> None:
     with pytest.raises(InvalidArgument, match=f"JSON-serializable: .*{problem}"):
         job_value(value)
 
@@ -73,7 +73,7 @@ def test_what_json_cannot_hold(value: Any, problem: str) -> None:
         (None, datetime(2030, 1, 1, 21, tzinfo=timezone(timedelta(hours=8))), NOW + 3600),
     ],
 )
-def test_when_a_job_is_due(delay: float | None, at: datetime | None, due: float | None) -> None:
+def test_due_time(delay: float | None, at: datetime | None, due: float | None) -> None:
     assert due_time(delay, at, NOW) == due
 
 
@@ -88,7 +88,7 @@ def test_when_a_job_is_due(delay: float | None, at: datetime | None, due: float 
         (None, date(2030, 1, 2), "time zone"),
     ],
 )
-def test_times_that_are_refused(delay: Any, at: Any, problem: str) -> None:
+def test_invalid_times_are_rejected(delay: Any, at: Any, problem: str) -> None:
     with pytest.raises(InvalidArgument, match=problem):
         due_time(delay, at, NOW)
 
@@ -117,14 +117,14 @@ def test_attempts_and_delays() -> None:
     ("limit", "delay", "field"),
     [(0, 0, "max_attempts"), (True, 0, "max_attempts"), (1, None, "retry_delay")],
 )
-def test_rules_that_are_refused(limit: Any, delay: Any, field: str) -> None:
+def test_invalid_retry_rules_are_rejected(limit: Any, delay: Any, field: str) -> None:
     with pytest.raises(InvalidArgument, match=field):
         RetryRules.of(limit, delay)
 
 
 def test_the_text_of_an_error() -> None:
     assert error_text(KeyError("user")) == "KeyError: 'user'"
-    assert len(error_text("x" * 10**6)) == MAX_ERROR_LETTERS
+    assert len(error_text("x" * 10**6)) == MAX_ERROR_CHARS
     note = Note(1, 2, error_text(OSError("\udc80")))
     assert Note.from_json(note.to_json().encode()) == note
     assert Note.from_json(b"[") == Note()

@@ -33,7 +33,7 @@ def test_names(every: str, name: str) -> None:
 
 
 @pytest.mark.parametrize("every", KINDS)
-def test_cron_starts_each_job_in_a_period_of_its_own(every: str) -> None:
+def test_each_cron_run_gets_a_distinct_period(every: str) -> None:
     """This holds at every hour of the day, and across daylight saving time changes."""
     steps = {"minute": timedelta(minutes=1), "hour": timedelta(hours=1)}
     for month in (3, 10):
@@ -52,12 +52,12 @@ def test_cron_starts_each_job_in_a_period_of_its_own(every: str) -> None:
 
 
 @pytest.mark.parametrize("every", ["daily", "", None, 60])
-def test_other_periods_are_refused(every: Any) -> None:
+def test_unknown_periods_are_rejected(every: Any) -> None:
     with pytest.raises(InvalidArgument, match="every must be one of 'minute', 'hour', 'day'"):
         task_for("job", every, None, datetime.now(BERLIN))
 
 
-def test_a_machine_that_is_late_for_a_time_before_midnight() -> None:
+def test_late_start_across_midnight() -> None:
     """A late machine computes the next day's period, unless the scheduler names the period."""
     planned = datetime(2026, 12, 22, 23, 59, tzinfo=BERLIN)
     late = planned + timedelta(seconds=70)

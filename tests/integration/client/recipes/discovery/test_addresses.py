@@ -44,7 +44,7 @@ def advertising_member(make: str) -> Iterator[LocalMember]:
 
 
 @pytest.mark.process
-def test_the_members_tell_where_others_are(
+def test_address_is_detected_from_advertised_urls(
     advertising_member: LocalMember, connect: Callable[..., Any], routes: dict[str, str]
 ) -> None:
     routes[OTHER_MACHINE] = "10.77.0.1"
@@ -95,8 +95,8 @@ def has_networks() -> bool:
 
 
 @pytest.mark.process
-@pytest.mark.skipif(not has_networks(), reason="an interface of its own needs root and unshare")
-def test_a_machine_beside_its_own_member_registers_its_interface() -> None:
+@pytest.mark.skipif(not has_networks(), reason="a dedicated interface requires root and unshare")
+def test_machine_with_a_local_member_registers_its_interface() -> None:
     command = ["unshare", "-n", "sh", "-c", MACHINE, sys.executable, PROGRAM]
     done = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False)
     assert done.stdout == "127.0.0.1 10.77.0.1:80\n", done.stderr

@@ -34,7 +34,7 @@ def events(logged: list[dict[str, Any]], name: str) -> list[str]:
 
 
 @pytest.mark.process
-def test_a_view_starts_from_its_copy_until_etcd_is_back(
+def test_cache_file_is_served_until_etcd_is_back(
     proxy: FaultProxy,
     direct: Client,
     connect: Callable[..., Any],
@@ -59,7 +59,7 @@ def test_a_view_starts_from_its_copy_until_etcd_is_back(
 
 
 @pytest.mark.process
-def test_the_copy_follows_from_opening_to_closing(
+def test_cache_file_is_updated_from_open_to_close(
     etcd: Any, direct: Client, tmp_path: Path, logged: list[dict[str, Any]]
 ) -> None:
     path = tmp_path / "web.json"
@@ -75,7 +75,7 @@ def test_the_copy_follows_from_opening_to_closing(
 
 
 @pytest.mark.process
-def test_without_a_usable_copy_the_error_says_why(
+def test_error_explains_an_unusable_cache_file(
     proxy: FaultProxy, connect: Callable[..., Any], tmp_path: Path
 ) -> None:
     proxy.refuse()
@@ -91,7 +91,7 @@ def test_without_a_usable_copy_the_error_says_why(
 
 
 @pytest.mark.process
-def test_a_copy_that_cannot_be_written_does_no_harm(
+def test_unwritable_cache_file_is_not_fatal(
     etcd: Any, direct: Client, tmp_path: Path, logged: list[dict[str, Any]]
 ) -> None:
     (tmp_path / "web.json").mkdir()
@@ -118,7 +118,7 @@ async def test_a_disk_that_hangs_holds_up_neither_the_loop_nor_the_view(
 
 
 @pytest.mark.process
-def test_a_channel_reaches_the_instances_of_a_copy(proxy: FaultProxy, tmp_path: Path) -> None:
+def test_channel_reaches_cached_instances(proxy: FaultProxy, tmp_path: Path) -> None:
     with ThreadPoolExecutor(1) as pool:
         server = grpc.server(pool)
         health_pb2_grpc.add_HealthServicer_to_server(health.HealthServicer(), server)
@@ -139,7 +139,7 @@ def test_a_channel_reaches_the_instances_of_a_copy(proxy: FaultProxy, tmp_path: 
 
 
 @pytest.mark.process
-def test_the_copy_is_saved_also_if_the_client_is_closed_first(
+def test_cache_file_is_saved_if_the_client_closes_first(
     server: LocalMember, direct: Client, tmp_path: Path
 ) -> None:
     etcd, path = Client(server.endpoint), tmp_path / "web.json"
@@ -152,7 +152,7 @@ def test_the_copy_is_saved_also_if_the_client_is_closed_first(
 
 
 @pytest.mark.process
-def test_a_refusal_after_the_start_from_a_copy_is_reported(
+def test_rejection_after_starting_from_the_cache_file_is_reported(
     tmp_path: Path, logged: list[dict[str, Any]]
 ) -> None:
     saved(path := tmp_path / "web.json", A)

@@ -43,7 +43,7 @@ def test_encodings_and_line_ends(name: str, encoding: str, tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("name", TEXTS)
-def test_other_code_pages_need_to_be_named(name: str, tmp_path: Path) -> None:
+def test_other_code_pages_require_an_encoding(name: str, tmp_path: Path) -> None:
     file = tmp_path / name.upper()
     file.write_bytes(TEXTS[name].encode("cp1252"))
     with pytest.raises(InvalidArgument, match=r"line 1 is not UTF-8.*encoding="):
@@ -54,7 +54,7 @@ def test_other_code_pages_need_to_be_named(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", TEXTS)
-def test_what_is_saved_can_be_read(name: str, tmp_path: Path) -> None:
+def test_save_and_load_round_trip(name: str, tmp_path: Path) -> None:
     file = tmp_path / name
     values = {"quotes": 'it\'s "x" \\ # $HOME', "lines": "a\nb", "db": {"list": [1, "two"]}}
     save_settings(values, file)
@@ -67,7 +67,7 @@ def test_what_is_saved_can_be_read(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("at", [",", "}"])
-def test_a_comma_is_found_where_pythons_report_it(at: str) -> None:
+def test_trailing_comma_is_found_on_every_python_version(at: str) -> None:
     """Since Python 3.13, the error points at the comma instead of the token after it."""
     text = '{"a": 1,\n}'
     error = json.JSONDecodeError("", text, text.index(at))
@@ -83,14 +83,14 @@ def test_empty_files_have_no_settings(tmp_path: Path) -> None:
     assert (read_defaults(None), read_defaults({"a": 1})) == ({}, {"a": 1})
 
 
-def test_yaml_is_that_of_today(tmp_path: Path) -> None:
+def test_yaml_is_parsed_as_version_1_2(tmp_path: Path) -> None:
     """YAML 1.1 reads Norway's country code as false, and a time of day as a number."""
     (tmp_path / "s.yml").write_text("country: NO\ntime: 12:30\ncode: 010\n")
     found = load_settings(tmp_path / "s.yml")
     assert found == {"country": "NO", "time": "12:30", "code": 10}
 
 
-def test_variables_in_an_env_file_are_those_of_python_dotenv(
+def test_env_variable_expansion_matches_python_dotenv(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HOST_OF_DB", "db1")
@@ -105,7 +105,7 @@ def test_variables_in_an_env_file_are_those_of_python_dotenv(
     assert found == {name.lower(): value for name, value in dotenv_values(file).items()}
 
 
-def test_a_value_with_a_variable_that_is_none(tmp_path: Path) -> None:
+def test_undefined_env_variable_is_rejected(tmp_path: Path) -> None:
     file = tmp_path / ".env"
     file.write_text("A='x${NOT_SET_ANYWHERE}'")
     with pytest.raises(InvalidArgument) as caught:
@@ -127,7 +127,7 @@ def test_a_value_with_a_variable_that_is_none(tmp_path: Path) -> None:
         ({"a": {"b": 1}, "a__b": 2}, "two settings would be named A__B"),
     ],
 )
-def test_what_an_env_file_cannot_say(values: Any, message: str, tmp_path: Path) -> None:
+def test_values_unrepresentable_in_env_files(values: Any, message: str, tmp_path: Path) -> None:
     file = tmp_path / ".env"
     with pytest.raises(InvalidArgument, match=message):
         save_settings(values, file)
@@ -160,7 +160,7 @@ def test_what_an_env_file_cannot_say(values: Any, message: str, tmp_path: Path) 
         ("s.json", " " * 4_000_001, "at most 4,000,000 bytes"),
     ],
 )
-def test_what_is_wrong_is_said(name: str, text: str, message: str, tmp_path: Path) -> None:
+def test_errors_name_the_file_and_cause(name: str, text: str, message: str, tmp_path: Path) -> None:
     (tmp_path / name).write_text(text)
     with pytest.raises(InvalidArgument, match=message) as caught:
         load_settings(tmp_path / name)

@@ -42,7 +42,7 @@ from etcd_pinwheel.client.recipes.configuration.values import (
 INSTANCES = [f"web-{number}" for number in range(2000)]
 
 
-def test_a_release_is_read_as_it_was_written() -> None:
+def test_release_round_trip() -> None:
     release = Release.new(12, {"db": {"since": date(2026, 1, 2)}}, "ann", "why")
     found = Release.from_json(12, release.to_json().encode())
     assert found.values == {"db": {"since": "2026-01-02"}}
@@ -54,7 +54,7 @@ def test_a_release_is_read_as_it_was_written() -> None:
     )
 
 
-def test_a_release_keeps_the_trials_that_it_has_ended() -> None:
+def test_release_records_the_canaries_it_ended() -> None:
     trials = Canary(2, {"zone": "a"}, 100), Canary(3, {}, 10)
     pointer = Pointer(1, 3, trials)
     assert pointer.trials_until(pointer.publish(4)) == trials
@@ -65,12 +65,12 @@ def test_a_release_keeps_the_trials_that_it_has_ended() -> None:
 
 
 @pytest.mark.parametrize("data", [b"", b"[]", b"{}", b'{"values": 1}'])
-def test_a_damaged_release_says_so(data: bytes) -> None:
+def test_malformed_release_raises(data: bytes) -> None:
     with pytest.raises(SettingsError, match="release 3 cannot be read"):
         Release.from_json(3, data)
 
 
-def test_what_cannot_be_stored_is_refused() -> None:
+def test_unstorable_values_are_rejected() -> None:
     for values in ({"x": object()}, {"x": float("nan")}):
         with pytest.raises(InvalidArgument, match="JSON-serializable"):
             Release.new(1, values, "", "").to_json()
@@ -78,12 +78,12 @@ def test_what_cannot_be_stored_is_refused() -> None:
         Release.new(1, {"x": "y" * 1_000_000}, "", "").to_json()
 
 
-def test_instances_on_trial_are_always_the_same_ones() -> None:
+def test_canary_selection_is_stable() -> None:
     """Regression seen in apolloconfig/apollo#3288 and alibaba/nacos#13057: flapping versions."""
 
     def chosen(percent: float, release: int = 7) -> set[str]:
-        trial = Canary(release, {}, percent)
-        return {each for each in INSTANCES if trial.includes(each, {})}
+        canary = Canary(release, {}, percent)
+        return {each for each in INSTANCES if canary.includes(each, {})}
 
     assert chosen(10) == chosen(10)
     assert chosen(10) < chosen(50) < chosen(100) == set(INSTANCES)
@@ -92,13 +92,13 @@ def test_instances_on_trial_are_always_the_same_ones() -> None:
 
 
 def test_labels_select_instances() -> None:
-    trial = Canary(7, {"zone": "a"}, 100)
-    assert trial.includes("web-1", {"zone": "a", "disk": "ssd"})
-    assert not trial.includes("web-1", {"zone": "b"})
-    assert not trial.includes("web-1", {})
+    canary = Canary(7, {"zone": "a"}, 100)
+    assert canary.includes("web-1", {"zone": "a", "disk": "ssd"})
+    assert not canary.includes("web-1", {"zone": "b"})
+    assert not canary.includes("web-1", {})
 
 
-def test_the_life_of_a_trial() -> None:
+def test_canary_lifecycle() -> None:
     pointer = Pointer().publish(1).start_trial(Canary(2, {"zone": "a"}, 100))
     assert pointer.chosen_by("x", {"zone": "a"}) == 2
     assert pointer.chosen_by("x", {}) == 1
@@ -116,7 +116,7 @@ def test_the_life_of_a_trial() -> None:
 
 
 @pytest.mark.parametrize(("labels", "percent"), [({"a": 1}, 10), ({}, 0), ({}, 101), ({}, "10")])
-def test_wrong_trials_are_refused(labels: Any, percent: Any) -> None:
+def test_invalid_canaries_are_rejected(labels: Any, percent: Any) -> None:
     with pytest.raises(InvalidArgument):
         check_trial(1, labels, percent)
 
@@ -152,7 +152,7 @@ def test_differences() -> None:
     assert differences({"a": 1}, {"a": True}) == (Difference("a", 1, True),)
 
 
-def test_a_name_with_dots_is_told_from_nested_settings() -> None:
+def test_dotted_name_differs_from_nested_settings() -> None:
     as_one, nested = {"db.pool": 20}, {"db": {"pool": 20}}
     assert differences(as_one, nested) == (
         Difference('"db.pool"', 20, None),
@@ -186,7 +186,7 @@ JSON = st.recursive(
 
 
 @given(st.dictionaries(st.text(min_size=1), JSON))
-def test_what_is_equal_has_no_differences(values: dict[str, Any]) -> None:
+def test_equal_values_have_no_differences(values: dict[str, Any]) -> None:
     assert differences(values, values) == ()
     assert Section(values) == Section(values)
 
@@ -223,7 +223,7 @@ class Model(BaseModel):
     password: SecretStr = SecretStr("")
 
 
-def test_models_check_without_telling_values() -> None:
+def test_validation_errors_omit_values() -> None:
     check = checker(Model)
     assert check({"db": {"size": "3"}}).db == Db(3)
     with pytest.raises(SettingsError) as caught:
@@ -244,7 +244,7 @@ def test_references_are_not_checked_before_they_are_resolved() -> None:
 BILLING = layers("billing", "prod", ())
 
 
-def test_the_local_copy(tmp_path: Path) -> None:
+def test_cache_file(tmp_path: Path) -> None:
     copy = ReleaseCacheFile(tmp_path / "new" / "copy.json")
     assert copy.read(BILLING) is None
     releases = {BILLING[1]: (12, {"a": "é"})}
@@ -268,7 +268,7 @@ def test_the_local_copy(tmp_path: Path) -> None:
         (layers("billing", "prod", ["common"]), ""),
     ],
 )
-def test_a_copy_of_other_settings_is_none(
+def test_cache_file_of_other_settings_is_rejected(
     other: tuple[Layer, ...], problem: str, tmp_path: Path
 ) -> None:
     copy = ReleaseCacheFile(tmp_path / "copy.json")
@@ -282,7 +282,7 @@ def test_a_copy_of_other_settings_is_none(
         assert copy.read(BILLING) == ({each: releases[each] for each in BILLING}, "")
 
 
-def test_a_copy_of_another_namespace_is_none(tmp_path: Path) -> None:
+def test_cache_file_of_another_namespace_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "copy.json"
     assert ReleaseCacheFile(path, "live/").write(BILLING, {}) == ""
     assert ReleaseCacheFile(path, "live/").read(BILLING) == ({}, "")
@@ -291,25 +291,25 @@ def test_a_copy_of_another_namespace_is_none(tmp_path: Path) -> None:
             ReleaseCacheFile(path, other).read(BILLING)
 
 
-def test_a_copy_without_what_is_inherited_now_is_used(tmp_path: Path) -> None:
+def test_cache_file_without_newly_inherited_layers_is_used(tmp_path: Path) -> None:
     copy = ReleaseCacheFile(tmp_path / "copy.json")
     releases = {BILLING[1]: (12, {"a": 1})}
     copy.write(BILLING, releases)
     found = copy.read(layers("billing", "prod", ["common"]))
-    doubt = "it lacks the newly inherited settings of common/default, common/prod"
-    assert found == (releases, doubt)
+    warning = "it lacks the newly inherited settings of common/default, common/prod"
+    assert found == (releases, warning)
 
 
-def test_a_copy_of_an_earlier_version(tmp_path: Path) -> None:
+def test_cache_file_from_an_earlier_version(tmp_path: Path) -> None:
     """An old file does not name its owner, but the owner's settings come last in it."""
     copy = ReleaseCacheFile(tmp_path / "copy.json")
     shared = {"billing/default": {"release": 3, "values": {"a": 1}}}
     copy.path.write_text(json.dumps(shared))
     found = copy.read(BILLING)
     assert found is not None
-    releases, doubt = found
+    releases, warning = found
     assert releases == {BILLING[0]: (3, {"a": 1})}
-    assert "an earlier version wrote it" in doubt
+    assert "an earlier version wrote it" in warning
     for other in ("billing/staging", "web/prod"):
         copy.path.write_text(json.dumps({**shared, other: shared["billing/default"]}))
         with pytest.raises(SettingsError, match=f"other settings: billing/default, {other}"):
@@ -318,7 +318,7 @@ def test_a_copy_of_an_earlier_version(tmp_path: Path) -> None:
     assert copy.read(BILLING) == found, "what was inherited then is left out"
 
 
-def test_names_without_releases_are_told() -> None:
+def test_names_without_releases_are_reported() -> None:
     own, other = layers("billing", "prod", ()), layers("common", "prod", ())
     both = layers("billing", "prod", ["common"])
     assert unpublished(own, own[:1]) == unpublished(own, own[1:]) == ""

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, load_settings, save_settings
-from etcd_pinwheel.client.recipes.configuration.files import MAX_REMARKS, read_settings
+from etcd_pinwheel.client.recipes.configuration.files import MAX_WARNINGS, read_settings
 from etcd_pinwheel.client.recipes.configuration.yaml_file import in_yaml_1_1, read_yaml, write_yaml
 
 OCTAL = (
@@ -42,14 +42,14 @@ SAME = [
 
 
 @pytest.mark.parametrize("text", SWITCHES)
-def test_what_others_read_otherwise_is_said(text: str) -> None:
+def test_ambiguous_values_produce_a_warning(text: str) -> None:
     for written, line in ((f"a: 1\nb: {text}\n", 2), (f"a: {{b: [{text}]}}", 1)):
-        _, (remark,) = read_yaml(written)
-        assert remark == f"line {line} has {SWITCHES[text]}"
+        _, (warning,) = read_yaml(written)
+        assert warning == f"line {line} has {SWITCHES[text]}"
 
 
 @pytest.mark.parametrize("text", SWITCHES)
-def test_names_belong_in_quotes(text: str) -> None:
+def test_ambiguous_keys_should_be_quoted(text: str) -> None:
     problem = SWITCHES[text].partition(": ")[0]
     for written in (f"{text}: 1\n", f"a: {{{text}: 25}}"):
         assert read_yaml(written)[1] == (f"line 1 has {problem}: put it in quotes",)
@@ -62,16 +62,16 @@ def test_numbers_have_digits(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", SAME)
-def test_what_all_read_alike_is_not(text: str) -> None:
+def test_unambiguous_values_produce_no_warning(text: str) -> None:
     assert read_yaml(f"a: {text}\n")[1] == ()
 
 
-def test_an_alias_is_remarked_on_once() -> None:
+def test_an_alias_warns_once() -> None:
     assert len(read_yaml("a: &a {b: off}\nc: *a\nd: {<<: *a}\n")[1]) == 1
 
 
 @given(st.text("0123456789.:-+eExob_", min_size=1, max_size=8))
-def test_numbers_are_those_of_pyyaml(text: str) -> None:
+def test_yaml_1_1_numbers_match_pyyaml(text: str) -> None:
     try:
         theirs = pyyaml.safe_load(f"a: {text}\n")["a"]
     except (pyyaml.YAMLError, ValueError, TypeError, KeyError):
@@ -92,13 +92,13 @@ LEAVES |= st.floats(allow_nan=False, allow_infinity=False)
         LEAVES, lambda inner: st.lists(inner) | st.dictionaries(TEXTS, inner), max_leaves=8
     )
 )
-def test_a_saved_file_means_the_same_to_others(value: Any) -> None:
+def test_saved_file_reads_the_same_in_pyyaml(value: Any) -> None:
     written = write_yaml({"a": value})
     assert repr(pyyaml.safe_load(written)) == repr({"a": value})
     assert read_yaml(written) == ({"a": value}, ())
 
 
-def test_a_program_without_logging_is_told(
+def test_warning_reaches_stderr_without_logging_setup(
     tmp_path: Path, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = tmp_path / "a.yaml"
@@ -106,12 +106,12 @@ def test_a_program_without_logging_is_told(
     log = logging.getLogger("etcd_pinwheel")
     monkeypatch.setattr(log, "propagate", False)  # pytest captures at the root logger.
     assert load_settings(file) == {"signup": "off"}
-    told = capfd.readouterr().err
-    assert str(file) in told
-    assert "line 1 has off" in told
+    output = capfd.readouterr().err
+    assert str(file) in output
+    assert "line 1 has off" in output
 
 
-def test_a_long_list_is_not_told_as_a_whole(tmp_path: Path, logged: Any) -> None:
+def test_many_warnings_are_truncated(tmp_path: Path, logged: Any) -> None:
     file = tmp_path / "a.yaml"
     file.write_text("- NO\n" * 12)
     with pytest.raises(InvalidArgument, match="must be a mapping"):
@@ -120,7 +120,7 @@ def test_a_long_list_is_not_told_as_a_whole(tmp_path: Path, logged: Any) -> None
     load_settings(file)
     (event,) = logged
     assert event["event"] == "settings_doubtful"
-    assert event["reason"].count("line ") == MAX_REMARKS
+    assert event["reason"].count("line ") == MAX_WARNINGS
     assert event["reason"].endswith("and 7 more")
 
 
@@ -189,15 +189,15 @@ ANY = f"{QUOTES}, or the line above has no ': ', or it has a value and is indent
         ("a: 1\nhost\npool: 5\n", "could not find expected ':'", 2),
     ],
 )
-def test_names_where_none_can_be(text: str, cause: str, line: int) -> None:
+def test_unexpected_keys_are_explained(text: str, cause: str, line: int) -> None:
     with pytest.raises(ValueError, match=rf"\(at line {line}\)$") as caught:
         read_yaml(text)
-    told = str(caught.value)
-    assert cause in told
-    assert (ANY in told) is (cause == ANY)
+    output = str(caught.value)
+    assert cause in output
+    assert (ANY in output) is (cause == ANY)
 
 
-def test_a_saved_text_is_in_quotes(tmp_path: Path) -> None:
+def test_ambiguous_strings_are_saved_in_quotes(tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     save_settings({"country": "NO", "opens": "12:30", "name": "Ann"}, file)
     assert file.read_text() == "country: 'NO'\nopens: '12:30'\nname: Ann\n"

@@ -47,10 +47,10 @@ def test_hosts_and_ports(address: str, expected: tuple[str, str]) -> None:
         ("http://::1:80", "as '[::1]:80'; got"),
     ],
 )
-def test_wrong_addresses_are_refused_with_what_to_write(address: Any, advice: str) -> None:
-    with pytest.raises(InvalidArgument) as refused:
+def test_invalid_addresses_are_rejected_with_a_suggestion(address: Any, advice: str) -> None:
+    with pytest.raises(InvalidArgument) as rejected:
         split_address(address)
-    assert advice in str(refused.value)
+    assert advice in str(rejected.value)
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_wrong_addresses_are_refused_with_what_to_write(address: Any, advice: st
         (["10.0.0.2", "10.1.0.2"], "10.0.0.2"),
     ],
 )
-def test_an_address_that_others_reach_comes_first(
+def test_externally_reachable_address_is_preferred(
     routes: list[str | None], expected: str | None
 ) -> None:
     """In gliderlabs/registrator#587, the address of the wrong interface was registered."""
@@ -72,7 +72,7 @@ def test_an_address_that_others_reach_comes_first(
     assert host_towards(by_url, by_url.get) == expected
 
 
-def test_the_own_address_is_found_without_sending() -> None:
+def test_local_address_is_found_without_sending() -> None:
     assert own_host("http://127.0.0.1:2379") == "127.0.0.1"
     assert own_host("http://name.invalid:2379") is None
 

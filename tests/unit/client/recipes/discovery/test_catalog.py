@@ -54,7 +54,7 @@ def test_versions_and_labels():
     assert (found.version, found.shown_labels, found.instance.weight) == ("1.2", "zone=a", 3)
 
 
-def test_what_happens_to_an_instance():
+def test_instance_lifecycle_events():
     form = format_of("own", None)
     catalog = Catalog(form, "web")
     (first,) = stored(form, "web", one())
@@ -72,7 +72,7 @@ def test_what_happens_to_an_instance():
     assert not catalog.registrations()
 
 
-def test_a_value_in_another_form_hides_no_others():
+def test_malformed_value_does_not_hide_other_instances():
     form = format_of("own", None)
     catalog = Catalog(form, None)
     catalog.load([KeyValue(b"services/web/x", b"junk", 1, 1, 1, 0), *stored(form, "web", one())])

@@ -85,7 +85,7 @@ def test_traefik() -> None:
 @pytest.mark.parametrize(
     "layout", [OwnLayout(), KratosLayout(), GoZeroLayout(), SkyDnsLayout(), TraefikLayout()]
 )
-def test_each_layout_reads_what_it_writes(layout: Layout) -> None:
+def test_layout_round_trip(layout: Layout) -> None:
     pairs = layout.write("web", WEB, 0x7B).items()
     found = [layout.read("web", key, value.encode()) for key, value in pairs]
     instance, is_leaving = found[0]  # type: ignore[misc]
@@ -94,7 +94,7 @@ def test_each_layout_reads_what_it_writes(layout: Layout) -> None:
 
 @pytest.mark.parametrize("weight", [0, 3])
 @pytest.mark.parametrize("layout", [OwnLayout(), SkyDnsLayout(), TraefikLayout()])
-def test_one_that_leaves_says_so_whatever_its_weight(layout: Layout, weight: int) -> None:
+def test_leaving_is_marked_at_any_weight(layout: Layout, weight: int) -> None:
     """Otherwise a watcher would assume a crash, and might keep the instance as stale."""
     instance = Instance(WEB.id, WEB.address, weight=weight)
     key, value = next(iter(layout.write("web", instance, 0x7B, leaving=True).items()))
@@ -105,7 +105,7 @@ def test_one_that_leaves_says_so_whatever_its_weight(layout: Layout, weight: int
 
 
 @pytest.mark.parametrize("layout", [GoZeroLayout(), SkyDnsLayout(), TraefikLayout()])
-def test_where_a_weight_of_0_cannot_be_said_there_is_no_key(layout: Layout) -> None:
+def test_no_key_if_weight_0_is_unsupported(layout: Layout) -> None:
     """CoreDNS treats 0 as unset, which means 100 (plugin/backend_lookup.go)."""
     idle = Instance("idle", "10.0.0.9:80", weight=0)
     assert layout.write("web", idle, 0x7B) == {}
@@ -128,7 +128,7 @@ def test_where_a_weight_of_0_cannot_be_said_there_is_no_key(layout: Layout) -> N
         (10**400, 1),
     ],
 )
-def test_weights_of_other_programs(written: Any, weight: float) -> None:
+def test_third_party_weights(written: Any, weight: float) -> None:
     value = json.dumps({"Op": 0, "Addr": "10.0.0.8:80", "Metadata": {"weight": written}})
     found = OwnLayout().read("web", "services/web/x", value.encode())
     assert found is not None
@@ -155,7 +155,7 @@ def test_coredns_has_no_weight_of_0() -> None:
     assert found == (Instance("10.0.0.8:80", "10.0.0.8:80"), False)
 
 
-def test_what_go_programs_have_registered_is_read() -> None:
+def test_go_registrations_are_read() -> None:
     value = b'{"Op":0,"Addr":"10.0.0.8:80","Metadata":{"zone":"b"}}'
     found = OwnLayout().read("web", "services/web/10.0.0.8:80", value)
     assert found == (Instance("10.0.0.8:80", "10.0.0.8:80", {"zone": "b"}), False)
@@ -182,7 +182,7 @@ def test_keys_of_other_services_are_left_out(
     assert layout.read(service, key, value) is None
 
 
-def test_wrong_instances_are_refused() -> None:
+def test_invalid_instances_are_rejected() -> None:
     wrong = {"x": {1}}  # A set is not JSON-serializable.
     for arguments in (("", None, 1), ("a/b", None, 1), (None, wrong, 1), (None, None, -1)):
         with pytest.raises(InvalidArgument):

@@ -29,9 +29,9 @@ class Registry:
 
     def leave(self, name: str, lease: int = 1, now: float = 0.0) -> None:
         self._write(name, lease, now, leaving=True)
-        self.vanish(name, lease, now)
+        self.expire(name, lease, now)
 
-    def vanish(self, name: str, lease: int = 1, now: float = 0.0) -> None:
+    def expire(self, name: str, lease: int = 1, now: float = 0.0) -> None:
         (key,) = LAYOUT.write("web", Instance(name, f"{name}:1"), lease)
         self._apply(EventType.DELETE, key, "", now)
 
@@ -59,7 +59,7 @@ def registry(*names: str) -> Registry:
     return made
 
 
-def test_one_that_leaves_is_gone_at_once() -> None:
+def test_deregistered_instance_is_removed_immediately() -> None:
     service = registry("a", "b")
     service.leave("a")
     service.leave("b")
@@ -67,17 +67,17 @@ def test_one_that_leaves_is_gone_at_once() -> None:
     assert service.view.wake_at == math.inf
 
 
-def test_one_that_crashes_is_gone_at_once() -> None:
+def test_crashed_instance_is_removed_immediately() -> None:
     service = registry("a", "b", "c")
-    service.vanish("a")
+    service.expire("a")
     assert service.shown == "b c"
 
 
-def test_when_most_vanish_all_are_kept_for_a_while() -> None:
+def test_mass_expiry_keeps_instances_for_the_grace_period() -> None:
     """In alibaba/nacos#4470 and apache/dubbo#9213, a fault gave callers an empty list."""
     service = registry("a", "b", "c")
     for name in "abc":
-        service.vanish(name, now=100.0)
+        service.expire(name, now=100.0)
     assert service.shown == "(a) (b) (c)"
     assert service.view.wake_at == 100.0 + GRACE
     service.register("b", lease=2, now=101.0)
@@ -86,9 +86,9 @@ def test_when_most_vanish_all_are_kept_for_a_while() -> None:
     assert service.shown == "b", "the others had time to come back"
 
 
-def test_the_time_runs_only_while_etcd_answers() -> None:
+def test_grace_period_runs_only_while_etcd_responds() -> None:
     service = registry("a")
-    service.vanish("a", now=100.0)
+    service.expire("a", now=100.0)
     service.view.woken(100.0 + GRACE, synced=False)
     assert service.shown == "(a)"
     assert service.view.wake_at == 100.0 + 2 * GRACE
@@ -108,13 +108,13 @@ def test_processes_with_one_id_are_one_instance() -> None:
     """Each worker process registers separately, as in benoitc/gunicorn#3074."""
     service = registry("a")
     service.register("a", lease=2)
-    service.vanish("a", lease=1)
+    service.expire("a", lease=1)
     assert service.shown == "a"
     service.leave("a", lease=2)
     assert service.shown == ""
 
 
-def test_what_others_have_written_there_is_left_out() -> None:
+def test_foreign_values_are_ignored() -> None:
     service = registry("a")
     service._apply(EventType.PUT, "services/web/x/1", "no JSON", 0.0)
     assert service.shown == "a"
@@ -126,7 +126,7 @@ def test_what_others_have_written_there_is_left_out() -> None:
 
 def test_the_grace_starts_again_after_an_outage() -> None:
     service = registry("a")
-    service.vanish("a", now=100.0)
+    service.expire("a", now=100.0)
     service.view.apply(WatchBatch(service.revision, ()), 100.0 + GRACE - 1)  # it has resumed
     service.view.woken(100.0 + GRACE, synced=True)
     assert service.shown == "(a)"
@@ -151,9 +151,9 @@ def test_the_first_read_is_no_change() -> None:
 
 
 @pytest.mark.parametrize(("share", "shown"), [(0.0, "(a) b c"), (1.0, "b c")])
-def test_the_protected_share_is_a_choice(share: float, shown: str) -> None:
+def test_protected_share_is_configurable(share: float, shown: str) -> None:
     service = Registry(share)
     for name in "abc":
         service.register(name)
-    service.vanish("a")
+    service.expire("a")
     assert service.shown == shown

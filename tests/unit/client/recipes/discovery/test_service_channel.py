@@ -49,7 +49,7 @@ def test_targets(hosts: str, target: str) -> None:
     assert found == target
 
 
-def test_each_host_has_a_certificate_of_its_own() -> None:
+def test_each_host_is_verified_separately() -> None:
     instances = [Instance(host, f"{host}:80") for host in ("a", "b", "gone", "[::1]")]
     credentials = grpc.ssl_channel_credentials()
 

@@ -27,14 +27,14 @@ GRACE = 30.0
 # The file
 
 
-def test_a_copy_keeps_all_of_an_instance(tmp_path: Path) -> None:
+def test_cache_file_keeps_all_instance_fields(tmp_path: Path) -> None:
     path, odd = tmp_path / "new" / "web.json", Instance("\udc80", "[::1]:80", {"é": [1]}, 0.5)
     assert saved(path, odd, A) == ""
     assert InstanceCacheFile(path, PREFIX).read() == [A, odd]
     assert [each.name for each in path.parent.iterdir()] == ["web.json"]
 
 
-def test_a_copy_is_not_rewritten_for_nothing(tmp_path: Path) -> None:
+def test_unchanged_cache_file_is_not_rewritten(tmp_path: Path) -> None:
     path = tmp_path / "web.json"
     saved(path, A, B)
     with path.open():  # Prevents reuse of the inode number.
@@ -46,14 +46,14 @@ def test_a_copy_is_not_rewritten_for_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_copy_may_be_saved_by_an_editor(tmp_path: Path, encoding: str) -> None:
+def test_cache_file_may_be_saved_by_an_editor(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "web.json"
     saved(path, A)
     path.write_text(path.read_text(), encoding)
     assert copied(path) == ["a"]
 
 
-def test_a_link_stays_one_and_a_pipe_is_left_alone(
+def test_symlinks_and_pipes_are_not_replaced(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -83,7 +83,7 @@ def of_web(**fields: Any) -> str:
         (of_web(metadata=None), "TypeError"),
     ],
 )
-def test_a_bad_copy_says_why_and_is_replaced(tmp_path: Path, text: str, problem: str) -> None:
+def test_bad_cache_file_is_reported_and_replaced(tmp_path: Path, text: str, problem: str) -> None:
     path = tmp_path / "web.json"
     path.write_text(text)
     with pytest.raises(UnusableCacheFile, match=f"web.json cannot be used: .*{problem}"):
@@ -92,7 +92,7 @@ def test_a_bad_copy_says_why_and_is_replaced(tmp_path: Path, text: str, problem:
     assert copied(path) == ["b"]
 
 
-def test_writers_that_share_a_copy_never_leave_half_of_one(tmp_path: Path) -> None:
+def test_concurrent_writers_never_leave_a_partial_file(tmp_path: Path) -> None:
     path = tmp_path / "web.json"
     with ThreadPoolExecutor(3) as pool:  # Each save reads the file first, and reports corruption.
         assert set(pool.map(lambda each: saved(path, each), [A, B, C] * 5)) == {""}
@@ -100,7 +100,7 @@ def test_writers_that_share_a_copy_never_leave_half_of_one(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("path", ["", True, b"web.json"])
-def test_a_copy_needs_a_path(path: Any) -> None:
+def test_cache_file_requires_a_path(path: Any) -> None:
     with pytest.raises(InvalidArgument, match="cache file must be a file path"):
         InstanceCacheFile(path, PREFIX)
 
@@ -119,14 +119,14 @@ def back(*registered: Instance, share: float = 0.5) -> tuple[LiveInstances, dict
 
 
 @pytest.mark.parametrize("share", [0, 0.5, 1])
-def test_instances_in_etcd_replace_the_whole_copy(share: float) -> None:
+def test_instances_in_etcd_replace_all_cached_ones(share: float) -> None:
     view, changes = back(C, share=share)
     assert (shown(view.values), changes) == ("c", {"a": "deleted", "b": "deleted", "c": "created"})
     view, changes = back(A, share=share)
     assert (shown(view.values), changes) == ("a", {"a": "changed", "b": "deleted"})
 
 
-def test_an_empty_registry_leaves_the_copy_its_grace() -> None:
+def test_empty_store_keeps_cached_instances_for_the_grace_period() -> None:
     view, changes = back()
     assert (shown(view.values), changes, view.wake_at) == ("(a) (b)", {}, 1000 + GRACE)
     view.woken(view.wake_at, synced=True)

@@ -18,8 +18,8 @@ from etcd_pinwheel.client.recipes.mirroring.copying import (
     PAGE_KEYS,
     READ_BYTES,
     Page,
+    RevisionDelta,
     Route,
-    Step,
     Write,
     compare,
     in_parts,
@@ -90,7 +90,7 @@ def test_comparing_makes_the_copy_equal(
 
 
 @pytest.mark.parametrize(
-    ("most", "values", "was_quick", "following"),
+    ("limit", "values", "was_quick", "following"),
     [
         (100, [10] * 100, True, 200),
         (100, [10] * 100, False, 100),
@@ -101,32 +101,34 @@ def test_comparing_makes_the_copy_equal(
     ],
 )
 def test_a_page_has_as_many_keys_as_fit(
-    most: int, values: list[int], was_quick: bool, following: int
+    limit: int, values: list[int], was_quick: bool, following: int
 ) -> None:
     page = [kv(b"a/x", b"-" * size) for size in values]
-    assert next_page_keys(most, page, was_quick=was_quick) == following
+    assert next_page_keys(limit, page, was_quick=was_quick) == following
 
 
 def test_a_copied_key_loses_its_lease() -> None:
-    there = Page({b"a/x": kv(b"a/x", b"1", lease=7)}, None)
-    assert compare(Page({b"a/x": kv(b"a/x", b"1")}, None), there).writes == [Write(b"a/x", b"1")]
+    destination = Page({b"a/x": kv(b"a/x", b"1", lease=7)}, None)
+    assert compare(Page({b"a/x": kv(b"a/x", b"1")}, None), destination).writes == [
+        Write(b"a/x", b"1")
+    ]
 
 
-def test_pages_have_the_names_of_the_source() -> None:
+def test_pages_use_source_key_names() -> None:
     header = pb.ResponseHeader(revision=9)
     found = RangeResult(9, header, (kv(b"copy/x"), kv(b"copy/y")), 3, more=True)
     page = ROUTE.dest_page(found)
     assert (list(page.kvs), page.last) == ([b"a/x", b"a/y"], b"a/y")
 
 
-def test_what_clients_note_for_themselves_is_not_copied() -> None:
+def test_internal_keys_are_not_copied() -> None:
     everything = Route(b"", b"")
     header = pb.ResponseHeader(revision=9)
     own = kv(b"__etcd_pinwheel/once/1")
     page = everything.source_page(RangeResult(9, header, (own,), 5, more=True))
     assert (page.kvs, page.last) == ({}, own.key), "and the next page is read"
     batch = WatchBatch(3, (event(own.key, b"1", 3), event(b"x", b"1", 3)))
-    assert step([batch], everything) == Step(3, [Write(b"x", b"1")], 1, (b"x", 3))
+    assert step([batch], everything) == RevisionDelta(3, [Write(b"x", b"1")], 1, (b"x", 3))
     assert not Route(b"a/", b"").is_copied(b"a/__etcd_pinwheel/mirrors/")
 
 
@@ -141,7 +143,7 @@ def test_a_key_needs_a_name_in_the_copy() -> None:
 
 def test_a_revision_is_written_as_it_was() -> None:
     events = (event(b"a/x", b"1", 5), event(b"a/y", None, 5), event(b"a/z", b"2", 5, created=2))
-    assert step([WatchBatch(5, events)], ROUTE) == Step(
+    assert step([WatchBatch(5, events)], ROUTE) == RevisionDelta(
         5,
         [Write(b"a/x", b"1"), Write(b"a/y", None), Write(b"a/z", b"2")],
         0,  # one was created, one deleted
@@ -150,19 +152,21 @@ def test_a_revision_is_written_as_it_was() -> None:
     assert ROUTE.op(Write(b"a/x", b"1")) == put("copy/x", "1")
 
 
-def test_several_revisions_become_what_they_make_together() -> None:
+def test_revisions_are_coalesced() -> None:
     batches = [
         WatchBatch(5, (event(b"a/x", b"1", 5), event(b"a/y", b"1", 5))),
         WatchBatch(7, (event(b"a/x", None, 7),)),
         WatchBatch(8, (event(b"a/y", b"2", 8, created=5),)),
     ]
     writes = [Write(b"a/x", None), Write(b"a/y", b"2")]
-    assert step(batches, ROUTE) == Step(8, writes, 1, (b"a/y", 8))
+    assert step(batches, ROUTE) == RevisionDelta(8, writes, 1, (b"a/y", 8))
 
 
-def test_keys_that_are_not_compared_yet_wait_for_that() -> None:
+def test_uncompared_keys_are_skipped() -> None:
     batch = WatchBatch(5, (event(b"a/x", b"1", 5), event(b"a/y", b"1", 5)))
-    assert step([batch], ROUTE, None, b"a/y") == Step(5, [Write(b"a/x", b"1")], 1, (b"a/x", 5))
+    assert step([batch], ROUTE, None, b"a/y") == RevisionDelta(
+        5, [Write(b"a/x", b"1")], 1, (b"a/x", 5)
+    )
 
 
 def test_a_transaction_is_full_by_keys_or_by_bytes() -> None:
@@ -189,7 +193,7 @@ class History:
 
 
 @pytest.mark.parametrize("changed_at", [0, 2, 5])
-def test_the_source_tells_what_the_witness_was(changed_at: int) -> None:
+def test_witness_revision_is_read_from_the_source(changed_at: int) -> None:
     source: Any = History({5: changed_at})
     assert last_change(source, (b"a/y", 5)) == changed_at
 
@@ -206,17 +210,17 @@ def test_large_revisions_are_nested(count: int) -> None:
     """etcd allows 128 operations, and a nested transaction gets what the outer one leaves."""
     ops = [put(str(number)) for number in range(count)]
 
-    def flat(nodes: Sequence[Any], most: int) -> list[Any]:
-        assert len(nodes) <= most
+    def flat(nodes: Sequence[Any], limit: int) -> list[Any]:
+        assert len(nodes) <= limit
         found: list[Any] = []
         for node in nodes:
-            found += flat(node.success, most - len(nodes)) if isinstance(node, Txn) else [node]
+            found += flat(node.success, limit - len(nodes)) if isinstance(node, Txn) else [node]
         return found
 
     assert flat([*nested(ops, 127), put("progress")], 128) == [*ops, put("progress")]
 
 
-def test_writes_that_need_not_be_together_are_divided() -> None:
+def test_non_atomic_writes_are_split() -> None:
     large = Write(b"x", b"-" * (PAGE_BYTES // 2))
     small = Write(b"y", None)
     assert in_parts([large, large, small, small]) == [[large], [large, small, small]]
@@ -241,14 +245,14 @@ PROGRESS = MirrorProgress(
 )
 
 
-def test_progress_survives_being_written() -> None:
+def test_progress_round_trip() -> None:
     assert MirrorProgress.of(PROGRESS.to_bytes()) == PROGRESS
     empty = MirrorProgress(1, b"", 0)
     assert MirrorProgress.of(empty.to_bytes()) == empty
 
 
 @pytest.mark.parametrize("value", [b"", b"1", b"[]", b"{}", b"null", b"\xff", b'{"cluster": 1}'])
-def test_what_no_mirror_has_written_is_no_progress(value: bytes) -> None:
+def test_foreign_values_are_not_progress(value: bytes) -> None:
     assert MirrorProgress.of(value) is None
 
 
@@ -263,49 +267,49 @@ def test_copies_must_not_overlap() -> None:
 
 DONE = MirrorProgress(1, b"a/", 10, keys=2, witness=(b"a/x", 8))
 SOURCE = Source(1, 20, 8)
-THERE = Destination(2, kv(b"copy/x", revision=30))
+DESTINATION = Destination(2, kv(b"copy/x", revision=30))
 
 
 @pytest.mark.parametrize(
-    ("found", "source", "there", "why"),
+    ("found", "source", "destination", "expected"),
     [
         (None, SOURCE, Destination(0, None), ""),
-        (None, SOURCE, THERE, "already has 2 keys"),
-        (DONE, SOURCE, THERE, ""),
-        (DONE, SOURCE._replace(witness_revision=None), THERE, ""),
-        (replace(DONE, witness=None), SOURCE, THERE, ""),
-        (replace(DONE, prefix=b"b/"), SOURCE, THERE, "mirror of the prefix 'b/'"),
+        (None, SOURCE, DESTINATION, "already has 2 keys"),
+        (DONE, SOURCE, DESTINATION, ""),
+        (DONE, SOURCE._replace(witness_revision=None), DESTINATION, ""),
+        (replace(DONE, witness=None), SOURCE, DESTINATION, ""),
+        (replace(DONE, prefix=b"b/"), SOURCE, DESTINATION, "mirror of the prefix 'b/'"),
         (
             DONE,
             SOURCE._replace(cluster_id=2),
-            THERE,
+            DESTINATION,
             "mirror of the cluster 1, but the source is 2",
         ),
-        (DONE, SOURCE._replace(revision=9), THERE, "at 9 (the source was restored"),
-        (DONE, SOURCE._replace(witness_revision=7), THERE, "history up to revision 10"),
-        (DONE, SOURCE._replace(witness_revision=0), THERE, "history up to revision 10"),
-        (replace(DONE, term=5), SOURCE._replace(term=5), THERE, ""),
-        (replace(DONE, term=5), SOURCE._replace(term=0), THERE, ""),
-        (replace(DONE, term=5), SOURCE._replace(term=2), THERE, "history up to revision 10"),
+        (DONE, SOURCE._replace(revision=9), DESTINATION, "at 9 (the source was restored"),
+        (DONE, SOURCE._replace(witness_revision=7), DESTINATION, "history up to revision 10"),
+        (DONE, SOURCE._replace(witness_revision=0), DESTINATION, "history up to revision 10"),
+        (replace(DONE, term=5), SOURCE._replace(term=5), DESTINATION, ""),
+        (replace(DONE, term=5), SOURCE._replace(term=0), DESTINATION, ""),
+        (replace(DONE, term=5), SOURCE._replace(term=2), DESTINATION, "history up to revision 10"),
         (DONE, SOURCE, Destination(2, kv(b"copy/y", revision=31)), "changed 'copy/y'"),
-        (DONE, SOURCE, THERE._replace(keys=1), "has 1 key, but the mirror wrote 2"),
-        (replace(DONE, next_key=b"a/k"), SOURCE, THERE._replace(keys=1), ""),
-        (replace(DONE, keys=UNCOUNTED), SOURCE, THERE, ""),
+        (DONE, SOURCE, DESTINATION._replace(keys=1), "has 1 key, but the mirror wrote 2"),
+        (replace(DONE, next_key=b"a/k"), SOURCE, DESTINATION._replace(keys=1), ""),
+        (replace(DONE, keys=UNCOUNTED), SOURCE, DESTINATION, ""),
         (
             replace(DONE, keys=UNCOUNTED),
             SOURCE._replace(has_compacted=True),
-            THERE,
+            DESTINATION,
             "compacted changes made since revision 10",
         ),
-        (replace(DONE, part=(11, 5)), SOURCE, THERE._replace(keys=1), ""),
+        (replace(DONE, part=(11, 5)), SOURCE, DESTINATION._replace(keys=1), ""),
     ],
 )
-def test_a_mirror_destroys_nothing_unasked(
-    found: MirrorProgress | None, source: Source, there: Destination, why: str
+def test_takeover_checks_protect_the_destination(
+    found: MirrorProgress | None, source: Source, destination: Destination, expected: str
 ) -> None:
-    told = obstacle(found, 30, b"a/", source, there)
-    assert why in told
-    assert bool(why) == bool(told)
+    reason = obstacle(found, 30, b"a/", source, destination)
+    assert expected in reason
+    assert bool(expected) == bool(reason)
 
 
 # Lag
@@ -346,7 +350,7 @@ def test_a_destination_that_was_restored_is_behind_again() -> None:
     assert (meter.reached, meter.lag(107.0).seconds) == (5, 47.0)
 
 
-def test_the_lag_is_the_age_of_the_last_covered_question() -> None:
+def test_lag_is_the_age_of_the_last_covered_sample() -> None:
     meter = LagMeter()
     meter.ask(Question(1.0, 100))
     meter.answered(100)
@@ -361,7 +365,7 @@ def test_the_lag_is_the_age_of_the_last_covered_question() -> None:
     assert meter.lag(3.0) == (0, 0.0)
 
 
-def test_an_answer_without_a_revision_covers_the_question_before() -> None:
+def test_notification_without_a_revision_covers_the_previous_sample() -> None:
     """Before etcd 3.5.8, a progress notification has no usable revision."""
     meter = LagMeter()
     meter.applied(5)

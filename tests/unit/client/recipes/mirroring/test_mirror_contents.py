@@ -37,7 +37,7 @@ def batch(revision: int, **values: str | None) -> WatchBatch:
     )
 
 
-def test_changes_are_told_except_for_the_first_read() -> None:
+def test_changes_are_reported_except_for_the_first_read() -> None:
     keys = MirroredKeys(int)
     assert keys.replace([kv("a", "1", 2), kv("b", "2", 3)], 5, 0.0) == []
     assert (keys.values, keys.revision) == ({"a": 1, "b": 2}, 5)
@@ -49,7 +49,7 @@ def test_changes_are_told_except_for_the_first_read() -> None:
     assert (keys.values, keys.revision) == ({"a": 3, "c": 4}, 6)
 
 
-def test_reading_again_tells_the_difference() -> None:
+def test_reload_reports_the_difference() -> None:
     keys = MirroredKeys(int)
     keys.replace([kv("a", "1", 2), kv("b", "2", 3), kv("c", "3", 4)], 5, 0.0)
     restored = [kv("a", "1", 2), kv("b", "9", 3)]
@@ -137,11 +137,11 @@ def test_decoders(wanted: Any, value: bytes, expected: object) -> None:
 
 
 @pytest.mark.parametrize(("wanted", "value"), [(dict, b"[]"), (Job, b"{}"), (str, b"\xff")])
-def test_values_of_another_form_are_refused(wanted: Any, value: bytes) -> None:
+def test_mismatched_values_are_rejected(wanted: Any, value: bytes) -> None:
     with pytest.raises(ValueError):
         decoder(wanted)(value)
 
 
-def test_what_is_no_decoder_is_refused() -> None:
+def test_invalid_decoder_is_rejected() -> None:
     with pytest.raises(InvalidArgument, match="cannot decode values as 'json'"):
         decoder("json")  # type: ignore[arg-type]
