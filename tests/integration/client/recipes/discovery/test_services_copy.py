@@ -69,9 +69,9 @@ def test_cache_file_is_updated_from_open_to_close(
         with direct.register("web", "b:80", id="b", drain=0):
             assert wait_until(lambda: copied(path) == ["a", "b"])
         web.wait_for(lambda instances: "b" not in instances, timeout=SOON)
-    assert copied(path) == ["a"], "also what has changed in the pause between two writes"
+    assert copied(path) == ["a"], "closing saves changes made since the last write"
     (reason,) = events(logged, "local_copy_replaced")
-    assert "of test/services/web/" in reason
+    assert "belongs to test/services/web/" in reason
 
 
 @pytest.mark.process
@@ -85,7 +85,7 @@ def test_error_explains_an_unusable_cache_file(
     ):
         etcd.services("web", copy=path).open()
     saved(path, A)
-    with pytest.raises(NotSent, match="not of test/services/web/"):
+    with pytest.raises(NotSent, match="not test/services/web/"):
         etcd.namespace("test/").services("web", copy=path).open()
     assert copied(path) == ["a"]
 
@@ -109,7 +109,9 @@ async def test_a_disk_that_hangs_holds_up_neither_the_loop_nor_the_view(
     disk, waits = threading.Event(), []
     path = tmp_path / "web.json"
     async with AsyncClient(server.endpoint) as etcd, etcd.services("web", copy=path) as web:
-        monkeypatch.setattr(cache_file, "write_copy", lambda *_: waits.append(disk.wait(SOON)))
+        monkeypatch.setattr(
+            cache_file, "write_cache_file", lambda *_: waits.append(disk.wait(SOON))
+        )
         async with etcd.register("web", "a:80", drain=0):
             await web.wait_for(len, timeout=SOON)
         await web.wait_for(lambda instances: not instances, timeout=SOON)
