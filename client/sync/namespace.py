@@ -1,5 +1,5 @@
 # Generated from client/aio/namespace.py by client/regenerate.py: edit that file instead.
-"""Everything that works on keys, for all keys or for those with a prefix."""
+"""Key-value operations and recipes, on the whole keyspace or under a prefix."""
 
 from __future__ import annotations
 
@@ -28,16 +28,22 @@ New = TypeVar("New", bound=KeyLike | None)
 
 
 class Namespace(KV):
-    """The keys with a prefix, as if there were no others; made with :meth:`Client.namespace`.
+    """A view of the client that is restricted to the keys under a prefix.
 
-    All keys given and returned lack the prefix, those of watches, locks and registrations too. It
-    is closed with its client.
+    Create it with :meth:`Client.namespace`. Keys in arguments and results omit the prefix,
+    including those of watches, locks and registrations. A namespace is closed with its client.
     """
 
     def namespace(self, prefix: KeyLike) -> Namespace:
-        """Return the same operations for the keys that start with a prefix, given without it.
+        """Create a view that adds a prefix to every key.
 
         ``etcd.namespace("billing/").get("rate")`` reads ``billing/rate``.
+
+        Args:
+            prefix: The prefix, which must not be empty.
+
+        Returns:
+            A namespace with the same key-value operations and recipes.
         """
         if not (start := to_bytes(prefix, "prefix")):
             raise InvalidArgument("prefix: at least one character is needed")
@@ -51,15 +57,22 @@ class Namespace(KV):
         retry: Retry = "exactly_once",
         timeout: float | None = None,
     ) -> T:
-        """Run a function that reads and writes keys, as if no other client changed them meanwhile.
+        """Run a function as an optimistic transaction (software transactional memory).
 
-        It gets a :class:`Transaction`. Its writes are committed together, if what it has read
-        is still the same; otherwise it runs again, so it should have no other effects. If it
-        raises, nothing is written. Returns what it returns.
+        The function's writes are committed atomically if the keys that it read are unchanged.
+        Otherwise it runs again, so it must have no side effects. If it raises, nothing is written.
 
-        ``isolation``: see :data:`.Isolation`. ``retry``: as for ``commit``. ``timeout``: seconds
-        for everything; None: the client's ``timeout``. Raises WaitTimedOut when others change the
-        same keys all the time.
+        Args:
+            function: Called with a :class:`Transaction` to read and write keys.
+            isolation: The isolation level. See :data:`.Isolation`.
+            retry: The retry mode of the commit, as for :meth:`commit`.
+            timeout: Seconds for all attempts together. None uses the client's ``timeout``.
+
+        Returns:
+            The function's result.
+
+        Raises:
+            WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
         return recipes.transact(self, function, isolation, retry, timeout)
 
@@ -72,16 +85,33 @@ class Namespace(KV):
         retry: Retry = "exactly_once",
         timeout: float | None = None,
     ) -> New:
-        """Replace a key's value by ``function(value)``, and return the new one.
+        """Atomically replace a key's value with ``function(value)``.
 
-        The function gets None if the key does not exist, and returns None to delete it. It is
-        called again when another client has changed the key meanwhile. ``lease``: attach the key to
-        a lease; None: it keeps the one it has. Otherwise as :meth:`transact`.
+        Args:
+            key: The key to update.
+            function: Receives the value, or None if the key does not exist. Returns the new value,
+                or None to delete the key. It runs again after a conflicting write.
+            lease: A lease or lease ID to attach the key to. None keeps the key's current lease.
+            retry: The retry mode of the commit, as for :meth:`commit`.
+            timeout: Seconds for all attempts together. None uses the client's ``timeout``.
+
+        Returns:
+            The new value, as returned by ``function``.
+
+        Raises:
+            WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
         return recipes.update(self, key, function, lease, retry, timeout)
 
     def counter(self, name: KeyLike) -> recipes.SharedCounter:
-        """Return a number that many clients change: ``.add(1)``, ``.value()``."""
+        """Create a handle for a distributed atomic counter.
+
+        Args:
+            name: The key that stores the counter.
+
+        Returns:
+            A counter with ``add()`` and ``value()``.
+        """
         return recipes.SharedCounter(KV(self._core), name)
 
     @overload
@@ -89,10 +119,15 @@ class Namespace(KV):
     @overload
     def mirror(self, prefix: KeyLike, values: recipes.As[V]) -> recipes.Mirror[V]: ...
     def mirror(self, prefix: KeyLike, values: Any = bytes) -> recipes.Mirror[Any]:
-        """Return the keys with a prefix as a mapping that stays current; see :class:`Mirror`.
+        """Create a watch cache: a mapping of the keys under a prefix that stays up to date.
 
-        ``values``: what they are made into: ``bytes``, ``str``, ``int``, ``dict`` (of JSON), a
-        dataclass or pydantic model (of JSON), or a function of the bytes.
+        Args:
+            prefix: The prefix to cache.
+            values: How to decode values. ``bytes``, ``str``, ``int``, a function of the raw bytes,
+                or for JSON values ``dict``, a dataclass or a pydantic model.
+
+        Returns:
+            A cache that loads the keys on entering ``with``.
         """
         from ..recipes.mirroring.contents import MirroredKeys
         from ..recipes.mirroring.decoding import decoder
@@ -114,17 +149,24 @@ class Namespace(KV):
         drain: float = 1.0,
         layout: recipes.Layout | None = None,
     ) -> recipes.Registration:
-        """Return a registration of this process for a service; ``with`` registers it.
+        """Register this process as an instance of a service.
 
-        ``address``: ``host:port``. With ``:port`` the host is the address from which this machine
-        reaches the other members of etcd; if it has only one that no other machine reaches, there
-        is a warning. ``metadata``: what callers may want to know, as JSON has it. ``weight``: its
-        share of the calls. ``ttl``: seconds after which callers forget it if it crashes. ``id``:
-        processes with the same one are one instance; None: the address. ``ready``: False: register
-        only after ``set_ready()``. ``check``: called every ``check_interval`` seconds; while it
-        raises or returns False, it is not registered. ``drain``: seconds that leaving waits after
-        it was removed, so that callers notice. ``layout``: how it is stored; None: as
-        :class:`.OwnLayout`.
+        Args:
+            service: The service name.
+            address: ``host:port``. With ``:port``, the host is the address that this machine uses
+                to reach the etcd members. A warning is issued if other machines cannot reach it.
+            metadata: JSON-serializable metadata for consumers of the service.
+            weight: The instance's relative share of traffic.
+            ttl: Seconds after which the registration expires if this process crashes.
+            id: The instance ID, by default the address. Processes with one ID form one instance.
+            ready: If False, the instance is registered only after ``set_ready()``.
+            check: A health check. The instance is deregistered while it raises or returns False.
+            check_interval: Seconds between health checks.
+            drain: Seconds to wait after deregistering, so that consumers notice.
+            layout: The storage format. None uses :class:`.OwnLayout`.
+
+        Returns:
+            A registration that takes effect on entering ``with``.
         """
         from ..recipes.discovery.instance import check_service
         from ..recipes.discovery.layouts import OwnLayout
@@ -154,15 +196,24 @@ class Namespace(KV):
         layout: recipes.Layout | None = None,
         copy: PathLike | None = None,
     ) -> recipes.Services:
-        """Return the live instances of a service, which follow the registry.
+        """Discover the live instances of a service.
 
-        When more than ``protected_share`` of them vanishes without having left, etcd is assumed to
-        be the cause, and they are kept for ``grace`` seconds, marked as stale. ``layout``: how they
-        are stored; None: as ``register`` does it.
+        Args:
+            service: The service name.
+            protected_share: A fraction from 0 to 1. If a larger share of the instances disappears
+                without deregistering, etcd is assumed to be at fault and they are kept as stale.
+            grace: Seconds to keep those stale instances.
+            layout: The storage format. None uses :class:`.OwnLayout`, like :meth:`register`.
+            cache_file: A file that stores the instances. If etcd does not respond within a second
+                of opening, they are served from the file, marked stale, until it does. If the file
+                is missing or unusable, opening requires etcd, and a note on the error says why.
+            copy: Former name of ``cache_file``.
 
-        ``copy``: a file to keep the instances in. If etcd does not answer within a second, the view
-        opens with those, marked as stale, until it does. If the file is missing or cannot be used,
-        opening needs etcd, and its error has a note that says why.
+        Returns:
+            A watch cache that loads the instances on entering ``with``.
+
+        Raises:
+            InvalidArgument: An argument is invalid, or both ``cache_file`` and ``copy`` are given.
         """
         from ..recipes.discovery.cache_file import InstanceCacheFile
         from ..recipes.discovery.instance import check_service, check_share
@@ -200,18 +251,28 @@ class Namespace(KV):
         check_interval: float = 300.0,
         report: bool = True,
     ) -> recipes.LiveSettings[Any]:
-        """Return the settings of an application, which follow their releases.
+        """Load an application's dynamic configuration and keep it up to date.
 
-        ``model``: a pydantic model, dataclass or TypedDict that they have to fit; without one they
-        are a :class:`.Section`. ``env``: the environment; its settings override those of
-        ``default``, which all have. ``inherits``: other applications whose settings are used where
-        this one has none. ``defaults``: values, or a file of them, below all releases. ``copy``: a
-        file to keep the last releases in, to start from while etcd is down.
+        Args:
+            app: The application name.
+            model: A pydantic model, dataclass or TypedDict that validates the settings. By default
+                the settings are an unvalidated :class:`.Section`.
+            env: The environment. Its settings override those of the ``default`` environment.
+            inherits: Other applications whose settings apply where this one defines none.
+            defaults: Values, or a file of values, with lower precedence than any release.
+            cache_file: A file that stores the latest releases, for starting while etcd is down.
+            copy: Former name of ``cache_file``.
+            labels: This instance's labels, for canary selection.
+            instance: This instance's name, for canaries and reports. None uses the hostname.
+            resolve: Called with ``name`` to resolve each value of the form ``secret://name``.
+            check_interval: Seconds between polls that back up the watch, with 50% jitter.
+            report: Whether to report in etcd which releases this instance runs.
 
-        ``instance``, ``labels``: who this is, for releases on trial; None: this machine's name.
-        ``resolve``: called with ``name`` for each value ``secret://name``. ``check_interval``:
-        seconds, give or take half, after which the releases are read without a sign of a change.
-        ``report``: let others see which release runs here.
+        Returns:
+            Settings that load on entering ``with``.
+
+        Raises:
+            InvalidArgument: An argument is invalid, or both ``cache_file`` and ``copy`` are given.
         """
         from ..recipes.configuration.cache_file import ReleaseCacheFile
         from ..recipes.configuration.files import read_defaults
@@ -242,11 +303,18 @@ class Namespace(KV):
         inherits: str | Iterable[str] = (),
         defaults: Mapping[str, Any] | PathLike | None = None,
     ) -> recipes.Releases:
-        """Return the releases of an application's settings: ``.publish(values)``, ``.history()``.
+        """Create a handle to publish, inspect and roll back an application's settings.
 
-        ``model``: what the settings have to fit, together with what they ``inherit`` and the
-        ``defaults``, as for :meth:`settings`; what does not fit is not published. ``dict`` takes
-        any names; without a model, those with dots are refused.
+        Args:
+            app: The application name.
+            model: The model that the merged settings must satisfy to be published, as for
+                :meth:`settings`. The default rejects names with dots, and ``dict`` accepts any.
+            env: The environment to publish to.
+            inherits: Other applications whose settings are merged in for validation.
+            defaults: Values, or a file of values, that are merged in for validation.
+
+        Returns:
+            The release history, with methods such as ``publish()`` and ``history()``.
         """
         from ..recipes.configuration.files import read_defaults
         from ..recipes.configuration.model import StoredModel
@@ -255,9 +323,13 @@ class Namespace(KV):
         return recipes.Releases(self._core, app, env, inherits, shipped, StoredModel(model))
 
     def election(self, name: KeyLike) -> recipes.Election:
-        """Return an election: ``.campaign(value, ttl=10)``, ``.leader()``, ``.observe()``.
+        """Create a handle for a leader election, compatible with clientv3 and etcdctl.
 
-        Its candidates are keys under ``<name>/``, as for clientv3 and etcdctl.
+        Args:
+            name: The election's name. Candidates are keys under ``<name>/``.
+
+        Returns:
+            An election with ``campaign()``, ``leader()`` and ``observe()``.
         """
         return recipes.Election(self._core, name)
 
@@ -270,19 +342,24 @@ class Namespace(KV):
         period: str | None = None,
         ttl: int = 60,
     ) -> bool:
-        """Do some work once a day, on one machine; return whether this one has done it.
+        """Run a task once per period across all machines that call this, for example from cron.
 
-        All machines call it, e.g. by cron. One of them calls ``work(leadership)``, the others wait
-        until it is done. If that machine dies or the work raises an error, the next one does it. So
-        a machine that died may have done some of it. If etcd is away, all wait for it.
+        One machine runs the work while the others wait. If it dies or the work raises, the next one
+        takes over, so make the work idempotent. While etcd is unavailable, all machines wait.
 
-        ``every``: ``minute``, ``hour``, ``day``, ``week`` or ``month``, by the machines' clocks.
-        ``period``: the name of the day it is for, such as ``2026-12-22``, if a scheduler knows it;
-        None: the day on which this is called. So a machine that is late for a time shortly before
-        midnight takes it for the next day's work.
-        ``ttl``: seconds until another machine takes over from one that has died. If leadership is
-        lost, the work is cancelled. With threads nothing can be cancelled: the work has to look at
-        ``leadership.lost`` itself, and call ``leadership.lost.check()`` to say that it is not done.
+        If leadership is lost, the asyncio client cancels the work. Threads cannot be canceled, so
+        blocking work must call ``leadership.lost.check()``, which raises to mark it as unfinished.
+
+        Args:
+            name: The task's name.
+            work: Called with the :class:`Leadership`.
+            every: ``minute``, ``hour``, ``day``, ``week`` or ``month``, by each machine's clock.
+            period: The period's name, such as ``2026-12-22``, if a scheduler knows it. None uses
+                the time of the call, so a run that is delayed past midnight counts as the next day.
+            ttl: Seconds until another machine takes over from one that has died.
+
+        Returns:
+            True if this call completed the work, False if it was already done for this period.
         """
         from ..recipes.periods import task_for
         from .recipes.once import once
@@ -300,14 +377,22 @@ class Namespace(KV):
         shared: bool = False,
         value: KeyLike | None = None,
     ) -> recipes.Lock:
-        """Return a lock that is granted in order of arrival; ``with`` takes it.
+        """Create a fair (FIFO) distributed lock, compatible with clientv3 and etcdctl.
 
-        Give either ``ttl``, the seconds that the lock outlives this process, on a lease of its own;
-        or ``lease``, one that is already kept alive. ``timeout``: seconds to wait for the lock, 0:
-        only if it is free; None: no limit. Other calls have the client's timeout. ``shared``: hold
-        it together with others that share it, e.g. to read what a holder of the whole lock writes.
-        ``value``: what others see of the holder; None: this machine's name and process id. Its
-        queue is made of keys under ``<name>/``, as for clientv3 and etcdctl.
+        Args:
+            name: The lock's name. Holders and waiters are keys under ``<name>/``.
+            ttl: TTL in seconds of a dedicated lease, which is how long the lock outlives a crash.
+            lease: A lease that is already kept alive, instead of ``ttl``.
+            timeout: Seconds to wait for the lock. 0 acquires it only if it is free, and None waits
+                indefinitely. The lock's other calls use the client's ``timeout``.
+            shared: Acquire a read lock, which other shared holders can hold at the same time.
+            value: A description of the holder. None uses the hostname and process ID.
+
+        Returns:
+            A lock that is acquired on entering ``with``.
+
+        Raises:
+            InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
         queue = LockQueue.of(name, shared=shared)
         return recipes.Lock(self._core, queue, _who(value), ttl, lease, timeout)
@@ -322,24 +407,49 @@ class Namespace(KV):
         timeout: float | None = None,
         value: KeyLike | None = None,
     ) -> recipes.Lock:
-        """Return a lock that up to ``limit`` clients hold at the same time.
+        """Create a distributed semaphore: a lock that several clients can hold at once.
 
-        All of them have to give the same limit. The rest is as for ``lock``.
+        Args:
+            name: The semaphore's name.
+            limit: The maximum number of holders. All clients must pass the same limit.
+            ttl: TTL in seconds of a dedicated lease, which is how long a slot outlives a crash.
+            lease: A lease that is already kept alive, instead of ``ttl``.
+            timeout: Seconds to wait for a slot. 0 does not wait, and None waits indefinitely.
+            value: A description of the holder. None uses the hostname and process ID.
+
+        Returns:
+            A lock that is acquired on entering ``with``.
+
+        Raises:
+            InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
         queue = LockQueue.of(name, limit=limit)
         return recipes.Lock(self._core, queue, _who(value), ttl, lease, timeout)
 
     def barrier(self, name: KeyLike) -> recipes.Barrier:
-        """Return a barrier: ``.hold()`` closes it, ``.release()`` opens it, ``.wait()`` waits."""
+        """Create a handle for a distributed barrier.
+
+        Args:
+            name: The key that represents the barrier.
+
+        Returns:
+            A barrier with ``hold()``, ``release()`` and ``wait()``.
+        """
         return recipes.Barrier(self._core, name)
 
     def double_barrier(
         self, name: KeyLike, count: int, *, ttl: int = 10, timeout: float | None = None
     ) -> recipes.DoubleBarrier:
-        """Return a barrier that ``count`` clients enter together, and leave together.
+        """Create a barrier that several clients enter together and leave together.
 
-        ``ttl``: seconds after which a client that has crashed does not count any more. ``timeout``:
-        seconds to wait for the others, each time; None: no limit.
+        Args:
+            name: The barrier's name.
+            count: The number of participants per round.
+            ttl: Seconds after which a crashed participant no longer counts.
+            timeout: Seconds to wait for the others on entry, and again on exit. None is unlimited.
+
+        Returns:
+            A barrier for use in ``with``.
         """
         number, prefix = whole_number("count", count, 1), prefix_of(name, ".barrier")
         return recipes.DoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
@@ -351,27 +461,41 @@ class Namespace(KV):
         max_attempts: int | None = None,
         retry_delay: float | Callable[[int], float] = 0,
     ) -> recipes.JobQueue:
-        """Return a queue of jobs: ``.put(value)``, ``.take(ttl=10)``.
+        """Create a handle for a distributed job queue.
 
-        ``max_attempts``: how often a job is taken before it moves to ``.failed``; None: no limit.
-        ``retry_delay``: seconds until a job that was given back is due again, or a function that
-        makes them of the number of its attempts so far. Neither is stored: give all workers the
-        same. Raises InvalidArgument.
+        The retry options are not stored in etcd, so pass the same values in every worker.
+
+        Args:
+            name: The queue's name.
+            max_attempts: Attempts before a job moves to the dead-letter queue. None is unlimited.
+            retry_delay: Seconds until a returned job is due again, or a function that computes the
+                delay from the number of attempts so far.
+
+        Returns:
+            A queue with ``put()`` and ``take()``.
+
+        Raises:
+            InvalidArgument: ``name`` is empty, or a retry option is out of range.
         """
         return recipes.JobQueue(self._core, name, max_attempts, retry_delay)
 
     def party(self, name: KeyLike, value: str | None = None, *, ttl: int = 10) -> recipes.Party:
-        """Return those who take part in something; ``with`` joins them.
+        """Join a group and track its members.
 
-        ``value``: what others see of this one; None: this machine's name and process id. ``ttl``:
-        seconds after which a member that has crashed is gone.
+        Args:
+            name: The group's name.
+            value: A description of this member. None uses the hostname and process ID.
+            ttl: Seconds after which a crashed member is removed.
+
+        Returns:
+            A party that joins on entering ``with``.
         """
         shown = _who(value).decode()
         return recipes.Party(self._core, prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
 def _who(value: KeyLike | None) -> bytes:
-    """Return what others see of this process, if it does not say."""
+    """Return ``value`` as bytes, defaulting to the hostname and process ID."""
     if value is None:
         return f"{socket.gethostname()} pid {os.getpid()}".encode()
     return to_bytes(value, "value")

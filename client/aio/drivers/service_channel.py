@@ -1,4 +1,4 @@
-"""A gRPC channel that follows the registry. sync/drivers/service_channel.py is for threads."""
+"""A gRPC channel with service discovery. The blocking twin is sync/drivers/service_channel.py."""
 
 from __future__ import annotations
 
@@ -23,14 +23,15 @@ from ...runtime.async_background import Background
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], Awaitable[None]]
 Instances: TypeAlias = Callable[[Listener, float], Awaitable[Background]]
-"""Tells a listener of all instances: now, after each change, and every so many seconds."""
+"""Calls a listener with all instances now, after every change, and at an interval in seconds."""
 
 
 class AsyncServiceChannel(grpc.aio.Channel):
-    """A channel to all instances of a service, made with :meth:`.AsyncServices.grpc_channel`.
+    """A ``grpc.aio.Channel`` that balances calls across the instances of a service.
 
-    gRPC in Python cannot be told of other addresses. So there are new channels whenever they
-    change; gRPC shares the connections that both need. Use it in ``async with``.
+    Create it with :meth:`.AsyncServices.grpc_channel` and use it in ``async with``. gRPC for Python
+    cannot update a channel's addresses, so the underlying channels are replaced whenever the
+    addresses change. gRPC shares connections between the old and new channels.
     """
 
     def __init__(
@@ -62,7 +63,7 @@ class AsyncServiceChannel(grpc.aio.Channel):
     def _end(self, channel: grpc.aio.Channel) -> None:
         try:
             loop = asyncio.get_running_loop()
-        except RuntimeError:  # its last call was dropped after the loop: gRPC closes it then
+        except RuntimeError:  # the last call outlived the event loop; gRPC closes the channel
             return
         task = loop.create_task(channel.close(None))
         self._closing.add(task)
@@ -104,7 +105,11 @@ class AsyncServiceChannel(grpc.aio.Channel):
             self._present.end(use)
 
     async def close(self, grace: float | None = None) -> None:
-        """Take no more calls; those in progress go on."""
+        """Reject new calls. Calls in flight continue.
+
+        Args:
+            grace: Ignored. It exists for compatibility with ``grpc.aio.Channel``.
+        """
         if self._worker is not None:
             await self._worker.stop()
         self._present.close()
@@ -125,7 +130,7 @@ class AsyncServiceChannel(grpc.aio.Channel):
 
 
 class _MultiCallable(ServiceMethod[grpc.aio.Channel]):
-    """A method that is called on the present channel."""
+    """A gRPC method that is invoked on the current underlying channel."""
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         use = self._present.begin()

@@ -1,4 +1,4 @@
-"""How a worker gets one job of a queue, and lets go of it. job_keys.py has the transactions."""
+"""Claiming and releasing a job. The transactions are built in recipes/job_keys.py."""
 
 from __future__ import annotations
 
@@ -45,15 +45,15 @@ from ..release import retry_while
 from ..watch import AsyncWatch
 
 FIRST_JOBS: Final = 16
-"""How many jobs are read at first; twice as many if all of them are taken."""
+"""Initial number of jobs to read. The limit doubles while all of them are claimed."""
 DUE_JOBS: Final = 32
-"""How many due jobs are moved at once. Each takes two of a transaction's 128 operations."""
+"""Due jobs to move per transaction. Each uses two of etcd's 128 operations."""
 CLOCK_SECONDS: Final = 10.0
-"""How often a waiting worker looks at its clock, which may be set. That takes no request."""
+"""How often a waiting worker checks whether the wall clock has jumped. This sends no request."""
 
 
 class AsyncJobClaim:
-    """A worker's hold on one job, from the search for it until it lets go."""
+    """A worker's claim on one job, from the search for a job until its release."""
 
     def __init__(
         self,
@@ -70,21 +70,21 @@ class AsyncJobClaim:
         self._rules = rules
         self._worker = worker
         self._own_ttl = ttl
-        """For a lease of its own; None: it has none."""
+        """TTL of the claim's dedicated lease, or None if the application supplied the lease."""
         self.lease = lease
         self.taken: Taken | None = None
         self._withdrawal: Txn | None = None
-        """What undoes its last claim; None: that has had no effect, and will have none."""
+        """Transaction that undoes the last claim, or None if that claim can have no effect."""
 
-    # Getting a job
+    # Claiming
 
     async def take(self, deadline: float) -> None:
-        """Take the first free job, or wait for one, also through an outage that begins later."""
+        """Claim the first free job, or wait for one. Outages after the lease grant are retried."""
         await self._renew_lease()
         pauses = BackoffSequence(Random())
         while self.taken is None:
             try:
-                await self._withdraw_last()  # or it might hold two jobs, and know of one
+                await self._withdraw_last()  # otherwise it could hold a second job unknowingly
                 await self._renew_lease()
                 outlook = await self._take_free()
                 if self.taken is None:
@@ -101,7 +101,7 @@ class AsyncJobClaim:
                 await sleep(pauses.next_seconds())
 
     async def _renew_lease(self) -> None:
-        """Get another lease of its own if it has none, or lost it while it waited."""
+        """Grant a dedicated lease if there is none, or if it was lost during the wait."""
         if self._own_ttl is None:
             assert self.lease is not None
             self.lease.lost.check()
@@ -112,17 +112,17 @@ class AsyncJobClaim:
             self.lease = await lease.open()
 
     async def _take_free(self) -> Outlook:
-        """Take the first job that is free and due; return what it saw last."""
+        """Claim the first job that is free and due, and return the last queue state read."""
         now = time.time()
         outlook = await self._try_jobs(now)
         if outlook is None:
             await self._admit_due(now)
-            outlook = await self._try_jobs(None)  # jobs that keep falling due must not starve it
+            outlook = await self._try_jobs(None)  # a stream of due jobs must not starve the worker
             assert outlook is not None
         return outlook
 
     async def _try_jobs(self, now: float | None) -> Outlook | None:
-        """Claim free jobs until it has one; None: first admit those that are due by ``now``."""
+        """Try free jobs until a claim succeeds. Return None if due jobs must be admitted first."""
         limit = FIRST_JOBS
         while True:
             outlook = await self._look(limit)
@@ -138,7 +138,7 @@ class AsyncJobClaim:
             limit *= 2
 
     async def _look(self, limit: int) -> Outlook:
-        # No transaction: etcd before 3.5.5 crashes if one that only reads is cancelled
+        # Not a transaction: etcd before 3.5.5 crashes when a read-only transaction is canceled.
         claims = await self._kv.range(self._keys.claims, prefix=True, keys_only=True)
         head = await self._kv.range(
             *self._keys.not_done, keys_only=True, limit=limit, revision=claims.revision
@@ -146,7 +146,7 @@ class AsyncJobClaim:
         return self._keys.outlook(claims, head)
 
     async def _admit_due(self, now: float) -> None:
-        """Move all jobs that are due to the others, so that priorities hold among them all."""
+        """Move all due jobs to the ready jobs, so that priorities apply across both."""
         limit = DUE_JOBS
         while due := await self._kv.range(*self._keys.due_by(now), limit=limit):
             try:
@@ -154,12 +154,12 @@ class AsyncJobClaim:
             except Refused as error:
                 if len(due) == 1 or is_temporary(error):
                     raise
-                limit = len(due) // 2  # this server takes less in one request than etcd usually
+                limit = len(due) // 2  # this server's request limits are below etcd's defaults
 
     async def _claim(self, job: KeyValue, now: float | None) -> bool:
-        """Try to take a job; False: first admit those that are due by ``now``."""
+        """Try to claim a job. Return False if jobs due by ``now`` must be admitted first."""
         assert self.lease is not None
-        worker = new_worker_id(self._worker)  # so that a late withdrawal meets no other claim
+        worker = new_worker_id(self._worker)  # unique, so a late withdrawal undoes no other claim
         self._withdrawal = self._keys.withdraw(job, worker)
         try:
             answer = await self._commit(self._keys.claim(job, worker, self.lease.id, now))
@@ -167,7 +167,7 @@ class AsyncJobClaim:
             self._withdrawal = None
             raise
         if now is not None and is_overtaken(answer, job):
-            await self._withdraw_last()  # a copy of the request may still be on its way
+            await self._withdraw_last()  # a duplicate of the request may still be in flight
             return False
         taken = claimed(answer, worker)
         if taken is None or await self._fail_if_used_up(taken):
@@ -182,18 +182,18 @@ class AsyncJobClaim:
             self._withdrawal = None
 
     async def _fail_if_used_up(self, taken: Taken) -> bool:
-        """Fail a job whose last worker could not do that; return whether it is gone."""
+        """Dead-letter a job whose final worker could not, and return whether it was moved."""
         if self._rules.allows(taken.attempts):
             return False
         try:
             await self._commit(self._keys.fail(taken, taken.attempts - 1, WORKER_LOST))
-        except RequestTooLarge as error:  # better another attempt than a queue that stands still
+        except RequestTooLarge as error:  # an extra attempt is better than a stalled queue
             self._report_unmoved(error)
             return False
         return True
 
     async def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
-        """Wait until a job is put, comes back, or is due."""
+        """Wait until a job is added, is released or becomes due."""
         keys, free_at = self._keys, outlook.next_due
         options = watch_after(self._core.call, outlook.revision, keys.prefix, prefix=True)
         async with AsyncWatch(self._core, options) as watch:
@@ -204,17 +204,18 @@ class AsyncJobClaim:
                 except WaitTimedOut:
                     if left > min(seconds, CLOCK_SECONDS):
                         continue
-                    raise WaitTimedOut(f"no job in time under {self._name}") from None
+                    raise WaitTimedOut(f"timed out waiting for a job in {self._name}") from None
                 if event is None:
                     return
                 free_at = min(free_at, keys.frees_at(event))
 
-    # Letting go
+    # Releasing
 
     async def remove(self, txn: Txn) -> None:
-        """Commit what takes the job out of the queue; after an error, release it.
+        """Commit a transaction that removes the job from the queue. On error, release the job.
 
-        Raises ClaimLost.
+        Raises:
+            ClaimLost: The worker no longer holds the job.
         """
         assert self.taken is not None
         try:
@@ -226,20 +227,20 @@ class AsyncJobClaim:
         await self._end_lease()
 
     async def release(self, move: Txn | None = None) -> None:
-        """Let go of the job, if need be in the background. ``move``: where to; None: it stays."""
+        """Release the job, in the background if necessary. ``move`` optionally relocates it."""
         assert self.taken is not None
         ways = [] if move is None else [move]
-        if self._own_ttl is None:  # or else the claim ends with the lease
+        if self._own_ttl is None:  # with a dedicated lease, revoking it ends the claim
             ways.append(self._keys.release(self.taken))
         await self._let_go(ways)
 
     @shielded
     async def withdraw(self) -> None:
-        """Let go of a job that the program has not seen, also if it may not have been taken."""
+        """Undo a claim that the application has not seen, even if its outcome is unknown."""
         await self._let_go([] if self._withdrawal is None else [self._withdrawal])
 
     async def _let_go(self, ways: list[Txn]) -> None:
-        """Commit the first of these that is not refused, and then end its own lease."""
+        """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
         try:
             if ways:
@@ -248,7 +249,7 @@ class AsyncJobClaim:
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._let_go_at_last, ways))
-            except (ClientClosed, RuntimeError):  # its loop is closed, or has no thread
+            except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
                 await self._end_lease()
             if not isinstance(error, EtcdError):
                 raise
@@ -271,7 +272,7 @@ class AsyncJobClaim:
         return await self._core.run(commit_until_known(self._core.call, txn, None))
 
     def _report_unmoved(self, error: EtcdError) -> None:
-        events.recipe_failing(f"queue {self._name}", f"a job stays where it is: {error}")
+        events.recipe_failing(f"queue {self._name}", f"cannot move a job: {error}")
 
     @property
     def _name(self) -> str:

@@ -1,4 +1,4 @@
-"""Mappings that stay current: what mirrors, services and parties share."""
+"""The watch cache behind mirrors, service discovery and parties."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ V = TypeVar("V")
 T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.5
-"""Jittered: thousands of mirrors lose their watch at once when a store is restored."""
+"""Jittered, because thousands of caches lose their watch at once when a cluster is restored."""
 
 
 class AsyncLiveView(Mapping[str, V]):
-    """A mapping that follows a prefix; any number of readers may share one.
+    """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
-    Looking something up costs what it costs in a dict, and never waits. While no member can be
-    reached, the last known state stays.
+    Any number of readers may share it. A lookup is as fast as in a dict and never blocks. While no
+    member is reachable, the cache serves the last known state.
     """
 
     def __init__(
@@ -47,7 +47,7 @@ class AsyncLiveView(Mapping[str, V]):
         *,
         only_key: bool = False,
     ) -> None:
-        """``only_key``: follow the key that is called like the prefix, and no others."""
+        """With ``only_key``, treat ``prefix`` as a single key."""
         self._core = core
         self._kv = AsyncKV(core)
         self._prefix = prefix
@@ -58,16 +58,16 @@ class AsyncLiveView(Mapping[str, V]):
         )
         self._news = self._watch_loop.news
         self._version = 0
-        """How often something has changed, for those who wait."""
+        """Incremented on every update, so that waiters can detect one."""
         self._begun = self._is_read = False
         self._caller: Background | None = None
-        """What calls the callbacks: a slow one must not keep the mapping from following."""
+        """Runs the callbacks separately, so that a slow callback cannot stall the watch."""
         self._watch: AsyncWatch | None = None
         self._callbacks: deque[Callable[[Change[V]], object]] = deque()
         self._readers: WeakSet[AsyncChanges[V]] = WeakSet()
         self._snapshot: Mapping[str, V] | None = None
 
-    # The mapping
+    # Mapping interface
 
     def __getitem__(self, key: str) -> V:
         return self._opened().values[key]
@@ -79,16 +79,31 @@ class AsyncLiveView(Mapping[str, V]):
         return len(self._opened().values)
 
     def items(self) -> ItemsView[str, V]:
-        """Return all keys and values, as of one revision."""
+        """Return all keys and values.
+
+        Returns:
+            The items of a :meth:`snapshot`, all from the same revision.
+        """
         return self.snapshot().items()
 
     def values(self) -> ValuesView[V]:
-        """Return all values, as of one revision."""
+        """Return all values.
+
+        Returns:
+            The values of a :meth:`snapshot`, all from the same revision.
+        """
         return self.snapshot().values()
 
     @shielded
     def snapshot(self) -> Mapping[str, V]:
-        """Return all of it as of one revision; the result does not change any more."""
+        """Take a consistent snapshot of the cache.
+
+        Returns:
+            An immutable mapping of all keys at one revision.
+
+        Raises:
+            InvalidArgument: The cache has not been opened.
+        """
         contents = self._opened()
         with self._news:
             if self._snapshot is None:
@@ -96,9 +111,9 @@ class AsyncLiveView(Mapping[str, V]):
             return self._snapshot
 
     def _opened(self) -> Contents[V]:
-        """Return the contents. Raises InvalidArgument before there are any, and ClientForked."""
+        """Return the contents. Raise InvalidArgument if not loaded, ClientForked after a fork."""
         if not self._has_contents:
-            raise InvalidArgument(f"open it first, e.g. by `with`: {self!r}")
+            raise InvalidArgument(f"{self!r} is not open; use `with` or call open() first")
         self._core.check_process()
         return self._contents
 
@@ -108,12 +123,12 @@ class AsyncLiveView(Mapping[str, V]):
 
     @property
     def revision(self) -> int:
-        """The store's revision that it shows; 0: it has read nothing from etcd yet."""
+        """The store revision that the cache reflects, or 0 before the first read from etcd."""
         return self._contents.revision
 
     @property
     def synced(self) -> bool:
-        """Whether a member serves its watch at the moment, so that changes arrive at once."""
+        """Whether the watch is currently established, so that changes arrive immediately."""
         watch = self._watch
         return watch is not None and watch.established and not self._core.is_forked
 
@@ -121,9 +136,14 @@ class AsyncLiveView(Mapping[str, V]):
 
     @shielded
     async def sync(self, *, timeout: float | None = None) -> None:
-        """Wait until it shows everything that was written before this call.
+        """Wait until the cache reflects every write that completed before this call.
 
-        ``timeout``: seconds for that; None: the client's ``timeout``. Raises WaitTimedOut.
+        Args:
+            timeout: Seconds to wait. None uses the client's ``timeout``.
+
+        Raises:
+            WaitTimedOut: The cache did not catch up in time.
+            InvalidArgument: The cache was closed before it caught up.
         """
         seconds = self._core.call.resolve_timeout(timeout)
         deadline = monotonic() + seconds
@@ -132,10 +152,10 @@ class AsyncLiveView(Mapping[str, V]):
             await self._next_version(self._version, deadline)
 
     def _covers(self, latest: RangeResult) -> bool:
-        """Whether it shows at least what this read has seen, which was the latest change of all.
+        """Return whether the cache is at least as recent as a result of :meth:`_latest`.
 
-        No event may tell so, if the last writes were deletions or elsewhere. But if it has all
-        puts, and as many keys, then it has all deletions, too.
+        The cache may not reach that revision if the last writes were deletions or outside the
+        prefix. But if it has every put and the same key count, it also has every deletion.
         """
         if self.revision >= latest.revision:
             return True
@@ -143,7 +163,7 @@ class AsyncLiveView(Mapping[str, V]):
         return has_puts and self._contents.count == latest.count
 
     async def _latest(self, revision: int, seconds: float | None = None) -> RangeResult:
-        """Count the keys, and read the one that was changed last."""
+        """Read the key count and the most recently modified key."""
         return await self._kv.range(
             self._prefix,
             prefix=self._is_prefix,
@@ -160,10 +180,18 @@ class AsyncLiveView(Mapping[str, V]):
     async def wait_for(
         self, condition: Callable[[Mapping[str, V]], T], *, timeout: float | None = None
     ) -> T:
-        """Wait until ``condition(mapping)`` is true, and return its result.
+        """Wait until a condition on the cache is true.
 
-        It is called now and after each change. ``timeout``: seconds to wait; None: no limit.
-        Raises WaitTimedOut.
+        Args:
+            condition: Called with the mapping, immediately and after every change.
+            timeout: Seconds to wait. None waits indefinitely.
+
+        Returns:
+            The first truthy result of ``condition``.
+
+        Raises:
+            WaitTimedOut: The condition is still false after ``timeout``.
+            InvalidArgument: The cache has not been opened, or was closed during the wait.
         """
         deadline = monotonic() + patience("timeout", timeout)
         self._opened()
@@ -175,10 +203,16 @@ class AsyncLiveView(Mapping[str, V]):
 
     @shielded
     def changes(self) -> AsyncChanges[V]:
-        """Iterate over the changes from now on.
+        """Subscribe to future changes.
 
-        A reader that is slower than the changes gets the latest one of each key. To handle the
-        present keys as well, call this first, and then iterate over the mapping.
+        A consumer that falls behind receives only the latest change of each key. To process the
+        existing keys too, call this first and then iterate over the mapping.
+
+        Returns:
+            An iterator of :class:`.Change` objects that ends when the cache is closed.
+
+        Raises:
+            InvalidArgument: The cache has not been opened.
         """
         self._opened()
         reader = AsyncChanges(self)
@@ -188,46 +222,61 @@ class AsyncLiveView(Mapping[str, V]):
 
     @shielded
     def add_callback(self, callback: Callable[[Change[V]], object]) -> None:
-        """Call ``callback(change)`` for each change from now on.
+        """Register a callback for future changes.
 
-        The blocking client calls it on a thread of its own; with the asyncio client it may be
-        async. One that is slower than the changes gets the latest one of each key. Exceptions go to
-        ``threading.excepthook``, or to the loop's exception handler.
+        A callback that falls behind receives only the latest change of each key. Its exceptions go
+        to ``threading.excepthook`` or to the event loop's exception handler.
+
+        Args:
+            callback: Called with each :class:`.Change`. The blocking client calls it on a dedicated
+                thread. The asyncio client also accepts a coroutine function.
         """
         self._callbacks.append(callback)
         self._start_calling()
 
     def remove_callback(self, callback: Callable[[Change[V]], object]) -> None:
-        """Do not call it any more."""
+        """Unregister a callback.
+
+        Args:
+            callback: A function passed to :meth:`add_callback`. Unknown functions are ignored.
+        """
         if callback in self._callbacks:
             self._callbacks.remove(callback)
 
-    # Its life
+    # Lifecycle
 
     @undone_by(lambda view, _: view.close())
     async def open(self) -> Self:
-        """Read the keys, and follow them from there; entering ``async with`` does this."""
+        """Load the keys and start watching them. Entering ``async with`` calls this.
+
+        Returns:
+            This cache.
+
+        Raises:
+            InvalidArgument: The cache has already been opened or closed.
+        """
         if self._begun:
-            raise InvalidArgument(f"a {type(self).__name__} can be opened once; make another one")
+            name = type(self).__name__
+            raise InvalidArgument(f"{name} can only be opened once; create a new one")
         self._begun = True
         await self._begin()
         if self._watch_loop.is_over:
-            raise InvalidArgument(f"it was closed while it was being opened: {self!r}")
+            raise InvalidArgument(f"{self!r} was closed while opening")
         self._start()
         return self
 
     async def _begin(self) -> None:
-        """Get the first contents."""
+        """Load the initial contents."""
         await self._read()
 
     def _start(self) -> None:
-        """Start what goes on in the background."""
+        """Start the background workers."""
         self._start_calling()
         self._watch_loop.start(self._watch_loop.run)
 
     @shielded
     async def close(self) -> None:
-        """Stop following; iterations over changes end, and the last state stays readable."""
+        """Stop watching. Change iterators end, and the last known state remains readable."""
         await self._watch_loop.close()
 
     async def __aenter__(self) -> Self:
@@ -247,12 +296,12 @@ class AsyncLiveView(Mapping[str, V]):
         count = len(self._contents.values)
         return f"<{type(self).__name__} {name} {count} keys at {self.revision}, {state}>"
 
-    # In the background
+    # Background work
 
     async def _follow(self) -> None:
-        """Watch the keys; first read them again if the last watch could not go on.
+        """Watch the keys, reloading them first if the previous watch could not resume.
 
-        E.g. because the history was compacted, or the store restored.
+        A watch cannot resume after a compaction or a restore, for example.
         """
         if not self._is_read:
             await self._read()
@@ -260,10 +309,10 @@ class AsyncLiveView(Mapping[str, V]):
         await self._apply_watch()
 
     def _on_trouble(self, error: EtcdError) -> None:
-        """Take note of an error after which it tries again; ``synced`` tells the program."""
+        """Handle an error that will be retried. Applications see it through ``synced``."""
 
     async def _read(self, seconds: float | None = None) -> None:
-        """Read all keys. ``seconds``: for each page; None: the client's timeout."""
+        """Load all keys. ``seconds`` is the timeout per page, by default the client's."""
         found: list[KeyValue] = []
         revision = 0
         async for page in self._kv.pages(self._prefix, prefix=self._is_prefix, timeout=seconds):
@@ -290,7 +339,7 @@ class AsyncLiveView(Mapping[str, V]):
                 self._watch = None
 
     async def _apply_next(self, watch: AsyncWatch) -> bool:
-        """Apply the next changes; return whether the watch is still valid."""
+        """Apply the next batch of events, and return whether the watch is still valid."""
         contents = self._contents
         try:
             batch = await watch.next_batch(contents.wake_at - monotonic())
@@ -303,13 +352,13 @@ class AsyncLiveView(Mapping[str, V]):
         return not batch.is_progress or await self._is_still_valid()
 
     async def _is_still_valid(self) -> bool:
-        """Whether the store has had this state at its revision: else it was restored meanwhile."""
+        """Check the cache against the store at the same revision. A mismatch means a restore."""
         found, known = await self._latest(self.revision), self._contents.revisions
         has_same = all(known.get(text_of(kv.key)) == kv.mod_revision for kv in found)
         return has_same and len(known) == found.count
 
     def _update(self, change: Callable[[float], Any]) -> None:
-        """Change the contents, and tell those who wait for that."""
+        """Update the contents and notify waiters."""
         with self._news:
             changes = change(monotonic())
             self._version += 1
@@ -320,7 +369,7 @@ class AsyncLiveView(Mapping[str, V]):
             self._news.notify_all()
 
     def _start_calling(self) -> None:
-        """Call the callbacks from now on, if there are any and the mapping is open."""
+        """Start the callback worker, if there are callbacks and the cache is open."""
         changes = AsyncChanges(self)
         with self._news:
             if self._callbacks and self._has_contents and self._caller is None:
@@ -333,15 +382,15 @@ class AsyncLiveView(Mapping[str, V]):
                 await call_back(callback, change)
 
     async def _next_version(self, seen: int, deadline: float) -> None:
-        """Wait for a change after the one seen."""
+        """Wait for a version newer than ``seen``."""
         if not await self._watch_loop.until(lambda: self._version != seen, deadline):
             if self._watch_loop.is_over:
-                raise InvalidArgument(f"it is closed: {self!r}")
-            raise WaitTimedOut(f"no such change in time: {self!r}")
+                raise InvalidArgument(f"{self!r} is closed")
+            raise WaitTimedOut(f"timed out waiting for {self!r}")
 
 
 class AsyncChanges(Generic[V]):
-    """The changes of a live view, for one reader; made with ``changes()``."""
+    """One consumer's iterator over the changes of a watch cache, returned by ``changes()``."""
 
     def __init__(self, view: AsyncLiveView[V]) -> None:
         self._view = view
@@ -349,21 +398,34 @@ class AsyncChanges(Generic[V]):
 
     @undone_by(lambda changes, change: changes._take_back(change))
     async def next_change(self, timeout: float | None = None) -> Change[V] | None:
-        """Wait for the next change; None: the view was closed.
+        """Wait for the next change.
 
-        Raises WaitTimedOut when there is none within ``timeout`` seconds.
+        Args:
+            timeout: Seconds to wait. None waits indefinitely.
+
+        Returns:
+            The change, or None if the cache was closed.
+
+        Raises:
+            WaitTimedOut: No change arrived within ``timeout``.
         """
         deadline = monotonic() + patience("timeout", timeout)
         loop = self._view._watch_loop
         change = await loop.until(self._pending.take, deadline)
         if change is None and not loop.is_over:
-            raise WaitTimedOut(f"no change in time: {self._view!r}")
+            raise WaitTimedOut(f"no change within {timeout} s in {self._view!r}")
         return change
 
     async def wait_and_clear(self, seconds: float) -> bool:
-        """Wait for a change, or for so many seconds, and forget all changes so far.
+        """Wait for a change or a timeout, then discard all pending changes.
 
-        For those who look at the whole view each time. False: the view was closed.
+        Use this in consumers that reread the whole cache each time.
+
+        Args:
+            seconds: The maximum time to wait, in seconds.
+
+        Returns:
+            False if the cache was closed, otherwise True.
         """
         loop = self._view._watch_loop
         await loop.until(self._pending.clear, monotonic() + seconds)

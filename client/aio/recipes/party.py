@@ -1,4 +1,4 @@
-"""Who takes part in something at the moment."""
+"""Group membership."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from .presence import AsyncPresence, Entries
 
 
 class AsyncParty(AsyncLiveView[str]):
-    """Those who take part, made with :meth:`AsyncClient.party`; use it in ``async with``.
+    """Membership in a group, and a mapping from each member's key to its value.
 
-    Entering joins, leaving leaves, and a member that crashes is gone after its ``ttl``. As a
-    mapping it has the value of each member, by its key.
+    Create it with :meth:`AsyncClient.party`. Entering ``async with`` joins the group and exiting
+    leaves it. A member that crashes is removed after its ``ttl``.
     """
 
     def __init__(self, core: AsyncCore, prefix: bytes, value: str, ttl: int) -> None:
@@ -28,14 +28,21 @@ class AsyncParty(AsyncLiveView[str]):
 
     @property
     def key(self) -> str:
-        """The key of this member; another one after its lease was lost."""
+        """This member's key. The key changes if the member's lease is lost."""
         if not self._own_key:
-            raise InvalidArgument(f"open it first, e.g. by `with`: {self!r}")
+            raise InvalidArgument(f"{self!r} is not open; use `with` or call open() first")
         return self._own_key
 
     @undone_by(lambda party, _: party.close())
     async def open(self) -> Self:
-        """Join, and wait until the members are known; entering ``async with`` does this."""
+        """Join the group and load its members. Entering ``async with`` calls this.
+
+        Returns:
+            This party.
+
+        Raises:
+            InvalidArgument: This object has already been opened.
+        """
         await super().open()
         try:
             await self._presence.open()
@@ -48,7 +55,7 @@ class AsyncParty(AsyncLiveView[str]):
 
     @shielded
     async def close(self) -> None:
-        """Leave; the last known members stay readable."""
+        """Leave the group. The last known members remain readable."""
         try:
             await self._presence.close()
         finally:

@@ -1,4 +1,4 @@
-"""The settings of an application, which follow their releases."""
+"""Dynamic configuration: application settings that track their published releases."""
 
 from __future__ import annotations
 
@@ -49,17 +49,17 @@ T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.2
 BAD_PAUSE_SECONDS: Final = 30.0
-"""When to look again at a bad release: what resolves its secrets may be down for a moment."""
+"""Retry interval for an invalid release, because the secret store may be only briefly down."""
 REPORT_TTL_SECONDS: Final = 30
 REPORT_AFTER_SECONDS: Final = 1.0
-"""Programs that only read their settings and end need not be reported."""
+"""Delay before the first status report, so that short-lived processes write none."""
 
 Source: TypeAlias = Literal["etcd", "copy", "defaults"]
-"""Where the present settings come from."""
+"""The origin of the current settings. ``"copy"`` is the cache file."""
 
 
 class SettingsArguments(TypedDict, total=False):
-    """The arguments of :meth:`AsyncClient.settings`, besides the application and its model."""
+    """The keyword arguments of :meth:`AsyncClient.settings`."""
 
     env: str
     inherits: str | Iterable[str]
@@ -74,7 +74,7 @@ class SettingsArguments(TypedDict, total=False):
 
 @dataclass(frozen=True, slots=True)
 class SettingsOptions(Generic[M]):
-    """What a program asks for its settings with."""
+    """The validated arguments of ``settings()``."""
 
     layers: tuple[Layer, ...]
     check: Callable[[Mapping[str, Any]], M]
@@ -88,7 +88,7 @@ class SettingsOptions(Generic[M]):
 
     @property
     def has_defaults(self) -> bool:
-        """Whether the program has values of its own, and can do without releases."""
+        """Whether the application has defaults, from its model or ``defaults``, to run on."""
         if self.defaults:
             return True
         try:
@@ -99,9 +99,9 @@ class SettingsOptions(Generic[M]):
 
 
 class ReleaseReader:
-    """Reads the releases that an instance uses.
+    """A reader for the releases of a list of layers.
 
-    It remembers none: in a restored store the same number may stand for another release.
+    It caches nothing, because a release number can refer to different values after a restore.
     """
 
     def __init__(self, kv: AsyncKV, layers: Sequence[Layer]) -> None:
@@ -109,17 +109,17 @@ class ReleaseReader:
         self._layers = layers
 
     async def in_force(self) -> Releases:
-        """Return the release of each layer that is in force for all. Raises SettingsError."""
+        """Return the active release of each layer, or raise SettingsError if one is unreadable."""
         pointers, _ = await self.pointers()
         chosen = {layer: Pointer.from_json(data).release for layer, data in pointers.items()}
         return await self.read(chosen)
 
     async def pointers(self) -> tuple[Mapping[Layer, bytes | None], int]:
-        """Return the stored pointer of each layer at one revision, and that revision."""
+        """Return every layer's stored pointer at a single revision, and that revision."""
         while True:
             stored: dict[Layer, bytes | None] = {}
             revision = 0
-            try:  # no transaction: etcd before 3.5.5 crashes if one that only reads is cancelled
+            try:  # not a transaction: etcd before 3.5.5 crashes when a read-only one is canceled
                 for layer in self._layers:
                     found = await self._kv.range(layer.pointer, revision=revision)
                     stored[layer] = found[0].value if found.kvs else None
@@ -129,9 +129,10 @@ class ReleaseReader:
             return stored, revision
 
     async def read(self, chosen: Mapping[Layer, int]) -> Releases:
-        """Return the releases with these numbers; 0: none.
+        """Return the given release of each layer, skipping layers whose number is 0.
 
-        Raises SettingsError when one is missing, or cannot be read.
+        Raises:
+            SettingsError: A release is missing or cannot be parsed.
         """
         found: dict[Layer, tuple[int, Mapping[str, Any]]] = {}
         for layer, number in chosen.items():
@@ -145,10 +146,11 @@ class ReleaseReader:
 
 
 class AsyncLiveSettings(Generic[M]):
-    """The settings of an application, made with :meth:`AsyncClient.settings`.
+    """An application's settings, updated whenever a release is published.
 
-    Use it in ``async with``, or call :meth:`open`. From then on :attr:`current` has the settings of
-    the latest good release. Each is a new object, which does not change.
+    Create it with :meth:`AsyncClient.settings`, then use it in ``async with`` or call :meth:`open`.
+    :attr:`current` holds the latest valid settings. Each release produces a new object and leaves
+    earlier objects unchanged.
     """
 
     def __init__(self, core: AsyncCore, options: SettingsOptions[M]) -> None:
@@ -164,47 +166,60 @@ class AsyncLiveSettings(Generic[M]):
         self._begun = False
         self._random = Random()
         self._look_in_seconds = self._next_look()
-        """When to read the releases without a sign of a change."""
+        """Seconds until the releases are polled even without a watch event."""
         self._caller: Background | None = None
-        """What calls the callbacks."""
+        """The worker that runs the callbacks."""
         self._current: M | None = None
         self._seen: Releases | None = None
-        """The releases that were looked at last, good or not."""
+        """The releases that were last read, valid or not."""
         self._source: Source | None = None
         self._releases: Mapping[Layer, int] = {}
         self.trouble = ""
-        """Why the settings may be old: etcd cannot be reached, or the latest release is bad."""
+        """Why the settings may be stale (an outage or an invalid release), or an empty string."""
         self._report = AsyncPresence(
             core, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
         )
 
     @property
     def current(self) -> M:
-        """The settings."""
+        """The current settings."""
         if self._source is None:
-            raise InvalidArgument(f"open the settings first, e.g. by `with`: {self!r}")
+            raise InvalidArgument(f"{self!r} is not open; use `with` or call open() first")
         self._core.check_process()
         return self._current  # type: ignore[return-value]
 
     @property
     def source(self) -> Source | None:
-        """Where they come from: ``etcd``, the local ``copy`` or the ``defaults``."""
+        """The origin: ``"etcd"``, ``"copy"`` (cache file), ``"defaults"``, or None if not open."""
         return self._source
 
     @property
     def releases(self) -> Mapping[str, int]:
-        """The release of each part that they are merged from, e.g. ``{"billing/prod": 12}``."""
+        """The release number of each merged layer, for example ``{"billing/prod": 12}``."""
         return MappingProxyType({str(layer): number for layer, number in self._releases.items()})
 
     def on_change(self, path: str = "") -> Callable[[F], F]:
-        """Call the decorated function with a part of the settings whenever it has changed.
+        """Register a callback for changes to part of the settings. Use it as a decorator.
 
-        ``path``: e.g. ``db`` or ``db.pool_size``; empty: all of them. The blocking client calls it
-        on a thread of its own; with the asyncio client it may be async. Exceptions go to
-        ``threading.excepthook``, or to the loop's exception handler.
+        The callback receives the new value at ``path``. The blocking client calls it on a dedicated
+        thread. The asyncio client also accepts a coroutine function. Exceptions go to
+        ``threading.excepthook`` or to the event loop's exception handler.
+
+        Args:
+            path: A dotted path such as ``db`` or ``db.pool_size``. The default is all settings.
+
+        Returns:
+            A decorator that registers the function and returns it unchanged.
+
+        Raises:
+            InvalidArgument: ``path`` is not a string, or is not in the model. If the settings are
+                not open yet, :meth:`open` checks the path instead.
         """
         if not isinstance(path, str):
-            raise InvalidArgument(f'write @settings.on_change("db") or (), not {path!r}')
+            raise InvalidArgument(
+                f"path must be a string; got {path!r}."
+                ' Use @settings.on_change("db") or @settings.on_change()'
+            )
         if self._source is not None:
             find(self._current, path)
 
@@ -218,37 +233,55 @@ class AsyncLiveSettings(Generic[M]):
     @shielded
     @reentrancy_safe
     async def wait_for(self, condition: Callable[[M], T], *, timeout: float | None = None) -> T:
-        """Wait until ``condition(settings)`` is true, and return its result.
+        """Wait until a condition on the settings is true.
 
-        ``timeout``: seconds to wait; None: no limit. Raises WaitTimedOut.
+        Args:
+            condition: Called with the current settings, immediately and after every change.
+            timeout: Seconds to wait. None waits indefinitely.
+
+        Returns:
+            The first truthy result of ``condition``.
+
+        Raises:
+            WaitTimedOut: The condition is still false after ``timeout``.
+            InvalidArgument: The settings have not been opened, or were closed during the wait.
         """
         deadline = monotonic() + patience("timeout", timeout)
         while not (result := condition(current := self.current)):
             if not await self._wait_for_change(current, deadline):
                 if self._watch_loop.is_over:
-                    raise InvalidArgument(f"they are closed: {self!r}")
-                raise WaitTimedOut(f"no such settings in time: {self!r}")
+                    raise InvalidArgument(f"{self!r} is closed")
+                raise WaitTimedOut(f"condition not met within {timeout} s for {self!r}")
         return result
 
     async def _wait_for_change(self, known: M | None, deadline: float = math.inf) -> bool:
-        """Wait for others than the known settings; False: they are closed, or time is up."""
+        """Wait until the settings differ from ``known``. Return False on close or timeout."""
         return await self._watch_loop.until(lambda: self._current is not known, deadline)
 
     @undone_by(lambda settings, _: settings.close())
     async def open(self) -> Self:
-        """Read the settings, and follow them from then on; entering ``async with`` does this.
+        """Load the settings and start watching for releases. Entering ``async with`` calls this.
 
-        If etcd cannot be reached within the client's timeout, they come from the local copy, or
-        from the defaults, until it can. If the release is bad, the local copy is used, or
-        SettingsError raised.
+        If etcd is unreachable for the client's ``timeout``, the settings come from the cache file
+        or else the defaults until etcd is back. If the release is invalid, they come from the cache
+        file.
+
+        Returns:
+            This object.
+
+        Raises:
+            SettingsError: The release is invalid and there is no usable cache file.
+            CallError: etcd rejected the read, or is unreachable and there is no usable fallback.
+            InvalidArgument: The settings have already been opened or closed, or an
+                :meth:`on_change` path is not in the model.
         """
         if self._begun:
-            raise InvalidArgument("settings can be opened once; make others")
+            raise InvalidArgument("settings can only be opened once; call settings() again")
         self._begun = True
         try:
             await self._begin()
             if self._watch_loop.is_over:
-                raise InvalidArgument(f"they were closed while they were being opened: {self!r}")
+                raise InvalidArgument(f"{self!r} was closed while opening")
             for path, _ in self._callbacks:
                 find(self._current, path)
             self._start_calling()
@@ -261,10 +294,10 @@ class AsyncLiveSettings(Generic[M]):
         return self
 
     async def _begin(self) -> None:
-        """Get the first settings."""
+        """Load the initial settings."""
         try:
             await self._refresh()
-        except SettingsError as error:  # better the last good ones than none
+        except SettingsError as error:  # the last valid settings are better than none
             if why_not := await self._use_copy():
                 raise SettingsError(f"settings of {self._own}: {error}; {why_not}") from None
             self._report_problem(error)
@@ -273,14 +306,15 @@ class AsyncLiveSettings(Generic[M]):
                 raise
             why_not = await self._use_copy()
             if why_not and not await self._use_defaults():
-                error.add_note(f"settings of {self._own}: {why_not}, and the defaults do not do")
+                note = f"settings of {self._own}: {why_not}, and the defaults are insufficient"
+                error.add_note(note)
                 raise
             self._report_problem(f"{error}; {why_not}" if why_not else error)
             self._look_in_seconds = self._watch_loop.pauses.next_seconds()
 
     @shielded
     async def close(self) -> None:
-        """Stop following; the last settings stay readable."""
+        """Stop watching for releases. The last settings remain readable."""
         try:
             await self._watch_loop.close()
         finally:
@@ -304,9 +338,10 @@ class AsyncLiveSettings(Generic[M]):
     # Reading
 
     async def _refresh(self) -> None:
-        """Read the releases; if others are in force, use their settings.
+        """Read the releases and apply them if they have changed.
 
-        Raises SettingsError if they are bad; then the last good ones stay.
+        Raises:
+            SettingsError: The releases are invalid. The last valid settings stay in use.
         """
         pointers, revision = await self._reader.pointers()
         self._watch_pointers(revision)
@@ -321,35 +356,35 @@ class AsyncLiveSettings(Generic[M]):
         if (copy := self._options.copy) is not None:
             try:
                 if other := await run_blocking(copy.write, self._options.layers, releases):
-                    self._doubt(f"their local copy {copy.path} was that of {other}: use two files")
+                    self._doubt(f"cache file {copy.path} belonged to {other}; use separate files")
             except OSError as error:
-                self._report_problem(f"the local copy cannot be written: {error}")
+                self._report_problem(f"the cache file cannot be written: {error}")
 
     def _choose(self, layer: Layer, pointer: bytes | None) -> int:
-        """Return which release to use; 0: none. Raises SettingsError if there was one before."""
+        """Return the release number to use, or 0. Raise SettingsError if the pointer is gone."""
         if pointer is None and layer in self._releases:
-            raise SettingsError(f"the releases of {layer} are gone from the store")
+            raise SettingsError(f"the releases of {layer} have disappeared from the store")
         options = self._options
         return Pointer.from_json(pointer).chosen_by(options.instance, options.labels)
 
     async def _use_copy(self) -> str:
-        """Use the local copy; return why that cannot be done, or nothing."""
+        """Load the cache file. Return the reason if that fails, otherwise an empty string."""
         copy = self._options.copy
         if copy is None:
-            return "there is no local copy"
+            return "no cache file is configured"
         try:
             copied = await run_blocking(copy.read, self._options.layers)
             if copied is None:
-                return f"there is no local copy {copy.path} yet"
+                return f"cache file {copy.path} does not exist yet"
             releases, doubt = copied
             await self._use(releases, "copy")
         except SettingsError as error:
-            return f"the local copy {copy.path} cannot be used: {error}"
-        self._doubt(f"the local copy {copy.path} is used, but {doubt}" if doubt else "")
+            return f"cache file {copy.path} cannot be used: {error}"
+        self._doubt(f"using cache file {copy.path}, but {doubt}" if doubt else "")
         return ""
 
     async def _use_defaults(self) -> bool:
-        """Use the defaults; return whether they are all that is needed."""
+        """Apply the defaults, and return whether they are sufficient on their own."""
         if self._options.check is Section and not self._options.defaults:
             return False
         try:
@@ -359,12 +394,12 @@ class AsyncLiveSettings(Generic[M]):
         return True
 
     async def _use(self, releases: Releases, source: Source) -> None:
-        """Make these releases the present settings. Raises SettingsError."""
+        """Make these releases the current settings, or raise SettingsError if they are invalid."""
         options = self._options
         layers = [releases[each][1] for each in options.layers if each in releases]
         values = merged([options.defaults, *layers])
-        if twice := same_names(values):  # releases have only texts as names
-            twice += ": put it in quotes in the defaults, so that releases override it"
+        if twice := same_names(values):  # names in releases are always strings
+            twice += "; quote the name in the defaults so that releases override it"
         self._doubt(path_with_two_values(values) or twice)
         secrets = {name: await self._secret(name) for name in references(values)}
         new = options.check(resolved(values, secrets.__getitem__))
@@ -376,19 +411,19 @@ class AsyncLiveSettings(Generic[M]):
 
     async def _secret(self, name: str) -> object:
         if self._options.resolve is None:
-            raise SettingsError(f"the secret {name!r} is referred to: give resolve=")
+            raise SettingsError(f"the settings refer to secret {name!r}; pass resolve=")
         try:
             return await call(self._options.resolve, name)
         except Exception as error:
-            text = f"the secret {name!r} could not be resolved: {type(error).__name__}"
+            text = f"cannot resolve secret {name!r}: {type(error).__name__}"
             raise SettingsError(text) from None
 
-    # In the background
+    # Background work
 
     async def _follow(self) -> None:
-        """Read the releases when a pointer has moved, and once in a while in any case."""
+        """Read the releases when a pointer changes or the polling interval elapses."""
         await self._watch_loop.woken(self._look_in_seconds)
-        self._look_in_seconds = 0.0  # if this fails, the loop pauses before the next attempt
+        self._look_in_seconds = 0.0  # on failure, the loop's backoff delays the retry
         try:
             await self._refresh()
         except SettingsError as error:
@@ -400,17 +435,17 @@ class AsyncLiveSettings(Generic[M]):
             self._look_in_seconds = self._next_look()
 
     def _next_look(self) -> float:
-        """Choose when to look in any case: not all programs at the same moment."""
+        """Return the next polling interval, jittered so that instances do not poll together."""
         return self._options.check_interval_seconds * self._random.uniform(0.5, 1.5)
 
     def _start_calling(self) -> None:
-        """Call the callbacks from now on, if there are any and the settings are open."""
+        """Start the callback worker, if there are callbacks and the settings are open."""
         with self._news:
             if self._callbacks and self._source is not None and self._caller is None:
                 self._caller = self._watch_loop.start(partial(self._call_back, self._current))
 
     async def _call_back(self, known: M | None) -> None:
-        """Call the callbacks whose part differs from what was known."""
+        """Run each callback whenever the value at its path changes."""
         while True:
             await self._wait_for_change(known)
             if self._watch_loop.is_over:
@@ -442,7 +477,7 @@ class AsyncLiveSettings(Generic[M]):
             events.settings_doubtful(f"settings of {self._own}", reason)
 
     def _report_entries(self, lease_id: int) -> Entries:
-        """Return what others see: who this is, and which releases it runs."""
+        """Return the status report: this instance's name and the releases that it runs."""
         fields = {
             "instance": self._options.instance,
             "releases": dict(self.releases),

@@ -1,4 +1,4 @@
-"""Functions that read and write keys as one transaction."""
+"""Software transactional memory (STM), atomic updates and counters."""
 
 from __future__ import annotations
 
@@ -17,21 +17,28 @@ from ..kv import AsyncKV
 T = TypeVar("T")
 New = TypeVar("New", bound=KeyLike | None)
 
-_random: Random = SystemRandom()  # processes that were forked must not pause alike
+_random: Random = SystemRandom()  # forked processes must not share a backoff sequence
 
 
 class AsyncTransaction:
-    """What a function reads and writes in :meth:`AsyncClient.transact`."""
+    """The transaction that :meth:`AsyncClient.transact` passes to its function."""
 
     def __init__(self, kv: AsyncKV, attempt: StmAttempt, deadline: float) -> None:
         self._kv = kv
         self._attempt = attempt
         self._deadline = deadline
         self._is_late = False
-        """Whether the revision that it reads was compacted meanwhile."""
+        """Whether the transaction's read revision has been compacted."""
 
     async def get(self, key: KeyLike) -> bytes | None:
-        """Return a key's value, as this function has left it; None: it does not exist."""
+        """Read a key, including this transaction's own uncommitted writes.
+
+        Args:
+            key: The key to read.
+
+        Returns:
+            The value, or None if the key does not exist.
+        """
         name, attempt = to_bytes(key), self._attempt
         if not attempt.is_known(name):
             left = self._kv._call.left(self._deadline)
@@ -51,11 +58,22 @@ class AsyncTransaction:
         lease: LeaseLike | None = None,
         ignore_lease: bool = False,
     ) -> None:
-        """Write a key when the function has ended; ``ignore_lease``: it keeps its lease."""
+        """Write a key when the transaction commits.
+
+        Args:
+            key: The key to write.
+            value: The new value.
+            lease: A lease or lease ID to attach the key to. None attaches no lease.
+            ignore_lease: Keep the key's current lease.
+        """
         self._attempt.put(key, value, lease, ignore_lease)
 
     def delete(self, key: KeyLike) -> None:
-        """Delete a key when the function has ended."""
+        """Delete a key when the transaction commits.
+
+        Args:
+            key: The key to delete.
+        """
         self._attempt.delete(key)
 
 
@@ -66,7 +84,7 @@ async def transact(
     retry: Retry,
     timeout: float | None,
 ) -> T:
-    """Run a function until what it has read is unchanged when its writes are committed."""
+    """Run a function and commit its writes, retrying until its reads do not conflict."""
     check_isolation(isolation)
     deadline = kv._call.deadline(timeout)
     attempt, attempts = StmAttempt(isolation), 1
@@ -77,14 +95,14 @@ async def transact(
             result: T = await call(function, transaction)
             if (txn := attempt.commit()) is None:
                 return result
-            if kv._call.now() >= deadline:  # a commit without any time left may or may not succeed
+            if kv._call.now() >= deadline:  # a commit sent now would have an unknown outcome
                 raise _too_late(attempts)
             answer = await kv.commit(txn, retry=retry, timeout=kv._call.left(deadline))
             if answer.succeeded:
                 return result
             attempt = attempt.again(answer)
         except Compacted:
-            if not transaction._is_late:  # it was raised by what else the function does
+            if not transaction._is_late:  # raised by another call inside the function
                 raise
             attempt = StmAttempt(isolation)
         now = kv._call.now()
@@ -93,15 +111,12 @@ async def transact(
             raise _too_late(attempts)
         if pause:
             await sleep(pause)
-            attempt = StmAttempt(isolation)  # by now, what the failed commit has read may be old
+            attempt = StmAttempt(isolation)  # values read by the failed commit may now be stale
         attempts += 1
 
 
 def _too_late(attempts: int) -> WaitTimedOut:
-    text = (
-        f"nothing was written: {attempts} runs ended too late, or after what was read had changed"
-    )
-    return WaitTimedOut(text)
+    return WaitTimedOut(f"transaction timed out after {attempts} attempt(s); nothing was written")
 
 
 async def update(
@@ -112,7 +127,7 @@ async def update(
     retry: Retry,
     timeout: float | None,
 ) -> New:
-    """Replace a key's value by what a function makes of it."""
+    """Atomically replace a key's value with ``function(value)``."""
 
     async def change(transaction: AsyncTransaction) -> New:
         old = await transaction.get(key)
@@ -128,19 +143,38 @@ async def update(
 
 
 class AsyncSharedCounter:
-    """A number that many clients change, made with :meth:`AsyncClient.counter`."""
+    """A distributed atomic counter. Create it with :meth:`AsyncClient.counter`."""
 
     def __init__(self, kv: AsyncKV, key: KeyLike) -> None:
         self._kv = kv
         self.key = to_bytes(key, "name")
 
     async def value(self) -> int:
-        """Read the number; 0 if it was never changed."""
+        """Read the counter.
+
+        Returns:
+            The current value, or 0 if the counter has never been changed.
+
+        Raises:
+            InvalidArgument: The key holds something other than an integer.
+        """
         found = await self._kv.get(self.key)
         return self._number(found.value) if found else 0
 
     async def add(self, amount: int = 1, *, timeout: float | None = None) -> int:
-        """Add to the number, exactly once, and return the result."""
+        """Add to the counter exactly once.
+
+        Args:
+            amount: The integer to add, which may be negative.
+            timeout: Seconds for all attempts together. None uses the client's ``timeout``.
+
+        Returns:
+            The new value.
+
+        Raises:
+            WaitTimedOut: Conflicting updates prevented a commit within ``timeout``.
+            InvalidArgument: ``amount`` or the stored value is not an integer.
+        """
         added = whole_number("amount", amount, INT64_MIN)
 
         def change(old: bytes | None) -> bytes:
@@ -152,4 +186,5 @@ class AsyncSharedCounter:
         try:
             return int(value)
         except ValueError:
-            raise InvalidArgument(f"{self.key!r} holds no number: {value!r:.100}") from None
+            text = f"counter {self.key!r} must hold an integer; got {value!r:.100}"
+            raise InvalidArgument(text) from None

@@ -1,4 +1,4 @@
-"""A gRPC channel that follows the registry. aio/drivers/service_channel.py is for asyncio."""
+"""A gRPC channel with service discovery. The asyncio twin is aio/drivers/service_channel.py."""
 
 from __future__ import annotations
 
@@ -21,14 +21,15 @@ from ...runtime.background import Background
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], None]
 Instances: TypeAlias = Callable[[Listener, float], Background]
-"""Tells a listener of all instances: now, after each change, and every so many seconds."""
+"""Calls a listener with all instances now, after every change, and at an interval in seconds."""
 
 
 class ServiceChannel(grpc.Channel):
-    """A channel to all instances of a service, made with :meth:`.Services.grpc_channel`.
+    """A ``grpc.Channel`` that balances calls across the instances of a service.
 
-    gRPC in Python cannot be told of other addresses. So there are new channels whenever they
-    change; gRPC shares the connections that both need.
+    Create it with :meth:`.Services.grpc_channel`. gRPC for Python cannot update a channel's
+    addresses, so the underlying channels are replaced whenever the addresses change. gRPC shares
+    connections between the old and new channels.
     """
 
     def __init__(
@@ -70,13 +71,26 @@ class ServiceChannel(grpc.Channel):
         return _MultiCallable(self._present, "stream_stream", args, kwargs)
 
     def subscribe(self, callback: Callable[..., Any], try_to_connect: bool | None = False) -> None:
-        raise NotImplementedError("this channel stands for several; see Services.add_callback")
+        """Reject the subscription, because this channel has no single connectivity state.
+
+        Args:
+            callback: Ignored.
+            try_to_connect: Ignored.
+
+        Raises:
+            NotImplementedError: Always. Use :meth:`.Services.add_callback` instead.
+        """
+        raise NotImplementedError("subscribe() is not supported; use Services.add_callback()")
 
     def unsubscribe(self, callback: Callable[..., Any]) -> None:
-        """Do nothing, since nobody can subscribe."""
+        """Do nothing, because :meth:`subscribe` is not supported.
+
+        Args:
+            callback: Ignored.
+        """
 
     def close(self) -> None:
-        """Take no more calls; those in progress go on."""
+        """Reject new calls. Calls in flight continue."""
         self._worker.stop()
         self._present.close()
 
@@ -93,7 +107,7 @@ class ServiceChannel(grpc.Channel):
 
 
 class _MultiCallable(ServiceMethod[grpc.Channel]):
-    """A method that is called on the present channel."""
+    """A gRPC method that is invoked on the current underlying channel."""
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         if self._arity.endswith("stream"):
@@ -107,7 +121,7 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
         return self._start(lambda method: method.future(*args, **kwargs))
 
     def _finish(self, call: Callable[[Any], Any]) -> Any:
-        """Make a call that is over when it returns."""
+        """Make a call that is complete when it returns."""
         use = self._present.begin()
         try:
             return call(self._method(use))
@@ -115,7 +129,7 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
             self._present.end(use)
 
     def _start(self, call: Callable[[Any], Any]) -> Any:
-        """Make a call that goes on after it has returned."""
+        """Start a call that continues after it returns."""
         use = self._present.begin()
         try:
             started = call(self._method(use))
@@ -136,6 +150,6 @@ _STATES: Final = {state.value[0]: state for state in grpc.ChannelConnectivity}
 
 
 def _state(channel: grpc.Channel) -> grpc.ChannelConnectivity:
-    """Return a channel's state; unlike grpc.aio, grpc has a public way for subscribers only."""
+    """Return a channel's state. Unlike grpc.aio, grpc exposes it publicly only to subscribers."""
     inner: Any = channel
     return _STATES[inner._channel.check_connectivity_state(True)]

@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/barrier.py by client/regenerate.py: edit that file instead.
-"""Barriers: wait until something is over, or until enough have arrived."""
+"""Distributed barriers and double barriers."""
 
 from __future__ import annotations
 
@@ -22,9 +22,10 @@ from .mirror import Mirror
 
 
 class Barrier:
-    """A barrier, made with :meth:`Client.barrier`: others wait while a client holds it.
+    """A distributed barrier that blocks waiters while any client holds it.
 
-    It is one key, as for clientv3's ``recipes.Barrier``.
+    Create it with :meth:`Client.barrier`. The barrier is a single key, compatible with
+    clientv3's ``recipes.Barrier``.
     """
 
     def __init__(self, core: SyncCore, name: KeyLike) -> None:
@@ -33,22 +34,31 @@ class Barrier:
         self.name = to_bytes(name, "name")
 
     def hold(self, *, lease: LeaseLike | None = None) -> bool:
-        """Close the barrier; return False if it was closed already.
+        """Close the barrier.
 
-        ``lease``: it opens when this lease ends, too; None: only when it is released.
+        Args:
+            lease: A lease or lease ID. The barrier also opens when this lease ends. With None, it
+                stays closed until :meth:`release` is called.
+
+        Returns:
+            True if this call closed the barrier, False if it was already closed.
         """
         closing = Txn().when(version(self.name) == 0).then(put(self.name, lease=lease))
         return (self._kv.commit(closing, retry="exactly_once")).succeeded
 
     def release(self) -> None:
-        """Open the barrier: all who wait go on."""
+        """Open the barrier and unblock all waiters."""
         self._kv.delete(self.name, retry="exactly_once")
 
     @shielded
     def wait(self, *, timeout: float | None = None) -> None:
-        """Wait until it is open, which it also is if no client has closed it.
+        """Wait until the barrier is open. A barrier that no client has closed is open.
 
-        Raises WaitTimedOut after ``timeout`` seconds; None: never.
+        Args:
+            timeout: Seconds to wait. None waits indefinitely.
+
+        Raises:
+            WaitTimedOut: The barrier is still closed after ``timeout``.
         """
         name = text_of(self.name)
         contents = MirroredKeys(bytes)
@@ -56,7 +66,7 @@ class Barrier:
             closed = keys.kv(name)
 
             def is_over(_: object) -> bool:
-                """Whether it is open, or was: it may be closed again by now."""
+                """Return whether the barrier has opened, even if it has closed again since."""
                 now = keys.kv(name)
                 same = now and closed and now.create_revision == closed.create_revision
                 return not same
@@ -64,18 +74,19 @@ class Barrier:
             try:
                 keys.wait_for(is_over, timeout=timeout)
             except WaitTimedOut:
-                raise WaitTimedOut(f"the barrier {name!r} is still closed") from None
+                raise WaitTimedOut(f"barrier {name!r} is still closed after {timeout} s") from None
 
 
 class DoubleBarrier:
-    """A barrier for a number of clients, made with :meth:`Client.double_barrier`.
+    """A barrier that a fixed number of clients enter together and leave together.
 
-    Entering ``with`` waits until all have arrived, leaving it until all are done. One that
-    crashes counts as done.
+    Create it with :meth:`Client.double_barrier`. Entering ``with`` waits until all
+    participants have arrived, and exiting waits until all are done. A participant that crashes
+    counts as done.
 
-    Each client has a key on a lease. The first one that sees enough of them writes down who has
-    arrived. That list lets these clients in; later ones wait for the next round, which begins when
-    all of this one have left.
+    Each participant writes a key attached to its lease. The first one to see enough keys records
+    the participants of the round, and only those may enter. Later arrivals wait for the next round,
+    which starts when all current participants have left.
     """
 
     def __init__(
@@ -92,13 +103,18 @@ class DoubleBarrier:
 
     @undone_by(lambda barrier, _: barrier._release())
     def enter(self) -> Self:
-        """Wait until all have arrived; entering ``with`` does this.
+        """Wait until all participants have arrived. Entering ``with`` calls this.
 
-        Raises WaitTimedOut, after which this client has not arrived, and ClaimLost if its lease is
-        lost.
+        Returns:
+            This barrier.
+
+        Raises:
+            WaitTimedOut: Too few participants arrived in time. This client's arrival is withdrawn.
+            ClaimLost: This client's lease was lost.
+            InvalidArgument: This object has already been entered.
         """
         if self._own:
-            raise InvalidArgument("a double barrier can be entered once; make another one")
+            raise InvalidArgument("a double barrier can only be entered once; create a new one")
         deadline = monotonic() + self._wait_seconds
         self._lease.open()
         try:
@@ -111,8 +127,10 @@ class DoubleBarrier:
                 try:
                     self._keys.wait_for(lambda _: self._can_go_on(), timeout=left)
                 except WaitTimedOut:
-                    text = f"{len(self._arrived())} of {self._count} are at {self._arrivals}"
-                    raise WaitTimedOut(text) from None
+                    raise WaitTimedOut(
+                        f"timed out with {len(self._arrived())} of {self._count} participants"
+                        f" at {self._arrivals}"
+                    ) from None
                 if not self._is_listed():
                     self._begin_round()
         except BaseException:
@@ -122,7 +140,13 @@ class DoubleBarrier:
 
     @shielded
     def leave(self) -> None:
-        """Wait until all are done; leaving ``with`` without an error does this."""
+        """Wait until all participants are done.
+
+        Exiting ``with`` without an exception calls this.
+
+        Raises:
+            WaitTimedOut: The other participants did not finish within the barrier's ``timeout``.
+        """
         try:
             self._keys.sync()
             others = self._listed() - {self._own}
@@ -155,35 +179,36 @@ class DoubleBarrier:
             self._release()
 
     def _arrived(self) -> dict[str, int]:
-        """Return the keys of those who are there, with their fences."""
+        """Return the key and create revision of each client that has arrived."""
         kvs = {key: self._keys.kv(key) for key in self._keys if key.startswith(self._arrivals)}
         return {key: kv.create_revision for key, kv in kvs.items() if kv is not None}
 
     def _listed(self) -> set[str]:
-        """Return those of the present round."""
+        """Return the participants of the current round."""
         return set(json.loads(self._keys.get(self._list, b"[]")))
 
     def _is_listed(self) -> bool:
         return self._own in self._listed()
 
     def _next_round(self) -> list[str]:
-        """Return who begins the next round; empty: it cannot begin yet."""
+        """Return the participants of the next round, or an empty list if it cannot start yet."""
         arrived = self._arrived()
         if self._listed() & arrived.keys() or len(arrived) < self._count:
             return []
         return sorted(arrived, key=arrived.__getitem__)[: self._count]
 
     def _can_go_on(self) -> bool:
-        """Whether the list has to be looked at, or written.
+        """Return whether this client is in the current round, or the next round can start.
 
-        Raises ClaimLost if this client does not count any more.
+        Raises:
+            ClaimLost: This client's key no longer exists.
         """
         if self._own not in self._arrived():
             raise ClaimLost(self._own.encode(), "its lease is gone")
         return self._is_listed() or bool(self._next_round())
 
     def _begin_round(self) -> None:
-        """Write down who begins a round, unless another client has just done that."""
+        """Record the participants of a new round, unless another client has just done so."""
         earlier, names = self._keys.kv(self._list), self._next_round()
         unchanged = mod_revision(self._list) == (earlier.mod_revision if earlier else 0)
         if names:

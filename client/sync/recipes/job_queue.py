@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/job_queue.py by client/regenerate.py: edit that file instead.
-"""A queue of jobs that workers take one by one."""
+"""A distributed job queue with priorities, delays, retries and a dead-letter queue."""
 
 from __future__ import annotations
 
@@ -36,10 +36,10 @@ from .job_claim import JobClaim
 
 
 class JobQueue:
-    """A queue of jobs, made with :meth:`Client.queue`.
+    """A distributed job queue. Create it with :meth:`Client.queue`.
 
-    Each job is done by one worker at a time. If a worker dies, or raises, its job comes back, until
-    its attempts are used up. Then it moves to :attr:`failed`.
+    One worker at a time holds each job. If the worker dies or raises, the job is redelivered, so
+    make jobs idempotent. A job that has exhausted its attempts moves to :attr:`failed`.
     """
 
     def __init__(
@@ -56,10 +56,10 @@ class JobQueue:
 
     @property
     def failed(self) -> JobQueue:
-        """The jobs that have failed: a queue like any other, without a limit of attempts.
+        """The dead-letter queue, an ordinary queue with no limit on attempts.
 
-        They have their ``id`` and ``value``, and also ``last_error`` and ``failed_after``.
-        :meth:`Job.requeue` puts one back.
+        Its jobs keep their ``id`` and ``value``, and also have ``last_error`` and ``failed_after``.
+        :meth:`Job.requeue` moves a job back.
         """
         return JobQueue(self._core, self._keys.failed.prefix.removesuffix(b".queue/"))
 
@@ -71,21 +71,31 @@ class JobQueue:
         delay: float | None = None,
         at: datetime | None = None,
     ) -> str:
-        """Add a job; return its id.
+        """Add a job to the queue.
 
-        ``value``: text or bytes; a dict or a list is stored as JSON. Jobs that are due are taken in
-        the order in which they were put, those with a smaller ``priority`` first.
+        By default the job is due immediately. A scheduled job is taken once the worker's own clock
+        reaches the due time.
 
-        It is due at once, or after ``delay`` seconds by this machine's clock, or ``at`` a datetime
-        that has a time zone. A worker takes it when its own clock has reached that time. Raises
-        InvalidArgument, also for a naive datetime and for what JSON cannot hold.
+        Args:
+            value: The payload. Text and bytes are stored unchanged, a dict or list as JSON.
+            priority: From 0 to 65535. Among due jobs, lower numbers are taken first, and jobs of
+                equal priority are taken in insertion order.
+            delay: Seconds until the job is due, by this machine's clock.
+            at: When the job is due, as a timezone-aware datetime. Excludes ``delay``.
+
+        Returns:
+            The job's ID.
+
+        Raises:
+            InvalidArgument: ``value`` is not JSON serializable, ``at`` is naive, both ``delay`` and
+                ``at`` are given, or a scheduled job exceeds 1,500,000 bytes.
         """
         data, due = job_value(value), due_time(delay, at, time.time())
         if due is not None:
             check_movable(data)
         found = self._kv.range(self._keys.jobs, limit=1)
         job_id = new_job_id(priority, found.revision)
-        # A mere repetition could come when the job is done, and add it again
+        # A plain retry could arrive after the job has completed and enqueue it again.
         self._kv.put(self._keys.key_of(job_id, due), data, retry="exactly_once")
         return job_id.decode()
 
@@ -97,17 +107,31 @@ class JobQueue:
         delay: float | None = None,
         at: datetime | None = None,
     ) -> str:
-        """Add a job whose ``json()`` is this value, also a text, a number or None; return its id.
+        """Add a job with any JSON payload, including a string, a number or None.
 
-        Otherwise as :meth:`put`.
+        Args:
+            value: The payload, which :meth:`Job.json` returns to the worker.
+            priority: From 0 to 65535. Lower numbers are taken first.
+            delay: Seconds until the job is due, by this machine's clock.
+            at: When the job is due, as a timezone-aware datetime. Excludes ``delay``.
+
+        Returns:
+            The job's ID.
+
+        Raises:
+            InvalidArgument: Under the same conditions as :meth:`put`.
         """
         return self.put(json_value(value), priority=priority, delay=delay, at=at)
 
     def count(self) -> int:
-        """Count the jobs that are not done: free, taken, or not due yet; not those that failed."""
+        """Count the unfinished jobs.
+
+        Returns:
+            The number of free, claimed and scheduled jobs, excluding the dead-letter queue.
+        """
         try:
             return self._kv.count(*self._keys.not_done)
-        except PermissionDenied:  # a producer that may use jobs/ alone schedules none
+        except PermissionDenied:  # a producer restricted to jobs/ cannot schedule jobs
             return self._kv.count(self._keys.jobs, prefix=True)
 
     def take(
@@ -118,21 +142,32 @@ class JobQueue:
         worker: KeyLike = b"",
         timeout: float | None = None,
     ) -> Job:
-        """Return the next job that is due; ``with`` waits for it.
+        """Create a handle for the next due job. Entering ``with`` waits for the job.
 
-        Give either ``ttl``, the seconds after which the job comes back if this process dies, or
-        ``lease``, one that is kept alive, which is faster for many jobs. ``worker``: a name that
-        others see. ``timeout``: seconds to wait for a job; None: no limit.
+        Args:
+            ttl: TTL in seconds of a dedicated lease. If this process dies, the job is redelivered
+                when the lease expires.
+            lease: A lease that is already kept alive, instead of ``ttl``. Reusing a lease is faster
+                when a worker processes many jobs.
+            worker: A worker name that other clients can see.
+            timeout: Seconds to wait for a job. None waits indefinitely.
+
+        Returns:
+            A job that has not been claimed yet.
+
+        Raises:
+            InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
         check_lease(ttl, lease)
         return Job(self, ttl, lease, to_bytes(worker, "worker"), timeout)
 
 
 class Job:
-    """A job of a queue, made with :meth:`JobQueue.take`; use it in ``with``.
+    """A job from :meth:`JobQueue.take`, for use in ``with``.
 
-    Leaving the block without an error means that it is done. After an error, it is given back.
-    Leaving does neither after :meth:`done`, :meth:`give_back`, :meth:`fail` or :meth:`requeue`.
+    Exiting the block normally calls :meth:`done`, and exiting with an exception calls :meth:`nack`.
+    Exiting does nothing if the block has already called :meth:`done`, :meth:`nack`, :meth:`fail` or
+    :meth:`requeue`.
     """
 
     def __init__(
@@ -148,65 +183,80 @@ class Job:
         self._wait_seconds = patience("timeout", timeout)
         self._begun = False
         self._is_settled = False
-        """Whether the program has said what becomes of it."""
+        """Whether the application has decided the job's outcome."""
 
     @property
     def id(self) -> str:
-        """The job's id, as ``put`` has returned it."""
+        """The job's ID, as returned by :meth:`JobQueue.put`."""
         return self._keys.id_of(self._taken.job).decode()
 
     @property
     def value(self) -> bytes:
+        """The payload."""
         return self._taken.job.value
 
     @property
     def text(self) -> str:
-        """The value as text."""
+        """The payload, decoded as text."""
         return self._taken.job.text
 
     def json(self) -> Any:
-        """Return what the value means as JSON. Raises ValueError if it is none."""
+        """Parse the payload as JSON.
+
+        Returns:
+            The parsed value.
+
+        Raises:
+            ValueError: The payload is not valid JSON.
+        """
         return self._taken.job.json()
 
     @property
     def attempts(self) -> int:
-        """How often it was taken from this queue, this time included."""
+        """The number of times the job has been taken from this queue, including this attempt."""
         return self._taken.attempts
 
     @property
     def failed_after(self) -> int:
-        """For a job of ``queue.failed``, how many attempts it had before; otherwise 0."""
+        """The number of attempts made before the job moved to ``queue.failed``, or 0."""
         return self._taken.note.failed_after
 
     @property
     def last_error(self) -> str | None:
-        """For a job of ``queue.failed``, why its last attempt failed; otherwise None."""
+        """The error of the last attempt for a job in ``queue.failed``, or None."""
         return self._taken.note.error
 
     @property
     def fence(self) -> int:
-        """A number that grows each time a job is taken."""
+        """A fencing token that increases every time a job is taken."""
         return self._taken.claim.create_revision
 
     @property
     def condition(self) -> Compare:
-        """True in a transaction as long as this worker has the job."""
+        """A transaction comparison that succeeds only while this worker holds the job."""
         return create_revision(self._taken.claim.key) == self.fence
 
     @property
     def lost(self) -> LeaseLoss:
-        """Whether the lease is lost, and with it the job: then another worker may do it, too."""
+        """True once the lease is lost. Another worker may then run the same job."""
         assert self._claim.lease is not None
         return self._claim.lease.lost
 
     @undone_by(lambda job, _: job._claim.withdraw())
     def open(self) -> Self:
-        """Wait for a job, and take it; entering ``with`` does this.
+        """Wait for a job and claim it. Entering ``with`` calls this.
 
-        Raises WaitTimedOut when there is none in time, and what granting its lease raises.
+        Errors from granting the job's lease propagate.
+
+        Returns:
+            This job.
+
+        Raises:
+            WaitTimedOut: No job became available within the ``timeout`` given to ``take()``.
+            InvalidArgument: This object has already been opened.
         """
         if self._begun:
-            raise InvalidArgument("a job can be taken once; call take() again")
+            raise InvalidArgument("a job can only be taken once; call take() again")
         self._begun = True
         deadline = monotonic() + self._wait_seconds
         try:
@@ -218,43 +268,61 @@ class Job:
 
     @shielded
     def done(self) -> None:
-        """Remove the job from the queue; leaving ``with`` without an error does this.
+        """Acknowledge the job and remove it from the queue.
 
-        Raises ClaimLost if it was lost before: another worker may be doing it. After any error the
-        job comes back, unless it was removed.
+        Exiting ``with`` without an exception calls this. If the call fails before the job is
+        removed, the job is redelivered.
+
+        Raises:
+            ClaimLost: This worker had lost the job. Another worker may be running it.
         """
         self._remove(self._keys.finish(self._taken))
 
     @shielded
     def give_back(self, *, delay: float | None = None) -> None:
-        """Let a worker try the job again; leaving ``with`` with an error does this.
+        """Return the job to the queue for another attempt.
 
-        ``delay``: seconds until then; None: the queue's ``retry_delay``. If this was its last
-        attempt, it moves to ``queue.failed`` instead. If etcd cannot be reached, that happens in
-        the background. Raises InvalidArgument, and what a function for ``retry_delay`` raises.
+        Exiting ``with`` with an exception calls this. After its last attempt, the job moves
+        to ``queue.failed`` instead. If etcd is unreachable, the job is returned in the background.
+        Exceptions from a ``retry_delay`` function propagate.
+
+        Args:
+            delay: Seconds until the job is due again. None uses the queue's ``retry_delay``.
+
+        Raises:
+            InvalidArgument: The delay is not a finite, non-negative number.
         """
         self._give_back(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
 
     @shielded
     def fail(self, error: BaseException | str) -> None:
-        """Move the job to ``queue.failed`` now, whatever attempts it has left.
+        """Move the job to ``queue.failed`` now, regardless of its remaining attempts.
 
-        ``error``: why; it becomes its ``last_error``. Raises InvalidArgument if it was done or
-        given back before, and ClaimLost if it was lost and another worker may be doing it.
+        Args:
+            error: The reason, which becomes the job's ``last_error``.
+
+        Raises:
+            InvalidArgument: The job has already been completed, returned or moved.
+            ClaimLost: This worker had lost the job. Another worker may be running it.
         """
         self._check_unsettled()
         self._remove(self._keys.fail(self._taken, self.attempts, error_text(error)))
 
     @shielded
     def requeue(self) -> None:
-        """Move a job of ``queue.failed`` back to that queue, with its id and all attempts ahead.
+        """Move a job from ``queue.failed`` back to its original queue.
 
-        Raises InvalidArgument for a job of another queue; otherwise as :meth:`fail` does.
+        The job keeps its ID, and its attempt count is reset.
+
+        Raises:
+            InvalidArgument: The job is not from a dead-letter queue, or has already been completed,
+                returned or moved.
+            ClaimLost: This worker had lost the job. Another worker may be running it.
         """
         self._check_unsettled()
         origin = self._keys.origin
         if origin is None:
-            raise InvalidArgument("requeue() is for the jobs of queue.failed; call give_back()")
+            raise InvalidArgument("requeue() only applies to jobs from queue.failed; use nack()")
         self._remove(self._keys.move(self._taken, origin))
 
     def __enter__(self) -> Self:
@@ -278,12 +346,12 @@ class Job:
     @property
     def _taken(self) -> Taken:
         if self._claim.taken is None:
-            raise InvalidArgument("open it first, e.g. by `with`")
+            raise InvalidArgument("the job is not open; use `with` or call open() first")
         return self._claim.taken
 
     def _check_unsettled(self) -> None:
         if self._is_settled:
-            raise InvalidArgument(f"this worker does not have the job any more: {self!r}")
+            raise InvalidArgument(f"this worker no longer holds the job: {self!r}")
 
     def _remove(self, txn: Txn) -> None:
         self._is_settled = True
@@ -297,11 +365,11 @@ class Job:
         move = None
         try:
             move = self._next_move(seconds, error)
-        finally:  # the program's function for the delay may raise
+        finally:  # the application's retry_delay function may raise
             self._claim.release(move)
 
     def _next_move(self, seconds: float | None, error: BaseException | str) -> Txn | None:
-        """Return what moves the job after an attempt that has failed; None: it stays."""
+        """Return the transaction that moves the job after a failed attempt, or None to leave it."""
         taken = self._taken
         if not self._rules.allows(taken.attempts + 1):
             return self._keys.fail(taken, taken.attempts, error_text(error))

@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/mirror.py by client/regenerate.py: edit that file instead.
-"""The keys of a prefix, as a mapping that stays current."""
+"""A watch cache of the keys under a prefix."""
 
 from __future__ import annotations
 
@@ -15,18 +15,26 @@ V = TypeVar("V")
 
 
 class Mirror(LiveView[V]):
-    """The values under a prefix, made with :meth:`Client.mirror`; use it in ``with``.
+    """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
-    Its keys are those that ``get`` takes, as text.
+    Create it with :meth:`Client.mirror` and use it in ``with``. The mapping's keys are
+    strings that include the prefix, as the client's ``get`` accepts them.
     """
 
     _contents: MirroredKeys[V]
 
     @property
     def invalid(self) -> Mapping[str, Exception]:
-        """Keys whose present value could not be decoded, and why. They keep the last good value."""
+        """The decoding error of each key with an invalid value. It keeps its last valid value."""
         return MappingProxyType(dict(self._contents.invalid))
 
     def kv(self, key: str) -> KeyValue | None:
-        """Return a key with its revisions and lease; None: it does not exist."""
+        """Look up a key's metadata in the cache.
+
+        Args:
+            key: The key, including the prefix.
+
+        Returns:
+            The key with its revisions and lease, or None if it does not exist.
+        """
         return self._contents.kvs.get(key)

@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/mirror_copy.py by client/regenerate.py: edit that file instead.
-"""The copy of a prefix in another cluster: its keys, and the key that says how far it is."""
+"""The destination side of a mirror: the replicated keys and the progress key."""
 
 from __future__ import annotations
 
@@ -52,17 +52,17 @@ from ...results import KeyValue, RangeResult
 from ..kv import KV
 
 MAX_OPS: Final = 128
-"""etcd's limit for one transaction, unless its ``--max-txn-ops`` says otherwise."""
+"""etcd's default for ``--max-txn-ops``."""
 MIN_OPS: Final = 8
 MAX_CLAIMS: Final = 100
-"""How often to try to write between two writes of another mirror."""
+"""Attempts to take over the progress key between two writes of another mirror."""
 
 
 class MirrorCopy:
-    """The copy that one mirror makes, in the destination.
+    """One mirror's replica in the destination cluster.
 
-    Every write is a transaction that also writes the progress, on condition that nothing else has
-    written it. So a write that is sent twice is carried out once.
+    Every write is a transaction that also updates the progress key, provided that no other writer
+    has changed that key. A write that is sent twice is therefore applied once.
     """
 
     def __init__(self, kv: KV, route: Route, most_ops: int = MAX_OPS) -> None:
@@ -71,21 +71,22 @@ class MirrorCopy:
         self._key = progress_key(route.dest_prefix)
         self._name = f"{socket.gethostname()} pid {os.getpid()} {token_hex(8)}"
         self._numbers = count(1)
-        """For every write another one, so that a late one is not taken for the next."""
+        """Sequence numbers, so that a delayed write is not mistaken for the next one."""
         self._most_ops = most_ops
         self._revision = 0
-        """The mod_revision of the progress, as far as known; 0: there is none."""
+        """Last known mod_revision of the progress key, or 0 if the key does not exist."""
         self.progress = MirrorProgress(0, route.prefix, 0)
-        """What this mirror wrote last."""
+        """The progress that this mirror last wrote."""
         self.written = 0
-        """How many keys were written or deleted."""
+        """The number of keys written or deleted."""
 
-    # Beginning
+    # Startup
 
     def take_over(self, source: KV, *, overwrite: bool, start_revision: int = 0) -> None:
-        """Go on where the last mirror was, or begin: with the first key, or with a revision.
+        """Resume from the stored progress, or start with a full copy or at ``start_revision``.
 
-        Raises MirrorConflict if that would destroy something and ``overwrite`` does not allow it.
+        Raises:
+            MirrorConflict: Mirroring would destroy data, and ``overwrite`` does not allow that.
         """
         mirrors = self._kv.get_prefix(MIRRORS)
         cluster_id = mirrors.header.cluster_id
@@ -93,8 +94,8 @@ class MirrorCopy:
         other = overlapping(self._route.dest_prefix, written)
         if other is not None:
             raise MirrorConflict(
-                f"there is a mirror into {shown(other)} already, which has some of the same keys;"
-                f" if nobody needs it any more, call stop_mirror({shown(other)}) there first"
+                f"an existing mirror into {shown(other)} overlaps this one; if it is no longer"
+                f" needed, call stop_mirror({shown(other)}) on the destination first"
             )
         own = written.get(self._key)
         found = None if own is None else MirrorProgress.of(own.value)
@@ -117,10 +118,10 @@ class MirrorCopy:
         if found is None and start_revision:
             why = ""
         if why and not overwrite:
-            also = " and without start_revision" if start_revision else ""
+            also = " and omit start_revision" if start_revision else ""
             raise MirrorConflict(
-                f"the destination cannot become a mirror of the source: {why}."
-                f" With overwrite=True{also} it is made equal to the source"
+                f"cannot mirror into the destination: {why}."
+                f" Use overwrite=True{also} to make the destination match the source"
             )
         begun = None
         if found is None or why:
@@ -133,12 +134,12 @@ class MirrorCopy:
         self._claim(found, begun)
 
     def _check_is_there(self, source: KV, revision: int, latest: int) -> None:
-        """Raise Compacted or FutureRevision if the source does not have the changes from there."""
+        """Raise Compacted or FutureRevision if the source cannot replay from ``revision``."""
         if revision != latest + 1:
             source.count(self._route.prefix or b"\0", revision=revision)
 
     def _is_compacted(self, source: KV, revision: int, latest: int) -> bool:
-        """Whether the source no longer has all changes from a revision on."""
+        """Return whether the source has compacted any change at or after ``revision``."""
         try:
             self._check_is_there(source, revision, latest)
         except Compacted:
@@ -146,10 +147,10 @@ class MirrorCopy:
         return False
 
     def _claim(self, found: MirrorProgress | None, begun: MirrorProgress | None) -> None:
-        """Write the progress as this mirror's: what it has ``begun``, or else what was ``found``.
+        """Take ownership of the progress key, writing ``begun`` if given and ``found`` otherwise.
 
-        The mirror that wrote that may still be running, and be faster each time. So this one writes
-        the progress as it is: then the next write of the other fails, and it pauses.
+        The previous owner may still be running and win every race. After a conflict, this mirror
+        rewrites the key unchanged, which makes the other mirror's next write fail and back off.
         """
         for tries_left in reversed(range(MAX_CLAIMS)):
             self.progress = begun or found or self.progress
@@ -165,7 +166,7 @@ class MirrorCopy:
                 found = latest
 
     def _interrupt(self) -> MirrorProgress | None:
-        """Make the next write of another mirror fail; return what it wrote last."""
+        """Make another mirror's next write fail, and return the progress that it last wrote."""
         try:
             answer = self._kv.put(self._key, ignore_value=True, prev_kv=True, retry="at_least_once")
         except KeyNotFound:
@@ -175,7 +176,7 @@ class MirrorCopy:
         return MirrorProgress.of(answer.prev_kv.value)
 
     def _contents(self, revision: int) -> Destination:
-        """Count the keys that were there at a revision, and find the one that was changed last."""
+        """Count the destination's keys at a revision, and find the most recently modified one."""
         latest: KeyValue | None = None
         keys = 0
         pages = self._kv.pages(
@@ -194,7 +195,7 @@ class MirrorCopy:
         return Destination(keys, latest)
 
     def _check_is_no_loop(self, source: KV, destination_id: int) -> None:
-        """Refuse to mirror a mirror back to where it comes from: changes would go in circles."""
+        """Reject mirroring a replica back to its origin, which would replicate changes forever."""
         with suppress(PermissionDenied):
             for kv in source.get_prefix(MIRRORS):
                 there, back = kv.key.removeprefix(MIRRORS), MirrorProgress.of(kv.value)
@@ -206,14 +207,14 @@ class MirrorCopy:
                 ):
                     raise MirrorConflict(
                         f"the source is itself a mirror of the destination, into {shown(there)};"
-                        f" call stop_mirror({shown(there)}) there first"
+                        f" call stop_mirror({shown(there)}) on the source first"
                     )
 
     def _is_the_store_of(self, source: KV) -> bool:
-        """Whether source and destination, whose clusters have the same id, are one.
+        """Return whether a source and a destination with equal cluster IDs are the same cluster.
 
-        The id does not tell: all clusters of one member that were started without flags have the
-        same one. But only the same store has what was just written.
+        Equal IDs are not proof, because all single-member clusters with default flags share one.
+        This writes a probe key to the destination and looks for it in the source.
         """
         probe = OWN_KEYS + b"same-store/" + token_hex(16).encode()
         self._kv.put(probe)
@@ -224,27 +225,28 @@ class MirrorCopy:
         finally:
             self._kv.delete(probe)
 
-    # Going on
+    # Replication
 
     def load(self) -> None:
-        """Read what was written last: a write may have been carried out though it failed here.
+        """Reload the progress, because a write that reported an error may have been applied.
 
-        Raises MirrorConflict if another mirror has taken over, or this one was stopped.
+        Raises:
+            MirrorConflict: Another mirror has taken over, or this mirror was stopped.
         """
         self._adopt(self._kv.get(self._key))
 
     def _adopt(self, kv: KeyValue | None) -> None:
         found = None if kv is None else MirrorProgress.of(kv.value)
         if kv is None or found is None:
-            raise MirrorConflict("it was stopped: its progress in the destination was deleted")
+            raise MirrorConflict("replication was stopped: the progress key was deleted")
         if found.mirror != self._name:
             raise MirrorConflict(f"another mirror has taken over: {found.mirror}")
         self._revision, self.progress = kv.mod_revision, found
 
     def check_untouched(self) -> None:
-        """Raise MirrorConflict if something else has changed the copy since this mirror wrote last.
+        """Raise MirrorConflict if another client has changed the replica since the last write.
 
-        Programs may have moved there while the mirror was interrupted.
+        Applications may have failed over to the destination while the mirror was interrupted.
         """
         known = self._revision
         found = self._kv.range(self._key)
@@ -255,22 +257,22 @@ class MirrorCopy:
             return
         try:
             there = self._contents(found.revision)
-        except Compacted as error:  # not by the source, which would mean something else
+        except Compacted as error:  # callers would take Compacted to refer to the source
             raise WaitTimedOut("the destination was compacted while its keys were read") from error
         if why := interference(self.progress, known, there):
             raise MirrorConflict(
-                f"the copy is in use: {why}. If that is right, call stop_mirror there;"
-                " with overwrite=True it is made equal to the source again"
+                f"the destination is in use: {why}. If that is intended, call stop_mirror() on the"
+                " destination. Otherwise use overwrite=True to make it match the source again"
             )
 
     def page(self, next_key: bytes, most: int) -> Page:
-        """Read the next keys that are there."""
+        """Read the next page of the destination's keys."""
         route = self._route
         first = route.there(next_key) if next_key else route.dest_prefix or b"\0"
         return route.dest_page(read_page(self._kv, first, route.dest_prefix, most))
 
     def write(self, writes: Sequence[Write], **progress: Any) -> None:
-        """Change keys and the progress, as one revision. Raises RequestTooLarge."""
+        """Write keys and progress in one revision, or raise RequestTooLarge."""
         then = replace(self.progress, number=next(self._numbers), **progress)
         value = then.to_bytes()
         while True:
@@ -301,9 +303,9 @@ class MirrorCopy:
         self.written += len(writes)
 
     def write_page(self, writes: Sequence[Write], **progress: Any) -> None:
-        """Make changes that need not happen together, in as many revisions as it takes.
+        """Apply writes that need not be atomic, in as many revisions as necessary.
 
-        ``progress``: what holds when all of them are made.
+        ``progress`` is stored with the last write.
         """
         waiting = in_parts(writes)[::-1]
         while waiting:
@@ -317,10 +319,10 @@ class MirrorCopy:
                 waiting += part[half:], part[:half]
 
     def write_revision(self, writes: Sequence[Write], revision: int, **progress: Any) -> None:
-        """Write what a revision of the source has changed, as one revision.
+        """Apply one source revision as one destination revision.
 
-        Only if that is more than a request may have, it is written in parts. ``progress``: what
-        holds when all of it is written.
+        The revision is split only if it exceeds the request limits. ``progress`` is stored with the
+        last part.
         """
         part = self.progress.part
         done = part[1] if part is not None and part[0] == revision else 0
@@ -343,7 +345,7 @@ class MirrorCopy:
 
 
 def look_at(source: KV, found: MirrorProgress | None, prefix: bytes) -> Source:
-    """Read the source's revision and term, and when it changed the witness."""
+    """Read the source's revision and term, and the mod_revision of the witness key."""
     now = source.range(prefix or b"\0", keys_only=True)
     facts = Source(now.header.cluster_id, now.revision, None, now.header.raft_term)
     if found is None or found.witness is None or found.revision > now.revision:
@@ -353,10 +355,11 @@ def look_at(source: KV, found: MirrorProgress | None, prefix: bytes) -> Source:
 
 
 def last_change(source: KV, witness: tuple[bytes, int]) -> int | None:
-    """Return when the source had changed a witness, as of its revision; 0: it had no such key.
+    """Return the witness key's mod_revision in the source, read at its recorded revision.
 
-    None: that is compacted. But a key never gets older, unless the source was restored; and
-    ``restore --bump-revision`` compacts everything.
+    The result is 0 if the key did not exist, and None if that revision is compacted. Because
+    ``restore --bump-revision`` compacts everything, a compacted witness is also compared with the
+    current key: a mod_revision never decreases unless the source was restored.
     """
     key, changed_at = witness
     try:
@@ -368,7 +371,7 @@ def last_change(source: KV, witness: tuple[bytes, int]) -> int | None:
 
 
 def read_page(kv: KV, first: bytes, prefix: bytes, most: int, **more: Any) -> RangeResult:
-    """Read the next keys with a prefix. If the answer would be too large, read fewer."""
+    """Read the next page of a prefix, halving the limit while the response is too large."""
     while True:
         try:
             return kv.range(first, prefix_end(prefix), limit=most, **more)
@@ -379,4 +382,4 @@ def read_page(kv: KV, first: bytes, prefix: bytes, most: int, **more: Any) -> Ra
 
 
 def _late_write() -> WaitTimedOut:
-    return WaitTimedOut("an earlier write was carried out late")
+    return WaitTimedOut("an earlier write was applied late")

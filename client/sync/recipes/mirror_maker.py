@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/mirror_maker.py by client/regenerate.py: edit that file instead.
-"""A live copy of a prefix in another cluster."""
+"""Continuous replication of a prefix to another cluster."""
 
 from __future__ import annotations
 
@@ -46,27 +46,28 @@ from .watch_loop import WatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 ASK_SECONDS: Final = 1.0
-"""How often the lag is measured."""
+"""Interval between lag measurements."""
 NOTE_SECONDS: Final = 10.0
-"""How often the progress is written when nothing changes."""
+"""Interval between progress writes while the source is idle."""
 NEWS_SECONDS: Final = 3 * ASK_SECONDS
-"""How long to wait for a later revision when the one to read is compacted."""
+"""Time to wait for a newer revision when the revision to read is compacted."""
 
 
 class _Target(NamedTuple):
-    """What the source had when a caller began to wait for it."""
+    """The state of the source when ``sync()`` was called."""
 
     revision: int
     changed_at: int
-    """When the latest key was changed."""
+    """The highest mod_revision under the prefix."""
     keys: int
 
 
 class MirrorMaker:
-    """A live copy of a prefix in another cluster; made with :meth:`Client.make_mirror`.
+    """Continuous replication of a prefix to another cluster.
 
-    Entering ``with`` checks both clusters; then it copies in the background, until it is
-    closed. While one of the clusters fails, it tries again, and ``lag`` grows.
+    Create it with :meth:`Client.make_mirror`. Entering ``with`` checks both clusters and
+    replicates in the background until the mirror is closed. While either cluster is unavailable,
+    the mirror retries and :attr:`lag` grows.
     """
 
     def __init__(
@@ -94,43 +95,48 @@ class MirrorMaker:
         self._trouble: EtcdError | None = None
         self._watch: Watch | None = None
         self._creations = 0
-        """How often the watch had been created when the source's history was last checked."""
+        """The watch's creation count when the source's history was last checked."""
         self._noted_at = 0.0
         self._position = 0
-        """Up to here all changes were applied, to those keys that have been compared."""
+        """The revision up to which all changes to already compared keys have been applied."""
         self._term = 0
-        """The source's latest raft term."""
+        """The source's latest Raft term."""
         self._page_keys = FIRST_PAGE_KEYS
-        """How many keys to compare at once; fewer if that takes too long for a call."""
+        """Keys to compare per page. Reduced when a page exceeds the request timeout."""
 
-    # What it does
+    # Status
 
     @property
     def lag(self) -> MirrorLag:
-        """How far the destination is behind: ``lag.revisions``, ``lag.seconds``."""
+        """The replication lag, as ``lag.revisions`` and ``lag.seconds``."""
         return self._meter.lag(time.time())
 
     @property
     def copied(self) -> int:
-        """How many keys were written or deleted in the destination since it was opened."""
+        """The number of keys written or deleted in the destination since the mirror was opened."""
         return self._copy.written
 
     @property
     def revision(self) -> int:
-        """The source's revision that the destination shows; 0: the first copy is not complete."""
+        """The source revision that the destination reflects, or 0 during the initial copy."""
         return self._meter.reached
 
     @property
     def trouble(self) -> str:
-        """Why it does not go on at the moment; empty if there is no reason."""
+        """The error that has stalled or ended replication, or an empty string."""
         return str(self._watch_loop.error or self._trouble or "")
 
     @shielded
     def sync(self, *, timeout: float | None = None) -> None:
-        """Wait until the destination has everything that was written before this call.
+        """Wait until every write that completed before this call has reached the destination.
 
-        ``timeout``: seconds for that; None: no limit. Raises WaitTimedOut, and MirrorConflict if
-        the mirror has ended.
+        Args:
+            timeout: Seconds to wait. None waits indefinitely.
+
+        Raises:
+            WaitTimedOut: The destination did not catch up in time.
+            MirrorConflict: A conflict has ended the mirror.
+            InvalidArgument: The mirror is not open.
         """
         seconds = patience("timeout", timeout)
         deadline = monotonic() + seconds
@@ -147,9 +153,14 @@ class MirrorMaker:
 
     @shielded
     def wait(self, timeout: float | None = None) -> None:
-        """Wait while it copies; return when the time is up, or when it was closed.
+        """Wait while the mirror runs. Return when ``timeout`` elapses or the mirror is closed.
 
-        ``timeout``: seconds; None: no limit. Raises MirrorConflict if the mirror has ended.
+        Args:
+            timeout: Seconds to wait. None waits indefinitely.
+
+        Raises:
+            MirrorConflict: A conflict has ended the mirror.
+            InvalidArgument: The mirror has not been opened.
         """
         deadline = monotonic() + patience("timeout", timeout)
         loop = self._watch_loop
@@ -159,16 +170,26 @@ class MirrorMaker:
         if loop.error is not None and not isinstance(loop.error, ClientClosed):
             raise loop.error.with_traceback(None)
 
-    # Its life
+    # Lifecycle
 
     @undone_by(lambda mirror, _: mirror.close())
     def open(self) -> Self:
-        """Check both clusters and begin to copy; entering ``with`` does this.
+        """Check both clusters and start replicating. Entering ``with`` calls this.
 
-        Raises MirrorConflict if the destination has something else, and what calls raise.
+        Errors from requests to either cluster propagate.
+
+        Returns:
+            This mirror.
+
+        Raises:
+            MirrorConflict: The destination holds conflicting data or an overlapping mirror.
+            Compacted: The source has compacted ``start_revision``.
+            FutureRevision: ``start_revision`` is beyond the source's next revision.
+            InvalidArgument: The mirror has already been opened or closed.
         """
         if self._begun or self._watch_loop.is_over:
-            raise InvalidArgument(f"a {type(self).__name__} can be opened once; make another one")
+            name = type(self).__name__
+            raise InvalidArgument(f"{name} can only be opened once; create a new one")
         self._begun = True
         self._core.begin()
         self._copy.take_over(
@@ -181,7 +202,7 @@ class MirrorMaker:
 
     @shielded
     def close(self) -> None:
-        """Stop copying. The destination keeps what it has, and another mirror can go on there."""
+        """Stop replicating. The destination keeps its data, and another mirror can resume there."""
         self._watch_loop.close()
 
     def __enter__(self) -> Self:
@@ -208,11 +229,11 @@ class MirrorMaker:
         return "closed" if self._watch_loop.is_over else f"{self.lag.revisions} revisions behind"
 
     def _check_open(self) -> None:
-        """Raise the error that has ended it, or InvalidArgument."""
+        """Raise the error that ended the mirror, or InvalidArgument if it is not open."""
         if self._watch_loop.error is not None:
             raise self._watch_loop.error.with_traceback(None)
         if self._watch_loop.is_over or not self._is_open:
-            raise InvalidArgument(f"it is not open: {self!r}")
+            raise InvalidArgument(f"{self!r} is not open")
         self._core.check_process()
 
     def _next_news(self, deadline: float, most_seconds: float = ASK_SECONDS) -> None:
@@ -220,13 +241,13 @@ class MirrorMaker:
             self._check_open()
             left = deadline - monotonic()
             if left <= 0:
-                raise WaitTimedOut(f"not in time: {self!r} {self.trouble}")
+                raise WaitTimedOut(f"timed out waiting for {self!r} {self.trouble}")
             self._news.wait(min(left, most_seconds))
 
-    # In the background
+    # Background work
 
     def _follow(self) -> None:
-        """Copy from where it was, for as long as the watch of the source goes on."""
+        """Replicate from the stored progress until the watch on the source ends."""
         try:
             self._copy.load()
             self._go_on()
@@ -239,15 +260,15 @@ class MirrorMaker:
             self._apply_watch()
         except (HistoryLost, FutureRevision) as error:
             raise MirrorConflict(
-                f"the source was restored, or has lost its data: {error}."
-                " With overwrite=True the destination is made equal to it"
+                f"the source was restored or has lost its data: {error}."
+                " Use overwrite=True to make the destination match the source"
             ) from error
-        except Compacted as error:  # what was missed is found by comparing all keys
+        except Compacted as error:  # recover the missed changes by comparing all keys
             if self._copy.progress.keys == UNCOUNTED:
                 raise MirrorConflict(
-                    f"the source has compacted what it has changed since: {error}."
-                    " With overwrite=True and without start_revision the destination is made"
-                    " equal to it"
+                    f"the source has compacted changes that were not replicated yet: {error}."
+                    " Use overwrite=True and omit start_revision to make the destination match"
+                    " the source"
                 ) from error
             self._report(error)
             self._check_history()
@@ -257,11 +278,10 @@ class MirrorMaker:
             self._copy.write((), **MirrorProgress.restart(found.revision, now))
 
     def _compare_keys(self, watch: Watch) -> None:
-        """Make the destination equal to the source, page by page.
+        """Reconcile the destination with the source, page by page.
 
-        Meanwhile the changes of the pages before are applied, and each page is read as of the
-        revision that those have by then. So however long it takes, no old revision is needed, which
-        may be compacted.
+        Changes to earlier pages are applied between pages, and each page is read at the revision
+        that those have reached. So even a slow copy needs no old, possibly compacted revision.
         """
         while (next_key := self._copy.progress.next_key) is not None:
             with suppress(WaitTimedOut):
@@ -277,9 +297,9 @@ class MirrorMaker:
             self._news.notify_all()
 
     def _moves_on(self, watch: Watch) -> bool:
-        """Apply changes until the position is a later one; return whether it is.
+        """Apply changes until the position advances, and return whether it did.
 
-        While nothing changes, etcd before 3.4.25 and 3.5.8 does not tell how far the watch is.
+        etcd before 3.4.25 and 3.5.8 does not report the progress of an idle watch.
         """
         before, deadline = self._position, monotonic() + NEWS_SECONDS
         while self._position == before and (left := deadline - monotonic()) > 0:
@@ -299,7 +319,7 @@ class MirrorMaker:
                 self._position, difference.keys, difference.next_key, difference.latest
             )
             copy.write_page(difference.writes, **then)
-        except TimedOut:  # the line may be slow
+        except TimedOut:  # the network may be slow
             self._page_keys = max(1, most // 4)
             raise
         was_quick = monotonic() - began < self._core.call.timeout_seconds / 4
@@ -307,7 +327,7 @@ class MirrorMaker:
         self._reached(self._position)
 
     def _apply_watch(self) -> None:
-        """Apply all changes of the source, and compare the keys if that is not done."""
+        """Apply the source's changes, first finishing the key comparison if it is incomplete."""
         self._position = revision = self._copy.progress.revision
         options = watch_after(
             self._core.call, revision, self._route.prefix, prefix=True, tells_resumption=True
@@ -315,7 +335,7 @@ class MirrorMaker:
         with Watch(self._core, options) as watch:
             self._watch, self._creations = watch, 0
             try:
-                self._check_history()  # first: what it applies becomes the history
+                self._check_history()  # first, because applying changes moves the witness
                 self._compare_keys(watch)
                 while (batch := watch.next_batch()) is not None and not self._watch_loop.is_over:
                     self._apply_next(watch, batch)
@@ -324,7 +344,7 @@ class MirrorMaker:
                 self._watch = None
 
     def _apply_next(self, watch: Watch, batch: WatchBatch | None) -> None:
-        """Apply what the watch has delivered: a revision, maybe with others, or progress."""
+        """Apply a batch, possibly merged with later ones, or a progress notification."""
         if batch is not None and not batch.is_progress:
             batches, batch = self._more(watch, batch)
             self._apply(batches)
@@ -332,9 +352,9 @@ class MirrorMaker:
             self._apply_progress(watch, batch.revision)
 
     def _more(self, watch: Watch, batch: WatchBatch) -> tuple[list[WatchBatch], WatchBatch | None]:
-        """Return the revisions to write at once, and progress if it was the next to arrive."""
+        """Return the batches to write together, and the progress notification after them if any."""
         batches, filled = [batch], share(batch)
-        merges = self._merge or self._is_comparing  # the copy is a mixture until then
+        merges = self._merge or self._is_comparing  # the replica mixes revisions until then anyway
         while merges and filled < 1:
             try:
                 following = watch.next_batch(0)
@@ -347,7 +367,7 @@ class MirrorMaker:
         return batches, None
 
     def _apply(self, batches: list[WatchBatch]) -> None:
-        """Write what one revision has changed, or several."""
+        """Write the changes of one or more revisions."""
         copy = self._copy
         then = step(batches, self._route, copy.progress.witness, copy.progress.next_key)
         if then.writes:
@@ -363,8 +383,8 @@ class MirrorMaker:
         self._reached(then.revision)
 
     def _apply_progress(self, watch: Watch, revision: int) -> None:
-        """Note how far the watch is."""
-        if watch._watcher.attempts != self._creations:  # it has resumed, maybe on a restored store
+        """Record a progress notification."""
+        if watch._watcher.attempts != self._creations:  # resumed, possibly on a restored store
             self._creations = watch._watcher.attempts
             self._check_history()
             with self._news:
@@ -386,21 +406,21 @@ class MirrorMaker:
             )
 
     def _check_history(self) -> None:
-        """Raise MirrorConflict if the source has another history than what was copied.
+        """Raise MirrorConflict if the source's history diverged or the replica was modified.
 
-        Or if something else has changed the copy. Called whenever the mirror was interrupted.
+        Called after every interruption.
         """
         known = self._copy.progress
         if not is_same_history(known, look_at(self._source, known, self._route.prefix)):
             raise MirrorConflict(
-                f"the source has another history than before, up to revision {known.revision}:"
-                " it was restored. With overwrite=True the destination is made equal to it"
+                f"the source was restored: its history up to revision {known.revision} has"
+                " diverged. Use overwrite=True to make the destination match the source"
             )
         if not self._overwrite:
             self._copy.check_untouched()
 
     def _measure(self) -> None:
-        """Ask again and again how far the source is, and how far the watch."""
+        """Measure the lag by polling the source's revision and the watch's progress."""
         while not self._watch_loop.is_over:
             try:
                 now = time.time()
@@ -412,11 +432,11 @@ class MirrorMaker:
                     watch.request_progress()
             except ClientClosed:
                 return
-            except EtcdError:  # the other worker reports it
+            except EtcdError:  # the replication worker reports the error
                 pass
             sleep(ASK_SECONDS)
 
-    # What is known
+    # State
 
     @property
     def _is_comparing(self) -> bool:
@@ -439,7 +459,7 @@ class MirrorMaker:
         return None if seconds == -math.inf else datetime.fromtimestamp(seconds, UTC)
 
     def _target(self, seconds: float) -> _Target:
-        """Read what the source has now: its revision, the latest change and the number of keys."""
+        """Read the source's current revision, latest mod_revision and key count."""
         found = self._source.range(
             self._route.prefix,
             prefix=True,
@@ -457,11 +477,11 @@ class MirrorMaker:
         return _Target(found.revision, found[0].mod_revision if found else 0, keys)
 
     def _has(self, target: _Target, *, is_at_rest: bool) -> bool:
-        """Whether the destination has everything of that.
+        """Return whether the destination has caught up with ``target``.
 
-        No event may tell so, if the last writes were deletions or elsewhere. But if it has all
-        puts, and as many keys, then it has all deletions, too. That counts only once the mirror is
-        at rest: a key that was put and deleted again may still be on its way.
+        The mirror may not reach that revision if the last writes were deletions or outside the
+        prefix. But if it has every put and the same key count, it also has every deletion. This
+        holds only when the mirror is idle: a put and a delete of one key may still be in flight.
         """
         with self._news:
             progress = self._copy.progress

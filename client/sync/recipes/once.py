@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/once.py by client/regenerate.py: edit that file instead.
-"""Work that one of several machines does, once in a period."""
+"""Tasks that run once per period across several machines."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 1.0
-"""Shorter than those of machines that stand for election: after an outage, it has to be known that
-the work is done before another begins it."""
+"""Shorter than the backoff of election candidates. After an outage, completion must be recorded
+before another machine starts the work again."""
 
 
 def once(
@@ -34,7 +34,7 @@ def once(
     own_name: bytes,
     ttl: int,
 ) -> bool:
-    """Wait for a turn, and do the work if it is not done; return whether it was done here."""
+    """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = KV(core), Election(core, task.election)
     while True:
         turn = election._stand(own_name, ttl)
@@ -49,7 +49,7 @@ def once(
 
 
 def _finish(work: Callable[[Leadership], object], turn: Leadership) -> bool:
-    """Do the work; return False if the turn was lost before the end."""
+    """Run the work. Return False if leadership was lost before it finished."""
 
     def finish() -> bool:
         call(work, turn)
@@ -64,13 +64,13 @@ def _finish(work: Callable[[Leadership], object], turn: Leadership) -> bool:
 
 
 def _record(core: SyncCore, task: Task, own_name: bytes) -> None:
-    """Let the others know that it is done, also if the turn was lost meanwhile."""
+    """Record that the work is done, even if leadership has been lost in the meantime."""
     lease = Leases(core).grant(task.kept_seconds)
     KV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
 def _answer(ask: Callable[[], T]) -> T:
-    """Return etcd's answer, for as long as an outage takes."""
+    """Send a request, and retry transient errors indefinitely."""
     pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         try:

@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/party.py by client/regenerate.py: edit that file instead.
-"""Who takes part in something at the moment."""
+"""Group membership."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from .presence import Entries, Presence
 
 
 class Party(LiveView[str]):
-    """Those who take part, made with :meth:`Client.party`; use it in ``with``.
+    """Membership in a group, and a mapping from each member's key to its value.
 
-    Entering joins, leaving leaves, and a member that crashes is gone after its ``ttl``. As a
-    mapping it has the value of each member, by its key.
+    Create it with :meth:`Client.party`. Entering ``with`` joins the group and exiting
+    leaves it. A member that crashes is removed after its ``ttl``.
     """
 
     def __init__(self, core: SyncCore, prefix: bytes, value: str, ttl: int) -> None:
@@ -29,14 +29,21 @@ class Party(LiveView[str]):
 
     @property
     def key(self) -> str:
-        """The key of this member; another one after its lease was lost."""
+        """This member's key. The key changes if the member's lease is lost."""
         if not self._own_key:
-            raise InvalidArgument(f"open it first, e.g. by `with`: {self!r}")
+            raise InvalidArgument(f"{self!r} is not open; use `with` or call open() first")
         return self._own_key
 
     @undone_by(lambda party, _: party.close())
     def open(self) -> Self:
-        """Join, and wait until the members are known; entering ``with`` does this."""
+        """Join the group and load its members. Entering ``with`` calls this.
+
+        Returns:
+            This party.
+
+        Raises:
+            InvalidArgument: This object has already been opened.
+        """
         super().open()
         try:
             self._presence.open()
@@ -49,7 +56,7 @@ class Party(LiveView[str]):
 
     @shielded
     def close(self) -> None:
-        """Leave; the last known members stay readable."""
+        """Leave the group. The last known members remain readable."""
         try:
             self._presence.close()
         finally:

@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/presence.py by client/regenerate.py: edit that file instead.
-"""Keys that exist for as long as a program wants, whatever happens to them."""
+"""Ephemeral keys that are recreated whenever they are lost."""
 
 from __future__ import annotations
 
@@ -26,27 +26,28 @@ from .watch_loop import WatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 DENIED_PAUSE_SECONDS: Final = 60.0
-"""Permissions change seldom."""
+"""Retry delay after PermissionDenied. Permissions rarely change."""
 SPREAD_SECONDS: Final = 1.0
-"""Keys that vanished come back at a random moment within this time: if a store was restored,
-thousands of clients notice it at once."""
+"""Maximum random delay before lost keys are recreated. After a restore, thousands of clients notice
+the loss at once."""
 
 Entries: TypeAlias = Mapping[str, str]
 
 
 class Presence:
-    """Keeps some keys in the store, on a lease that ends with this process.
+    """A reconciler that keeps a set of keys in the store, on a lease held by this process.
 
-    What is wanted and what is there are compared whenever one of them changes: a lost lease, a
-    deleted key, a restored store and another value all end in the same few steps.
+    It compares the desired and actual state whenever either changes. A lost lease, a deleted key, a
+    restored store and a new value all take the same path.
     """
 
     def __init__(
         self, core: SyncCore, what: str, ttl: int, entries: Callable[[int], Entries]
     ) -> None:
-        """``what``: a name for the log. ``entries``: the keys and values, for the id of a lease.
+        """Create a presence that has not started yet.
 
-        They may change: see :meth:`refresh`. None of them means that no key should exist.
+        ``what`` names it in logs. ``entries`` maps a lease ID to the desired keys and values, and
+        an empty result means that no key should exist. Call :meth:`refresh` when they change.
         """
         self._core = core
         self._kv = KV(core)
@@ -60,15 +61,15 @@ class Presence:
         self._written: Entries = {}
         self._is_lost = False
         self.trouble: EtcdError | None = None
-        """Why the last attempt to write the keys failed; None: it did not."""
+        """The error of the last attempt to write the keys, or None if it succeeded."""
         self.is_settled = False
-        """Whether the store has what is wanted, as far as known."""
+        """Whether the store is believed to hold the desired keys."""
 
     def open(self) -> None:
-        """Write the keys, and keep them from then on.
+        """Write the keys and start maintaining them.
 
-        Returns when they are written, or after the client's timeout: etcd may be down while a
-        program starts. Raises what refuses them.
+        Returns once the keys are written or the client's timeout elapses, because etcd may be down
+        when an application starts. Permanent errors are raised.
         """
         self.start()
         deadline = monotonic() + self._core.call.timeout_seconds
@@ -79,30 +80,30 @@ class Presence:
 
     @property
     def _refusal(self) -> EtcdError | None:
-        """An error that does not pass by itself."""
+        """The last error if it is permanent, otherwise None."""
         passes = self.trouble is None or is_temporary(self.trouble)
         return None if passes or isinstance(self.trouble, LeaseNotFound) else self.trouble
 
     def start(self, after_seconds: float = 0.0) -> None:
-        """Write the keys in the background, and keep them from then on."""
+        """Start writing and maintaining the keys in the background."""
         self._watch_loop.start(partial(self._keep, after_seconds))
 
     @shielded
     def refresh(self) -> None:
-        """Compare the entries with what was written. Raises ClientForked."""
+        """Schedule a reconciliation. Raise ClientForked after a fork."""
         self._core.check_process()
         self.is_settled = False
         self._watch_loop.wake()
 
     def close(self) -> None:
-        """Delete the keys, and do not write them again."""
+        """Delete the keys and stop maintaining them."""
         self._watch_loop.close()
 
     def last_entries(self, lease_id: int) -> Entries:
-        """Return what to write just before the keys are deleted."""
+        """Return the entries to write just before the keys are deleted."""
         return {}
 
-    # In the background
+    # Background work
 
     def _keep(self, after_seconds: float) -> None:
         try:
@@ -113,7 +114,7 @@ class Presence:
             self._leave()
 
     def _follow(self) -> None:
-        """Write what is wanted, and wait until something may have to be written again."""
+        """Reconcile the keys, then wait until they may need to be written again."""
         try:
             self._settle()
         except PermissionDenied as error:
@@ -128,7 +129,7 @@ class Presence:
             sleep(self._random.uniform(0, SPREAD_SECONDS))
 
     def _settle(self) -> None:
-        """Bring the store to what is wanted."""
+        """Make the store match the desired entries."""
         if self._lease is not None and self._lease.lost:
             self._end_lease()
         if not self._entries(0):
@@ -172,11 +173,11 @@ class Presence:
         self.refresh()
 
     def _seconds_to_refresh(self) -> float:
-        """Return when the entries may change by themselves."""
+        """Return the seconds until the entries may change without a call to :meth:`refresh`."""
         return math.inf
 
     def _leave(self) -> None:
-        """Delete the keys, after a last write if there is one."""
+        """Write the final entries, if any, and delete the keys."""
         lease = self._lease
         try:
             with suppress(EtcdError):

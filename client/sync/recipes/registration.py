@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/registration.py by client/regenerate.py: edit that file instead.
-"""An instance that has registered for a service."""
+"""Service registration."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ from ..drivers.streams import SyncCore
 from .presence import Entries, Presence
 
 MISSED_CHECKS: Final = 3
-"""After so many intervals without a result, a health check counts as failed."""
+"""Check intervals without a result after which a health check counts as failed."""
 
 
 @dataclass(frozen=True, slots=True)
 class RegistrationOptions:
-    """What a program registers with."""
+    """The arguments of ``register()``."""
 
     service: str
     address: str
@@ -45,10 +45,10 @@ class RegistrationOptions:
 
 
 class Registration:
-    """An instance of a service, made with :meth:`Client.register`; use it in ``with``.
+    """The registration of a service instance.
 
-    It is registered while it is ready and healthy. If the registration is lost, for whatever
-    reason, it comes back.
+    Create it with :meth:`Client.register` and use it in ``with``. The instance is
+    registered while it is ready and healthy. A lost registration is restored automatically.
     """
 
     def __init__(self, core: SyncCore, options: RegistrationOptions) -> None:
@@ -56,40 +56,44 @@ class Registration:
         self._options = options
         self._instance: Instance | None = None
         self._is_address_final = True
-        """Whether another address need not be looked for: one that other machines reach."""
+        """False while still looking for an address that other machines can reach."""
         self._is_ready = options.ready
         self._healthy_until = -math.inf if options.check else math.inf
         self._failure = ""
-        """Why the last health check has failed."""
+        """Why the last health check failed."""
         self._presence = _RegisteredKeys(core, self)
         self._checks: Background | None = None
         self._was_checked = Event()
 
     @property
     def instance(self) -> Instance:
-        """What callers see of it."""
+        """The instance as consumers of the service see it."""
         if self._instance is None:
-            raise InvalidArgument(f"open it first, e.g. by `with`: {self!r}")
+            raise InvalidArgument(f"{self!r} is not open; use `with` or call open() first")
         return self._instance
 
     @property
     def registered(self) -> bool:
-        """Whether callers find it, as far as known."""
+        """Whether the instance is discoverable, as far as this client knows."""
         is_there = self._presence.is_settled and bool(self._presence._written)
         return is_there and self._is_wanted and not self._core.is_forked
 
     @property
     def trouble(self) -> str:
-        """Why it is not registered although it should be; empty if there is no reason."""
+        """The write error or failed health check that prevents registration, or an empty string."""
         return str(self._presence.trouble or self._failure)
 
     @property
     def ready(self) -> bool:
-        """Whether the program wants calls."""
+        """Whether the application has declared itself ready for traffic."""
         return self._is_ready
 
     def set_ready(self, ready: bool = True) -> None:
-        """Say whether the program wants calls; it is registered, or removed, in the background."""
+        """Set the instance's readiness. It is registered or deregistered in the background.
+
+        Args:
+            ready: Whether the instance should receive traffic.
+        """
         self._is_ready = bool(ready)
         self._presence.refresh()
 
@@ -97,7 +101,15 @@ class Registration:
     def update(
         self, *, metadata: Mapping[str, Any] | None = None, weight: int | None = None
     ) -> None:
-        """Change what callers see; None: leave it as it is."""
+        """Change the instance's metadata or weight. The change is written in the background.
+
+        Args:
+            metadata: JSON-serializable metadata that replaces the current one. None keeps it.
+            weight: The new load-balancing weight. None keeps the current weight.
+
+        Raises:
+            InvalidArgument: A value is invalid, or the registration has not been opened.
+        """
         own = self.instance
         facts = own.metadata if metadata is None else metadata
         share = own.weight if weight is None else weight
@@ -106,13 +118,21 @@ class Registration:
 
     @undone_by(lambda registration, _: registration._end())
     def open(self) -> Self:
-        """Register; entering ``with`` does this.
+        """Register the instance. Entering ``with`` calls this.
 
-        If etcd cannot be reached within the client's timeout, this returns, and the registration
-        follows as soon as it can.
+        If etcd is unreachable for the client's ``timeout``, this returns anyway and the instance is
+        registered in the background as soon as possible.
+
+        Returns:
+            This registration.
+
+        Raises:
+            InvalidArgument: The address, ID, metadata or weight is invalid, or the registration has
+                already been opened.
+            Refused: etcd permanently rejected the registration, for example with PermissionDenied.
         """
         if self._instance is not None:
-            raise InvalidArgument("a registration can be opened once; make another one")
+            raise InvalidArgument("a registration can only be opened once; create a new one")
         self._core.begin()
         options = self._options
         host, port = split_address(options.address)
@@ -133,16 +153,19 @@ class Registration:
         return self
 
     def _host_towards(self, urls: Iterable[str]) -> str:
-        """Return this machine's address towards the members of etcd."""
+        """Return the local address that this machine uses to reach the etcd members."""
         if host := run_blocking(host_towards, urls, own_host):
             return host
-        problem = "has no host, and this machine's is not known, because it has no route to etcd"
-        raise InvalidArgument(f"address: {self._options.address!r} {problem}")
+        raise InvalidArgument(
+            f"address {self._options.address!r} has no host, and this machine's address cannot be"
+            " detected because there is no route to etcd; pass host:port"
+        )
 
     def _find_address(self) -> None:
-        """Take the address towards another member, if the client knows only that on this machine.
+        """Detect the address from the route to another member, if all endpoints are local.
 
-        Raises EtcdError while no member can be asked.
+        Raises:
+            EtcdError: No member is reachable.
         """
         if self._is_address_final:
             return
@@ -151,7 +174,7 @@ class Registration:
         except EtcdError as error:
             if is_temporary(error):
                 raise
-            found = ()  # this user may not know
+            found = ()  # this user may not be allowed to list members
         urls = [url for member in found for url in member.client_urls]
         host = run_blocking(host_towards, urls, own_host)
         if host and is_for_others(host):
@@ -161,23 +184,26 @@ class Registration:
         self._is_address_final = True
 
     def _warn_if_local(self) -> None:
-        """Warn if this machine's address was wanted, and there is none that others reach."""
+        """Warn if the host was detected automatically and other machines cannot reach it."""
         host, _ = split_address(self._options.address)
         if host or not self._is_address_final or is_for_others(self.instance.host):
             return
         own = self.instance.address
-        text = f"{self._options.service!r} is registered as {own}, which no other machine reaches"
-        advice = f"give register() an address that they reach, or {own!r} if all are here"
+        text = f"{self._options.service!r} is registered as {own}, which no other machine can reach"
+        advice = f"pass a reachable address to register(), or {own!r} if all consumers are local"
         warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=caller_stacklevel())
 
     @shielded
     def close(self) -> None:
-        """Remove it, and give callers time to notice: so close it before the server itself."""
+        """Deregister the instance, then wait ``drain`` seconds for consumers to notice.
+
+        Close the registration before you stop the server that it advertises.
+        """
         if self._instance is not None and self._end():
             sleep(self._options.drain_seconds)
 
     def _end(self) -> bool:
-        """Remove it; return whether callers may have known it."""
+        """Deregister the instance, and return whether it was registered."""
         was_registered, self._is_ready = self.registered, False
         try:
             if self._checks is not None:
@@ -206,13 +232,13 @@ class Registration:
         return self._is_ready and monotonic() < self._healthy_until
 
     def _run_checks(self) -> None:
-        """Check the program's health again and again."""
+        """Run the health check periodically."""
         check, seconds = self._options.check, self._options.check_interval_seconds
         assert check is not None
         while self._checks is None or not self._checks.is_ending:
             result = result_of(check)
             is_healthy = result is not False and not isinstance(result, BaseException)
-            self._failure = "" if is_healthy else f"the health check has failed: {result!r}"
+            self._failure = "" if is_healthy else f"health check failed: {result!r}"
             lasts = MISSED_CHECKS * seconds if is_healthy else -math.inf
             was_wanted = self._is_wanted
             self._healthy_until = monotonic() + lasts
@@ -247,11 +273,12 @@ class _RegisteredKeys(Presence):
         try:
             return layout.write(service, own.instance, lease_id, leaving=leaving)
         except Exception as error:
-            raise InvalidArgument(f"layout: {layout!r} cannot write it: {error!r}") from error
+            text = f"layout {layout!r} cannot encode the instance: {error!r}"
+            raise InvalidArgument(text) from error
 
     def _seconds_to_refresh(self) -> float:
         left = self._registration._healthy_until - monotonic()
         if left > 0:
             return left
-        # The health may have expired during the write, and no later check would report a change
+        # Health may have expired during the write, and no later check would report a change.
         return math.inf if self._lease is None else 0.0

@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/releases.py by client/regenerate.py: edit that file instead.
-"""Publishing the settings of an application."""
+"""Publishing releases of an application's dynamic configuration."""
 
 from __future__ import annotations
 
@@ -29,9 +29,10 @@ from .settings import ReleaseReader
 
 
 class Releases:
-    """The releases of an application's settings, made with :meth:`Client.releases`.
+    """The release history of an application's settings in one environment.
 
-    Every change is a new release, with author, time and comment, and takes effect as a whole.
+    Create it with :meth:`Client.releases`. Every change is a new release with an author, a
+    time and a comment, and takes effect atomically.
     """
 
     def __init__(
@@ -52,35 +53,75 @@ class Releases:
     # Reading
 
     def current(self) -> Release | None:
-        """Return the release that is in force for all; None: there is none."""
+        """Read the active release, which all instances outside a canary use.
+
+        Returns:
+            The release, or None if no release is active.
+        """
         pointer, _ = self._pointer()
         return self.get(pointer.release) if pointer.release else None
 
     def trials(self) -> tuple[Canary, ...]:
-        """Return the releases that only some instances use."""
+        """List the running canaries.
+
+        Returns:
+            The canaries, each a release that only some instances use.
+        """
         pointer, _ = self._pointer()
         return pointer.trials
 
     def get(self, number: int) -> Release:
-        """Return a release. Raises SettingsError if there is none of this number."""
+        """Read a release.
+
+        Args:
+            number: The release number.
+
+        Returns:
+            The release.
+
+        Raises:
+            SettingsError: The release does not exist or cannot be parsed.
+        """
         found = self._kv.get(self._layer.release(number))
         if found is None:
             raise SettingsError(f"{self._layer} has no release {number}")
         return Release.from_json(number, found.value)
 
     def history(self, *, limit: int = 20) -> tuple[Release, ...]:
-        """Return the latest releases, the last one first; also those that were never in force."""
+        """List the most recent releases, including those that were never active.
+
+        Args:
+            limit: The maximum number of releases.
+
+        Returns:
+            The releases, newest first.
+        """
         found = self._kv.range(
             self._layer.releases, prefix=True, limit=limit, sort_by="key", order="descend"
         )
         return tuple(Release.from_json(_number(kv), kv.value) for kv in found)
 
     def diff(self, before: int, after: int) -> tuple[Difference, ...]:
-        """Return what differs between two releases."""
+        """Compare two releases.
+
+        Args:
+            before: The number of the release to compare from.
+            after: The number of the release to compare to.
+
+        Returns:
+            The settings that differ.
+
+        Raises:
+            SettingsError: One of the releases does not exist.
+        """
         return differences((self.get(before)).values, (self.get(after)).values)
 
     def users(self) -> tuple[SettingsUser, ...]:
-        """Return the running instances that read these settings, and which release each runs."""
+        """List the running instances that use these settings.
+
+        Returns:
+            Each instance with the releases that it runs, sorted by instance name.
+        """
         found = self._kv.range(self._layer.instances, prefix=True)
         users = (SettingsUser.from_json(kv.value) for kv in found)
         return tuple(sorted(users, key=lambda user: user.instance))
@@ -95,12 +136,23 @@ class Releases:
         comment: str = "",
         based_on: int | None = None,
     ) -> Release:
-        """Put new settings in force for all instances, and return their release.
+        """Publish a new release and activate it for all instances.
 
-        That ends all trials; the release has them as ``ended_trials``.
-        ``author``: None: the user of this process. ``based_on``: the release that the change was
-        made from; if another one is in force by now, nothing is published. Raises SettingsError for
-        that, and for settings that do not fit the model.
+        This ends all canaries. The release lists them in ``ended_trials``.
+
+        Args:
+            values: The complete settings for this application and environment.
+            author: The author to record. None uses this process's user name.
+            comment: A description of the change.
+            based_on: The number of the release that the change is based on. Nothing is published
+                if a different release is active. None skips the check.
+
+        Returns:
+            The new release.
+
+        Raises:
+            SettingsError: The values fail validation, or ``based_on`` is not the active release.
+            InvalidArgument: ``values`` is not a JSON-serializable mapping, or is too large.
         """
         return self._add(values, author, comment, based_on, Pointer.publish)
 
@@ -114,10 +166,23 @@ class Releases:
         comment: str = "",
         based_on: int | None = None,
     ) -> Release:
-        """Publish settings for some instances only, and return their release.
+        """Publish a canary release, which only some instances use.
 
-        Those with all these ``labels``, and of them so many ``percent``: always the same ones.
-        ``based_on``: as for :meth:`publish`.
+        Args:
+            values: The complete settings for this application and environment.
+            labels: Labels that an instance must all have to take part. None matches every instance.
+            percent: The percentage of matching instances that take part, above 0 and up to 100.
+                The selection is deterministic.
+            author: The author to record. None uses this process's user name.
+            comment: A description of the change.
+            based_on: The number of the release that must be active. None skips the check.
+
+        Returns:
+            The new release.
+
+        Raises:
+            SettingsError: The values fail validation, or ``based_on`` is not the active release.
+            InvalidArgument: ``values``, ``labels`` or ``percent`` is invalid.
         """
         trial = check_trial(1, labels, percent)
 
@@ -129,15 +194,33 @@ class Releases:
     def widen_trial(
         self, number: int, *, labels: Mapping[str, str] | None = None, percent: float = 100
     ) -> None:
-        """Let other instances use a release on trial; with more percent, none of them leaves it."""
+        """Change which instances use a canary release.
+
+        Args:
+            number: The release number.
+            labels: Labels that replace the canary's current ones. None matches every instance.
+            percent: The percentage of matching instances that take part. Raising it keeps the
+                instances that were already selected.
+
+        Raises:
+            SettingsError: The release does not exist.
+            InvalidArgument: ``labels`` or ``percent`` is invalid.
+        """
         trial = check_trial(number, labels, percent)
         self.get(number)
         self._move(lambda pointer: pointer.start_trial(trial))
 
     def promote(self, number: int, *, based_on: int | None = None) -> None:
-        """Put an existing release in force for all; trials of it and of earlier ones are over.
+        """Activate an existing release for all instances.
 
-        ``based_on``: as for :meth:`publish`.
+        This ends the canaries of that release and of all earlier ones.
+
+        Args:
+            number: The release number.
+            based_on: The number of the release that must be active. None skips the check.
+
+        Raises:
+            SettingsError: The release does not exist, or ``based_on`` is not the active release.
         """
         self.get(number)
 
@@ -148,7 +231,11 @@ class Releases:
         self._move(publish)
 
     def end_trial(self, number: int) -> None:
-        """End the trial of a release: its instances go back to the one for all."""
+        """End a canary. Its instances return to the active release, unless in another canary.
+
+        Args:
+            number: The canary's release number. A release without a canary is ignored.
+        """
         self._move(lambda pointer: pointer.end_trial(number))
 
     def rollback(
@@ -159,9 +246,20 @@ class Releases:
         comment: str | None = None,
         based_on: int | None = None,
     ) -> Release:
-        """Publish the values of an earlier release again, as a new one.
+        """Roll back by publishing the values of an earlier release as a new release.
 
-        ``based_on``: as for :meth:`publish`.
+        Args:
+            number: The number of the release to roll back to.
+            author: The author to record. None uses this process's user name.
+            comment: A description of the change. None records ``back to release <number>``.
+            based_on: The number of the release that must be active. None skips the check.
+
+        Returns:
+            The new release.
+
+        Raises:
+            SettingsError: The release does not exist, its values fail validation, or ``based_on``
+                is not the active release.
         """
         earlier = self.get(number)
         why = f"back to release {number}" if comment is None else comment
@@ -173,7 +271,7 @@ class Releases:
     # Internals
 
     def _pointer(self) -> tuple[Pointer, int]:
-        """Read the pointer and its revision, which is 0 if nothing was published yet."""
+        """Read the pointer and its mod_revision, which is 0 if nothing has been published."""
         found = self._kv.get(self._layer.pointer)
         revision = found.mod_revision if found else 0
         return Pointer.from_json(found.value if found else None), revision
@@ -188,12 +286,13 @@ class Releases:
         *,
         is_new: bool = True,
     ) -> Release:
-        """Create a release and move the pointer, in one transaction.
+        """Create a release and move the pointer in one transaction.
 
-        ``is_new`` False: the values were published before, for a model that may have changed.
+        ``is_new=False`` allows unknown names, because the model may have changed since the values
+        were first published.
         """
         if not isinstance(values, Mapping):
-            raise InvalidArgument(f"values: a mapping is needed, not {type(values).__name__}")
+            raise InvalidArgument(f"values must be a mapping; got {type(values).__name__}")
         self._check_values(values, is_new=is_new)
         while True:
             pointer, revision = self._pointer()
@@ -207,9 +306,9 @@ class Releases:
                 return release
 
     def _check_base(self, pointer: Pointer, based_on: int | None) -> None:
-        """Raise SettingsError if another release has come into force meanwhile."""
+        """Raise SettingsError if ``based_on`` is no longer the active release."""
         if based_on is not None and pointer.release != based_on:
-            text = f"release {pointer.release} of {self._layer} is in force, not {based_on}"
+            text = f"the active release of {self._layer} is {pointer.release}, not {based_on}"
             raise SettingsError(f"nothing was published: {text}")
 
     def _move(self, change: Callable[[Pointer], Pointer]) -> None:
@@ -219,15 +318,15 @@ class Releases:
                 return
 
     def _commit(self, revision: int, pointer: Pointer, *more: Any) -> bool:
-        """Write the pointer, unless it has changed since that revision."""
+        """Write the pointer unless it has changed since ``revision``. Return whether it was."""
         unchanged = Txn().when(mod_revision(self._layer.pointer) == revision)
         txn = unchanged.then(put(self._layer.pointer, pointer.to_json()), *more)
         return (self._kv.commit(txn, retry="exactly_once")).succeeded
 
     def _check_values(self, values: Mapping[str, Any], *, is_new: bool) -> None:
-        """Check what instances will get: the values within all that they are merged with.
+        """Validate the values as instances will see them, merged with all other layers.
 
-        What all environments inherit is checked in each that exists.
+        Values for the default environment are validated in every environment that inherits them.
         """
         own = self._layer
         envs = (self._other_envs() if own.env == DEFAULT_ENV else []) or [own.env]
@@ -244,7 +343,7 @@ class Releases:
                 if is_new:
                     self._model.check_names(values, everything)
             except SettingsError as error:
-                text = f"nothing was published, for in {env!r} the settings would be bad: {error}"
+                text = f"validation failed for environment {env!r}: {error}"
                 raise SettingsError(text) from None
 
     def _other_envs(self) -> list[str]:

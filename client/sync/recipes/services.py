@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/services.py by client/regenerate.py: edit that file instead.
-"""The live instances of a service."""
+"""Service discovery: a watch cache of a service's instances."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ from ..drivers.streams import SyncCore
 from .live_view import Changes, LiveView
 
 START_SECONDS: Final = 1.0
-"""How long a view waits for etcd if it has a local copy to start from."""
+"""Time to wait for etcd on opening when a cache file is available."""
 SAVE_PAUSE_SECONDS: Final = 1.0
-"""Between two writes of the copy: a deployment changes the instances many times a second."""
+"""Minimum interval between cache file writes. A deployment causes many changes per second."""
 SAVE_AGAIN_SECONDS: Final = 30.0
-"""After a write of the copy has failed."""
+"""Retry interval after a failed cache file write."""
 
 
 class _Weighted:
-    """Instances to pick from, and the sums of their weights."""
+    """The instances with a nonzero weight, and their cumulative weights."""
 
     def __init__(self, snapshot: Mapping[str, Instance]) -> None:
         self.snapshot = snapshot
@@ -40,12 +40,12 @@ class _Weighted:
 
 
 class Services(LiveView[Instance]):
-    """The live instances of a service, made with :meth:`Client.services`; see there.
+    """A mapping from instance IDs to the live instances of a service, kept up to date by a watch.
 
-    It is a mapping from ids to instances, which follows the registry; use it in ``with``.
-    While etcd cannot be reached, the last known instances stay. When more than a share of them
-    vanishes at once without having left, they stay for some time too, marked as ``stale``. So
-    are those of a local copy, from which it starts if etcd cannot be reached.
+    Create it with :meth:`Client.services` and use it in ``with``. While etcd is
+    unreachable, it serves the last known instances. If more than ``protected_share`` of them
+    disappear without deregistering, they are kept for a grace period and marked ``stale``.
+    Instances loaded from the cache file during an outage are also marked ``stale``.
     """
 
     _contents: LiveInstances
@@ -65,27 +65,34 @@ class Services(LiveView[Instance]):
 
     @property
     def instances(self) -> tuple[Instance, ...]:
-        """All instances, in the order of their ids."""
+        """All instances, sorted by ID."""
         return tuple(instance for _, instance in sorted(self.snapshot().items()))
 
     @property
     def source(self) -> Literal["etcd", "copy"] | None:
-        """Where the instances come from: ``etcd`` or the local ``copy``; None: it is not open."""
+        """The origin of the instances: ``"etcd"``, ``"copy"`` (cache file), or None if not open."""
         if self._contents.is_copy:
             return "copy"
         return "etcd" if self.revision else None
 
     def pick(self, *, other_than: Container[str] = ()) -> Instance:
-        """Return one instance at random, by weight.
+        """Pick an instance at random, in proportion to its weight.
 
-        ``other_than``: ids not to return if there are others, such as that of an instance that has
-        just failed. Raises NoInstances if there is none.
+        Args:
+            other_than: IDs to avoid, such as that of an instance that just failed. They are picked
+                only if there is no alternative.
+
+        Returns:
+            The chosen instance.
+
+        Raises:
+            NoInstances: No instance with a nonzero weight is registered.
         """
         snapshot, weighted = self.snapshot(), self._weighted
         if weighted is None or weighted.snapshot is not snapshot:
             self._weighted = weighted = _Weighted(snapshot)
         if not weighted.instances:
-            has_others = "with a weight " if snapshot else ""
+            has_others = "with a nonzero weight " if snapshot else ""
             text = f"no instance of {self._contents.service!r} {has_others}is registered"
             raise NoInstances(text)
         if other_than and (
@@ -101,12 +108,18 @@ class Services(LiveView[Instance]):
         *,
         authority: str | None = None,
     ) -> recipes.ServiceChannel:
-        """Return a gRPC channel whose calls go to the live instances, in turn.
+        """Create a gRPC channel that balances calls round-robin across the live instances.
 
-        It is used as any other. ``credentials``: for TLS; None: without. ``options``: gRPC's own.
-        ``authority``: the name that all their certificates are for; None: each is for the host of
-        its instance's address. A call raises NoInstances while there are none. Use it in ``async
-        with``.
+        Use the channel in ``with``. While there are no instances, calls raise NoInstances.
+
+        Args:
+            credentials: TLS credentials. None connects in plaintext.
+            options: gRPC channel options.
+            authority: The name to verify in every instance's certificate. None verifies the host
+                of each instance's address.
+
+        Returns:
+            A channel that works with any generated stub.
         """
         service = self._contents.service
         return recipes.ServiceChannel(self._inform, service, credentials, options, authority)
@@ -114,8 +127,8 @@ class Services(LiveView[Instance]):
     def _inform(
         self, listener: Callable[[Iterable[Instance]], object], seconds: float
     ) -> Background:
-        """Tell a listener of all instances: now, after each change, and every so many seconds."""
-        changes = self.changes()  # before the first look, so that none is missed
+        """Call a listener with all instances now, after every change, and every ``seconds``."""
+        changes = self.changes()  # subscribe before the first read, so that no change is missed
         listener(self.values())
 
         def go_on() -> None:
@@ -126,12 +139,15 @@ class Services(LiveView[Instance]):
 
     @shielded
     def close(self) -> None:
-        """Stop following; iterations over changes end, and the last state stays readable."""
+        """Stop watching and save the cache file. The last known instances remain readable.
+
+        Change iterators end.
+        """
         super().close()
         if not self._core.is_forked:
             self._save()
 
-    # The local copy
+    # Cache file
 
     @property
     def _has_contents(self) -> bool:
@@ -141,7 +157,7 @@ class Services(LiveView[Instance]):
         return not self._contents.is_copy and super()._covers(latest)
 
     def _begin(self) -> None:
-        """Read the instances from etcd, or else from the copy."""
+        """Load the instances from etcd, falling back to the cache file."""
         copied, why_not = None, ""
         if self._copy is not None:
             try:
@@ -161,7 +177,7 @@ class Services(LiveView[Instance]):
         self._save()
 
     def _start(self) -> None:
-        if self._copy is not None:  # before it follows, so that no change is missed
+        if self._copy is not None:  # subscribe before the watch starts, so no change is missed
             self._watch_loop.start(partial(self._keep_copy, self.changes()))
         super()._start()
 
@@ -171,16 +187,16 @@ class Services(LiveView[Instance]):
         if is_temporary(error):
             events.local_copy_used(self._what, str(self._copy.path), str(error))
         else:
-            events.recipe_failing(self._what, f"the local copy stays in use: {error}")
+            events.recipe_failing(self._what, f"still using the cache file: {error}")
 
     def _keep_copy(self, changes: Changes[Instance]) -> None:
-        """Save after changes; apart from the watch, which a slow disk must not hold up."""
+        """Save after changes, in a separate worker so that a slow disk cannot stall the watch."""
         while changes.wait_and_clear(SAVE_AGAIN_SECONDS):
             self._save()
             sleep(SAVE_PAUSE_SECONDS)
 
     def _save(self) -> None:
-        """Write the copy, if there is news from etcd. Problems are reported, and not raised."""
+        """Write the cache file if the data from etcd has changed. Errors are logged, not raised."""
         copy = self._copy
         if copy is None or self.source != "etcd":
             return
@@ -191,5 +207,5 @@ class Services(LiveView[Instance]):
             if problem := run_blocking(copy.save):
                 events.local_copy_replaced(self._what, str(copy.path), problem)
         except (OSError, TypeError, ValueError) as error:
-            problem = f"the local copy {copy.path} cannot be written: {error}"
+            problem = f"cache file {copy.path} cannot be written: {error}"
             events.recipe_failing(self._what, problem)

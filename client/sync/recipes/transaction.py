@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/transaction.py by client/regenerate.py: edit that file instead.
-"""Functions that read and write keys as one transaction."""
+"""Software transactional memory (STM), atomic updates and counters."""
 
 from __future__ import annotations
 
@@ -18,21 +18,28 @@ from ..kv import KV
 T = TypeVar("T")
 New = TypeVar("New", bound=KeyLike | None)
 
-_random: Random = SystemRandom()  # processes that were forked must not pause alike
+_random: Random = SystemRandom()  # forked processes must not share a backoff sequence
 
 
 class Transaction:
-    """What a function reads and writes in :meth:`Client.transact`."""
+    """The transaction that :meth:`Client.transact` passes to its function."""
 
     def __init__(self, kv: KV, attempt: StmAttempt, deadline: float) -> None:
         self._kv = kv
         self._attempt = attempt
         self._deadline = deadline
         self._is_late = False
-        """Whether the revision that it reads was compacted meanwhile."""
+        """Whether the transaction's read revision has been compacted."""
 
     def get(self, key: KeyLike) -> bytes | None:
-        """Return a key's value, as this function has left it; None: it does not exist."""
+        """Read a key, including this transaction's own uncommitted writes.
+
+        Args:
+            key: The key to read.
+
+        Returns:
+            The value, or None if the key does not exist.
+        """
         name, attempt = to_bytes(key), self._attempt
         if not attempt.is_known(name):
             left = self._kv._call.left(self._deadline)
@@ -52,11 +59,22 @@ class Transaction:
         lease: LeaseLike | None = None,
         ignore_lease: bool = False,
     ) -> None:
-        """Write a key when the function has ended; ``ignore_lease``: it keeps its lease."""
+        """Write a key when the transaction commits.
+
+        Args:
+            key: The key to write.
+            value: The new value.
+            lease: A lease or lease ID to attach the key to. None attaches no lease.
+            ignore_lease: Keep the key's current lease.
+        """
         self._attempt.put(key, value, lease, ignore_lease)
 
     def delete(self, key: KeyLike) -> None:
-        """Delete a key when the function has ended."""
+        """Delete a key when the transaction commits.
+
+        Args:
+            key: The key to delete.
+        """
         self._attempt.delete(key)
 
 
@@ -67,7 +85,7 @@ def transact(
     retry: Retry,
     timeout: float | None,
 ) -> T:
-    """Run a function until what it has read is unchanged when its writes are committed."""
+    """Run a function and commit its writes, retrying until its reads do not conflict."""
     check_isolation(isolation)
     deadline = kv._call.deadline(timeout)
     attempt, attempts = StmAttempt(isolation), 1
@@ -78,14 +96,14 @@ def transact(
             result: T = call(function, transaction)
             if (txn := attempt.commit()) is None:
                 return result
-            if kv._call.now() >= deadline:  # a commit without any time left may or may not succeed
+            if kv._call.now() >= deadline:  # a commit sent now would have an unknown outcome
                 raise _too_late(attempts)
             answer = kv.commit(txn, retry=retry, timeout=kv._call.left(deadline))
             if answer.succeeded:
                 return result
             attempt = attempt.again(answer)
         except Compacted:
-            if not transaction._is_late:  # it was raised by what else the function does
+            if not transaction._is_late:  # raised by another call inside the function
                 raise
             attempt = StmAttempt(isolation)
         now = kv._call.now()
@@ -94,15 +112,12 @@ def transact(
             raise _too_late(attempts)
         if pause:
             sleep(pause)
-            attempt = StmAttempt(isolation)  # by now, what the failed commit has read may be old
+            attempt = StmAttempt(isolation)  # values read by the failed commit may now be stale
         attempts += 1
 
 
 def _too_late(attempts: int) -> WaitTimedOut:
-    text = (
-        f"nothing was written: {attempts} runs ended too late, or after what was read had changed"
-    )
-    return WaitTimedOut(text)
+    return WaitTimedOut(f"transaction timed out after {attempts} attempt(s); nothing was written")
 
 
 def update(
@@ -113,7 +128,7 @@ def update(
     retry: Retry,
     timeout: float | None,
 ) -> New:
-    """Replace a key's value by what a function makes of it."""
+    """Atomically replace a key's value with ``function(value)``."""
 
     def change(transaction: Transaction) -> New:
         old = transaction.get(key)
@@ -129,19 +144,38 @@ def update(
 
 
 class SharedCounter:
-    """A number that many clients change, made with :meth:`Client.counter`."""
+    """A distributed atomic counter. Create it with :meth:`Client.counter`."""
 
     def __init__(self, kv: KV, key: KeyLike) -> None:
         self._kv = kv
         self.key = to_bytes(key, "name")
 
     def value(self) -> int:
-        """Read the number; 0 if it was never changed."""
+        """Read the counter.
+
+        Returns:
+            The current value, or 0 if the counter has never been changed.
+
+        Raises:
+            InvalidArgument: The key holds something other than an integer.
+        """
         found = self._kv.get(self.key)
         return self._number(found.value) if found else 0
 
     def add(self, amount: int = 1, *, timeout: float | None = None) -> int:
-        """Add to the number, exactly once, and return the result."""
+        """Add to the counter exactly once.
+
+        Args:
+            amount: The integer to add, which may be negative.
+            timeout: Seconds for all attempts together. None uses the client's ``timeout``.
+
+        Returns:
+            The new value.
+
+        Raises:
+            WaitTimedOut: Conflicting updates prevented a commit within ``timeout``.
+            InvalidArgument: ``amount`` or the stored value is not an integer.
+        """
         added = whole_number("amount", amount, INT64_MIN)
 
         def change(old: bytes | None) -> bytes:
@@ -153,4 +187,5 @@ class SharedCounter:
         try:
             return int(value)
         except ValueError:
-            raise InvalidArgument(f"{self.key!r} holds no number: {value!r:.100}") from None
+            text = f"counter {self.key!r} must hold an integer; got {value!r:.100}"
+            raise InvalidArgument(text) from None

@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/watch_loop.py by client/regenerate.py: edit that file instead.
-"""The loop in the background that follows a watch, and begins again after trouble."""
+"""The background loop that runs a recipe's watch and restarts it after errors."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ class WakingWatch(Protocol):
 
 
 class WatchLoop:
-    """Calls ``follow`` again and again until it is closed, with growing pauses after errors.
+    """A loop that calls ``follow`` until closed, with exponential backoff after errors.
 
-    Settings, live views, mirrors and presences have one each. Their ``follow`` brings them up to
-    date, and then watches the store until that has to be done again. Meanwhile the program's calls
-    wait for what it changes, with :meth:`until`.
+    Live settings, watch caches, mirror makers and presences each own one. Their ``follow`` catches
+    up with the store, then watches it until it has to catch up again. Application calls wait for
+    its updates with :meth:`until`.
     """
 
     def __init__(
@@ -41,32 +41,32 @@ class WatchLoop:
         first_pause_seconds: float,
         on_trouble: Callable[[EtcdError], object] = lambda _: None,
     ) -> None:
-        """``on_trouble`` gets each error after which ``follow`` is called again."""
+        """``on_trouble`` receives every error after which ``follow`` is retried."""
         self._core = core
         self._follow = follow
         self._on_trouble = on_trouble
         self._workers: list[Background] = []
         self._is_woken = False
         self.pauses = BackoffSequence(Random(), first_pause_seconds, MAX_BACKOFF_SECONDS)
-        """``follow`` resets them once it has succeeded."""
+        """Retry delays. ``follow`` resets them after a success."""
         self.news = Condition()
-        """Held while something changes that others wait for; then it notifies them."""
+        """Guards the state that waiters depend on, and is notified when that state changes."""
         self.watches: list[WakingWatch] = []
-        """What wakes it, e.g. when a key changes; they end with the loop."""
+        """Watches that wake the loop, for example when a key changes. They stop with the loop."""
         self.is_over = False
         self.error: Exception | None = None
-        """What has ended it; None: it goes on, or was closed."""
+        """The error that ended the loop, or None if it is running or was closed."""
 
-    # In the background
+    # Background work
 
     def start(self, work: Work) -> Background:
-        """Do some work until it ends or this is closed: :meth:`run`, and what goes on beside it."""
+        """Start :meth:`run` or a related worker, which :meth:`close` will stop."""
         worker = self._core.start(work)
         self._workers.append(worker)
         return worker
 
     def run(self) -> None:
-        """Follow until it is closed."""
+        """Call ``follow`` until the loop is closed."""
         try:
             while not self.is_over:
                 try:
@@ -76,33 +76,34 @@ class WatchLoop:
                 except EtcdError as error:
                     self._on_trouble(error)
                     sleep(self.pauses.next_seconds())
-            sleep(0)  # close() interrupts it here at the latest, and not its clean-up
-        except Exception as error:  # a mistake must not look as if it was closed
+            sleep(0)  # take the interrupt from close() here, not in the caller's cleanup
+        except Exception as error:  # a bug must not look like a normal close
             self.end(error)
             raise
         finally:
             self.end()
 
     def woken(self, seconds: float) -> None:
-        """Wait until :meth:`wake` is called, or was since the last time; at most so long."""
+        """Wait up to ``seconds`` for :meth:`wake`. A wakeup since the previous wait also counts."""
         self.until(self._take_wake, monotonic() + seconds)
 
     def _take_wake(self) -> bool:
         was_woken, self._is_woken = self._is_woken, False
         return was_woken
 
-    # For everybody
+    # Callable from any thread or task
 
     def wake(self) -> None:
-        """End the present wait in :meth:`woken`, or else the next one."""
+        """End the current wait in :meth:`woken`, or the next one if none is in progress."""
         with self.news:
             self._is_woken = True
             self.news.notify_all()
 
     def until(self, condition: Callable[[], T], deadline: float = math.inf) -> T:
-        """Wait until ``condition()`` is true, time is up or this is over; return its last result.
+        """Wait until ``condition()`` is true, the deadline passes or the loop ends.
 
-        It is called with :attr:`news` held, at first and after each notification.
+        The condition is called with :attr:`news` held, immediately and after every notification.
+        Its last result is returned.
         """
         with self.news:
             while not (result := condition()) and not self.is_over:
@@ -112,7 +113,7 @@ class WatchLoop:
             return result
 
     def end(self, error: Exception | None = None) -> None:
-        """Follow no longer, and tell those who wait; ``error`` is why, if it was not closed."""
+        """End the loop and notify waiters. ``error`` is the cause, or None for a normal close."""
         self.stop_watches()
         with self.news:
             if not self.is_over:
@@ -120,17 +121,17 @@ class WatchLoop:
             self.news.notify_all()
 
     def stop_watches(self) -> None:
-        """Stop the watches that wake it."""
+        """Stop the watches that wake the loop."""
         watches, self.watches = self.watches, []
         for watch in watches:
             watch.stop()
 
     def close(self) -> None:
-        """End it, and wait for the work in the background."""
+        """End the loop and wait for its workers."""
         if self._core.is_forked:  # the thread that holds a lock may not exist in this process
             return
         for worker in self._workers:
-            worker.interrupt()  # before run() can see that it is over
+            worker.interrupt()  # before run() can see that the loop has ended
         self.end()
         for worker in self._workers:
             worker.stop()

@@ -18,7 +18,7 @@ def other_server(
     members: Callable[[str], LocalMember],
     sweepers: Callable[[LocalMember], Client],
 ) -> LocalMember:
-    """The destination: the other make of server."""
+    """The destination: whichever server implementation the source is not."""
     member = members("ours" if make == "etcd" else "etcd")
     sweepers(member).delete("", prefix=True)
     return member
@@ -26,7 +26,7 @@ def other_server(
 
 @pytest.fixture
 def copy(other_server: LocalMember) -> Iterator[Client]:
-    """A client that looks at the copy."""
+    """A client for inspecting the destination."""
     with Client(other_server.endpoint) as client:
         yield client
 

@@ -243,7 +243,7 @@ def test_misuse_of_queues(etcd: Any) -> None:
         etcd.queue("jobs").put("x", priority=-1)
     with pytest.raises(InvalidArgument, match="either ttl"):
         etcd.queue("jobs").take()
-    with pytest.raises(InvalidArgument, match="open it first"):
+    with pytest.raises(InvalidArgument, match="is not open"):
         _ = etcd.queue("jobs").take(ttl=60).value
 
 

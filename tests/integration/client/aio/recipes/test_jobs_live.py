@@ -133,7 +133,7 @@ def test_a_job_that_is_done_cannot_fail(direct: Client) -> None:
     queue.put("x")
     with queue.take(ttl=60) as job:
         job.done()
-        with pytest.raises(InvalidArgument, match="does not have the job any more"):
+        with pytest.raises(InvalidArgument, match="no longer holds the job"):
             job.fail("too late")
 
 

@@ -80,7 +80,7 @@ def test_everything_is_copied_without_what_clients_note(
 def test_a_key_that_would_have_no_name_is_left_out(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
-    """Others are copied all the same, and no call waits for it."""
+    """The other keys are still copied, and no call waits for the skipped one."""
     direct.txn().then(put("a/", "1"), put("a/x", "1")).commit()
     with etcd.make_mirror(destination, prefix="a/", dest_prefix="") as mirror:
         mirror.sync(timeout=SOON)
@@ -158,7 +158,7 @@ def test_the_next_mirror_continues_where_the_last_one_was(
 def test_several_revisions_may_become_one(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
-    """It skips states of the source, and shows no others."""
+    """The destination may skip source states, but shows none that never existed."""
     with etcd.make_mirror(destination, prefix="a/") as mirror:
         mirror.sync(timeout=SOON)
     states = {}
@@ -195,7 +195,7 @@ def test_after_a_compaction_the_difference_is_written(
 
 
 def pages_that(monkeypatch: pytest.MonkeyPatch, before: Callable[[bytes, int], None]) -> None:
-    """Have a mirror read pages of 8 keys from the source, and do something before each."""
+    """Make the mirror read pages of 8 keys, and call ``before`` ahead of each page."""
     for module in (aio_maker, sync_maker):
 
         def read_page(
@@ -217,7 +217,7 @@ def pages_that(monkeypatch: pytest.MonkeyPatch, before: Callable[[bytes, int], N
 def test_a_first_copy_may_take_longer_than_the_source_keeps_its_history(
     etcd: Any, direct: Client, destination: Any, copy: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is compacted before each page, and changes keys on both sides of it."""
+    """Before each page, the source is compacted and keys on both sides of it change."""
     direct.txn().then(*(put(f"a/{number}", "1") for number in range(10, 50))).commit()
     pages: list[bytes] = []
 
@@ -237,7 +237,7 @@ def test_a_first_copy_may_take_longer_than_the_source_keeps_its_history(
 def test_a_slow_line_gets_smaller_pages(
     etcd: Any, direct: Client, destination: Any, copy: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One that takes longer than a call may would fail for ever."""
+    """A page that exceeds the request timeout would otherwise fail forever."""
 
     def fail(first: bytes, most: int) -> None:
         if most > 4:
@@ -268,7 +268,7 @@ def test_the_later_of_two_mirrors_goes_on(
 def test_a_mirror_takes_over_from_one_that_is_writing(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
-    """As when a new version of a program is started before the old one is stopped."""
+    """This happens when a new version starts before the old one has stopped."""
     stop = threading.Event()
 
     def write() -> None:
@@ -295,9 +295,9 @@ def test_a_mirror_takes_over_from_one_that_is_writing(
 
 
 class Hurried(MirrorCopy):
-    """A copy that another mirror writes to before each of this one's transactions.
+    """A destination where a rival mirror writes before each of our transactions.
 
-    If that fails, the other one pauses for the next.
+    After a failed write, the rival backs off for one transaction.
     """
 
     def __init__(self, client: Client, route: Route, other: MirrorCopy) -> None:
@@ -360,7 +360,7 @@ def test_bad_arguments_are_refused(
     with pytest.raises(MirrorConflict, match="is the source itself"):
         etcd.make_mirror(connect([server.endpoint]), prefix="a/").open()
     with etcd.make_mirror(destination, prefix="a/"):
-        with pytest.raises(MirrorConflict, match="mirror into 'a/' already"):
+        with pytest.raises(MirrorConflict, match="existing mirror into 'a/'"):
             etcd.make_mirror(destination, prefix="a/b").open()
         with pytest.raises(MirrorConflict, match="itself a mirror of the destination"):
             destination.make_mirror(etcd).open()
@@ -396,7 +396,7 @@ def test_a_source_that_lost_its_data_does_not_take_the_copy_with_it(
             source.make_mirror(destination).open()
         for number in range(20):
             direct.put("y", str(number))
-        with pytest.raises(MirrorConflict, match="another history"):
+        with pytest.raises(MirrorConflict, match="history"):
             source.make_mirror(destination).open()
         with source.make_mirror(destination, overwrite=True) as mirror:
             mirror.sync(timeout=SOON)
@@ -412,9 +412,9 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
     is_compacted: bool,
     set_timeout: Any,
 ) -> None:
-    """By then it has more revisions than before, so that only its keys can tell.
+    """The new source has a higher revision, so only its keys reveal the replacement.
 
-    It is compacted after ``restore --bump-revision``.
+    The source is compacted after ``restore --bump-revision``.
     """
     source = connect([own_server.endpoint])
     with (
@@ -441,9 +441,9 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
                 direct.compact(last)
             set_timeout(destination, SOON)
             proxy.heal()
-            with pytest.raises(MirrorConflict, match="another history"):
+            with pytest.raises(MirrorConflict, match="history"):
                 mirror.wait(SOON)
-            with pytest.raises(MirrorConflict, match="another history"):
+            with pytest.raises(MirrorConflict, match="history"):
                 source.make_mirror(connect([other_server.endpoint])).open()
         assert mirrored_contents(copy) == {"x": "1"}
 
@@ -451,7 +451,7 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
 def test_programs_that_have_moved_to_the_copy_lose_nothing(
     server: LocalMember, direct: Client, destination: Any, copy: Client, connect: Callable[..., Any]
 ) -> None:
-    """The source comes back, and nobody has stopped the mirror."""
+    """The source recovers while the mirror is still running."""
     with FaultProxy(server.endpoint) as proxy:
         source = connect([proxy.endpoint])
         with source.make_mirror(destination, prefix="a/") as mirror:
@@ -497,11 +497,11 @@ def test_the_lag_grows_while_the_destination_is_down(
     assert any(line["event"] == "recipe_failing" for line in logged)
 
 
-# Everything at once
+# Combined faults
 
 
 def changes_of(client: Client, first: int, last: int) -> list[list[tuple[str, bytes, bytes]]]:
-    """What each revision has changed under ``a/``."""
+    """Return the changes of each revision under ``a/``."""
     found = []
     with client.watch("a/", prefix=True, start_revision=first) as watch:
         while not found or watch.revision < last:
@@ -514,7 +514,7 @@ def changes_of(client: Client, first: int, last: int) -> list[list[tuple[str, by
 def test_the_copy_has_the_same_history(
     make: str, face: str, connect: Any, set_timeout: Any
 ) -> None:
-    """Members of both clusters are killed, and the mirror starts again, while keys change.
+    """Members of both clusters are killed, and the mirror restarts, while keys change.
 
     Every revision of the source arrives once, whole and in order.
     """

@@ -20,7 +20,7 @@ KEY = "__etcd_pinwheel/mirrors/"
 def test_a_mirror_may_begin_with_a_revision(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
-    """As after a snapshot was restored there. It goes on like any other, also started again."""
+    """This is how to follow a snapshot restore. The mirror then resumes like any other."""
     direct.put("old", "1")
     direct.put("both", "1")
     start = direct.put("both", "2").revision
@@ -47,8 +47,8 @@ def test_a_mirror_cannot_begin_with_what_is_compacted(
         mirror.sync(timeout=SOON)
     direct.put("a", "3")
     direct.compact(direct.put("a", "4").revision)
-    for again, how in ({}, ""), ({"start_revision": start}, " and without start_revision"):
-        told = f"compacted what it has changed since .* With overwrite=True{how} it is made equal"
+    for again, how in ({}, ""), ({"start_revision": start}, " and omit start_revision"):
+        told = f"compacted .* Use overwrite=True{how} to make the destination match"
         with pytest.raises(MirrorConflict, match=told):
             etcd.make_mirror(destination, **again).open()
     copy.delete(KEY)
@@ -94,7 +94,7 @@ def test_a_compaction_that_ends_a_running_mirror_tells_the_way_out(
             direct.put("a", "2")
             direct.compact(direct.put("a", "3").revision)
             proxy.heal()
-            told = "compacted .* With overwrite=True and without start_revision"
+            told = "compacted .* Use overwrite=True and omit start_revision"
             with pytest.raises(MirrorConflict, match=told):
                 mirror.wait(SOON)
     assert mirrored_contents(copy) == {"a": "1"}

@@ -44,7 +44,7 @@ def test_a_mirror_follows_its_prefix(etcd: Any, direct: Client) -> None:
 
 
 def test_syncing_shows_deletions_and_writes_elsewhere(etcd: Any, direct: Client) -> None:
-    """There may be no event that tells how far the mirror is."""
+    """No event may advance the cache to the store's revision."""
     direct.put("a/x", "1")
     with etcd.mirror("a/") as mirror:
         direct.delete("a/x")
@@ -136,7 +136,7 @@ def test_a_store_that_was_restored_is_read_again(make: str, connect: Callable[..
 def test_a_restored_store_that_has_caught_up_is_read_again(
     own_server: LocalMember, connect: Callable[..., Any]
 ) -> None:
-    """Its revision is no sign then: the watch would go on, and nobody would notice."""
+    """The revision does not reveal this restore, so the watch would resume unnoticed."""
     with FaultProxy(own_server.endpoint) as proxy, Client([own_server.endpoint]) as other:
         other.put("a/old", "1")
         with connect([proxy.endpoint]).mirror("a/", str) as mirror:
@@ -163,7 +163,9 @@ def test_a_hung_member_does_not_block_readers(
     with etcd.mirror("a/", str) as mirror:
         with paused(own_server):
             assert mirror["a/x"] == "1"
-            with pytest.raises(Exception, match=r"not answered|no answer|sent|in time|Deadline"):
+            with pytest.raises(
+                Exception, match=r"not answered|no answer|sent|in time|timed out|Deadline"
+            ):
                 mirror.sync(timeout=0.2)
         etcd.put("a/x", "2", timeout=SOON)
         mirror.wait_for(lambda keys: keys["a/x"] == "2", timeout=SOON)

@@ -1,4 +1,4 @@
-"""Work that one of several machines does, once in a period."""
+"""Tasks that run once per period across several machines."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ def test_work_that_ends_while_etcd_is_away_is_not_repeated(
 
 
 def test_both_kinds_of_functions_work_with_asyncio(etcd: Any, face: str) -> None:
-    """An error after the work was done would have it done again."""
+    """An error after the work has finished would make it run again."""
     assert etcd.once("report", lambda leadership: None)
     if face == "sync":
 

@@ -1,4 +1,4 @@
-"""Recipes that are cancelled, closed at a bad moment, or meet what others have written."""
+"""Recipes under cancellation, badly timed closes and data written by other clients."""
 
 from __future__ import annotations
 
@@ -182,7 +182,7 @@ async def test_a_cancelled_worker_leaves_no_claim(server: LocalMember, direct: C
 def test_a_worker_that_cannot_reach_etcd_says_so(
     own_server: LocalMember, connect: Callable[..., Any]
 ) -> None:
-    """Each time; not that its lease should have been opened first."""
+    """Every attempt reports the outage, not a misleading error about an unopened lease."""
     own_server.kill()
     jobs = connect([own_server.endpoint], timeout=0.5).queue("jobs")
     for _ in range(2):
@@ -280,7 +280,7 @@ async def test_a_check_that_is_cancelled_within_goes_on(server: LocalMember) -> 
     ):
         async with etcd.services("web") as web:
             await web.wait_for(len, timeout=SOON)
-        # Others may see it before its own answer arrives
+        # Other clients may see the key before the writer gets its response
         assert await asyncio.to_thread(wait_until, lambda: me.registered, SOON)
         assert len(calls) > 1
 
@@ -393,9 +393,9 @@ def test_a_view_has_to_be_open(etcd: Any) -> None:
         lambda mirror: mirror.changes(),
         lambda mirror: mirror.wait_for(lambda _: False),
     ):
-        with pytest.raises(InvalidArgument, match="open it first"):
+        with pytest.raises(InvalidArgument, match="is not open"):
             use(etcd.mirror("a/"))
-    with pytest.raises(InvalidArgument, match="open it first"):
+    with pytest.raises(InvalidArgument, match="is not open"):
         etcd.services("web").pick()
 
 
@@ -403,7 +403,7 @@ def test_settings_that_vanish_are_kept(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing", defaults={"a": 0}) as settings:
         direct.delete("settings/", prefix=True)
-        assert wait_until(lambda: "gone" in settings.trouble, SOON)
+        assert wait_until(lambda: "disappeared" in settings.trouble, SOON)
         assert settings.current.a == 1
         direct.releases("billing").publish({"a": 2})
         settings.wait_for(lambda now: now.a == 2, timeout=SOON)

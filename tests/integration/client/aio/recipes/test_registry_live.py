@@ -1,4 +1,4 @@
-"""Registrations and views of both clients; those that cite an issue are complaints of others."""
+"""Service registration and discovery. Cited issues are bugs reported in other projects."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def test_it_comes_back_after_its_lease_was_lost(
             becomes(web, {WEB: False})
             proxy.stall()  # or it may come back before this thread sees it stale
             for lease in direct.leases.list():
-                with suppress(LeaseNotFound):  # a former one may end by itself
+                with suppress(LeaseNotFound):  # an earlier lease may have expired
                     direct.leases.revoke(lease)
             becomes(web, {WEB: True})
             proxy.heal()
@@ -214,7 +214,7 @@ def test_health_that_expires_during_the_write_removes_it(etcd, direct, monkeypat
 def test_processes_with_one_address_are_one_instance(
     connect: Callable[..., Any], server: LocalMember
 ) -> None:
-    """benoitc/gunicorn#3074, nacos-group/nacos-sdk-python#21; or each has an id of its own."""
+    """benoitc/gunicorn#3074, nacos-group/nacos-sdk-python#21; distinct IDs give distinct instances."""
     first, second = connect([server.endpoint]), connect([server.endpoint])
     with first.services("web") as web, first.register("web", WEB, drain=0):
         with second.register("web", WEB, drain=0), second.register("web", WEB, id="2", drain=0):
@@ -262,7 +262,7 @@ def test_an_instance_without_weight_is_not_in_dns(etcd: Any, direct: Client) -> 
 
 @pytest.mark.parametrize("layout", [SkyDnsLayout(), TraefikLayout()])
 def test_an_instance_without_weight_gets_no_calls_at_once(etcd: Any, layout: Layout) -> None:
-    """Its key is deleted, which looked like a crash of the only one, or of most."""
+    """Its key is deleted, which must not look like a crash of most or all instances."""
     with (
         etcd.services("web", layout=layout) as web,
         etcd.register("web", WEB, layout=layout, drain=0) as me,

@@ -1,4 +1,4 @@
-"""The configuration centre with both clients; those that cite an issue are complaints of others."""
+"""Dynamic configuration. Cited issues are bugs reported in other projects."""
 
 from __future__ import annotations
 
@@ -73,11 +73,11 @@ def test_a_release_that_does_not_fit_is_not_published(etcd: Any, direct: Client)
     releases = etcd.releases("billing", Settings, env="prod")
     releases.publish({"db": {"size": 7}})
     before = direct.get_prefix("settings/").revision
-    with pytest.raises(SettingsError, match=r"nothing was published.*db\.size"):
+    with pytest.raises(SettingsError, match=r"validation failed.*db\.size"):
         releases.publish({"db": {"size": "many"}})
-    with pytest.raises(SettingsError, match="in 'prod'"):
+    with pytest.raises(SettingsError, match="environment 'prod'"):
         etcd.releases("billing", Settings).publish({"name": ["a"]})
-    with pytest.raises(InvalidArgument, match="a mapping is needed"):
+    with pytest.raises(InvalidArgument, match="must be a mapping"):
         releases.publish([1])
     assert direct.get_prefix("settings/").revision == before
     assert len(releases.history()) == 1, "and the history has no failures (alibaba/nacos#14482)"
@@ -119,14 +119,14 @@ def test_nobody_overwrites_a_change_unknowingly(etcd: Any) -> None:
     releases = etcd.releases("billing")
     releases.publish({"a": 1})
     releases.publish({"a": 2}, based_on=1)
-    with pytest.raises(SettingsError, match="release 2 of billing/default is in force, not 1"):
+    with pytest.raises(SettingsError, match="active release of billing/default is 2, not 1"):
         releases.publish({"a": 3}, based_on=1)
     for change in (
         lambda: releases.start_trial({"a": 3}, based_on=1),
         lambda: releases.rollback(1, based_on=1),
         lambda: releases.promote(1, based_on=1),
     ):
-        with pytest.raises(SettingsError, match="release 2 of billing/default is in force, not 1"):
+        with pytest.raises(SettingsError, match="active release of billing/default is 2, not 1"):
             change()
     assert releases.current().values == {"a": 2}
     releases.promote(1, based_on=2)
@@ -222,7 +222,7 @@ def test_a_copy_of_another_environment_is_not_used(
     for env in ("prod", "staging"):
         with etcd.settings("billing", env=env, copy=copy):
             pass
-    assert "that of billing/prod: use two files" in ambiguous_failures(logged)[0]
+    assert "belonged to billing/prod; use separate files" in ambiguous_failures(logged)[0]
     own_server.kill()
     etcd = connect([own_server.endpoint], timeout=0.5)  # the old client may still look connected
     with pytest.raises(NotSent) as caught:
@@ -250,8 +250,7 @@ def test_a_copy_is_used_when_more_is_inherited_than_before(
     with etcd.settings("billing", env="prod", inherits=["common"], copy=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
     assert (
-        "is used, but it has no settings of common/default, common/prod"
-        in ambiguous_failures(logged)[0]
+        ", but it has no settings of common/default, common/prod" in ambiguous_failures(logged)[0]
     )
 
 
@@ -275,7 +274,7 @@ def test_a_name_that_is_a_number_in_the_defaults_is_told(
     with etcd.settings("billing", defaults={"ports": {8080: "admin"}}) as settings:
         assert settings.current.ports["8080"] == "web"
     (doubt,) = ambiguous_failures(logged)
-    assert doubt.startswith("ports.8080 is there twice, as 8080 and as '8080': put it in quotes in")
+    assert doubt.startswith("ports.8080 is there twice, as 8080 and as '8080'; quote the name in")
     with etcd.settings("billing", defaults={"ports": {"8080": "admin"}}) as settings:
         assert dict(settings.current.ports) == {"8080": "web"}
     assert ambiguous_failures(logged) == [doubt]
@@ -298,7 +297,7 @@ def test_a_misspelt_name_is_told(etcd: Any, direct: Client, logged: Any) -> None
 
 
 def test_names_with_dots(etcd: Any, direct: Client, logged: Any) -> None:
-    """As Spring's users write nested settings. Releases that have such names stay as they are."""
+    """Spring writes nested settings this way. Existing releases keep such names."""
     direct.releases("billing").publish({"db": {"pool": 5}})
     releases = etcd.releases("billing", env="prod")
     for publish in (releases.publish, releases.start_trial):
@@ -330,7 +329,7 @@ def test_a_missed_change_is_found_by_looking(
     etcd = connect([proxy.endpoint])
     settings = etcd.settings("billing", check_interval=0.1)
     inner = getattr(settings, "_inner", settings)
-    inner._watch_loop.wake = lambda: None  # no change is ever told
+    inner._watch_loop.wake = lambda: None  # drop every watch notification
     with settings:
         releases.publish({"a": 2})
         settings.wait_for(lambda now: now.a == 2, timeout=SOON)
@@ -357,7 +356,7 @@ def test_secrets_are_resolved_and_not_kept(
     direct.releases("billing", Settings).publish({"db": {"password": "secret://vault/db"}})
     known = {"vault/db": "hidden"}
     copy = tmp_path / "copy.json"
-    with pytest.raises(SettingsError, match="give resolve="):
+    with pytest.raises(SettingsError, match="pass resolve="):
         etcd.settings("billing", Settings).open()
     with etcd.settings("billing", Settings, copy=copy, resolve=work(known.__getitem__)) as settings:
         assert settings.current.db.password == "hidden"

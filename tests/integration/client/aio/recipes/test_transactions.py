@@ -1,4 +1,4 @@
-"""Transactions as functions: what is checked, and that nothing is lost when many clients write."""
+"""STM: isolation levels, and no lost updates under concurrent writers."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def read(key: bytes, revision: int, at: int = 9) -> RangeResult:
     ],
 )
 def test_what_each_isolation_level_checks(isolation: Any, expected: list[str]) -> None:
-    """As clientv3's concurrency.STM does."""
+    """The levels match clientv3's concurrency.STM."""
     attempt = StmAttempt(isolation)
     assert attempt.read_revision == 0
     attempt.record(b"a", read(b"a", 5))
@@ -131,7 +131,7 @@ def test_endless_conflicts_end_in_time(
         direct.put("k", "2")
 
     etcd.put("k", "2")  # also connects, which may take longer than the timeout below
-    in_time = "nothing was written|Deadline Exceeded"  # the latter if a call was under way
+    in_time = "nothing was written|Deadline Exceeded"  # the latter if a call was in flight
     with pytest.raises((WaitTimedOut, TimedOut), match=in_time):
         etcd.transact(work(interrupted), timeout=0.2)
     assert direct.get("k").value == b"2"

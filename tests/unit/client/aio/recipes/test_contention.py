@@ -1,4 +1,4 @@
-"""Many clients change one key: does each have its turn? On a simulated clock, without sockets."""
+"""Fairness when many clients update one key, on a simulated clock without sockets."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ READ_SECONDS: Final = 0.00015
 COMMIT_SECONDS: Final = 0.0003
 """How long the server is busy with a request."""
 WAY_SECONDS: Final = 0.0005
-"""How long a request or an answer is on its way, the client's own work included."""
+"""One-way latency of a request or response, including the client's own work."""
 
 
 class _Clock(selectors.SelectSelector):
-    """Waits for nothing: time passes at once."""
+    """A selector that advances virtual time instead of blocking."""
 
     now = 0.0
 
@@ -66,7 +66,7 @@ class Server:
 
 
 class KV:
-    """What a transaction needs of a client; it is its own ``_call``."""
+    """A minimal client for transactions. It doubles as its ``_call``."""
 
     def __init__(self, server: Server, way_seconds: float = WAY_SECONDS) -> None:
         self._call = self
@@ -105,7 +105,7 @@ async def add(kv: Any) -> None:
 
 
 async def add_by_hand(kv: KV) -> None:
-    """Read, compare, try again at once: nobody waits, and nobody gives up."""
+    """Run a plain compare-and-swap loop, with no backoff and no deadline."""
     while True:
         found = await kv.range(b"n")
         old, changed_at = (int(found[0].value), found[0].mod_revision) if found.kvs else (0, 0)
@@ -151,7 +151,7 @@ def test_each_has_its_turn_as_fast_as_by_hand(clients: int, seed: int) -> None:
 
 
 def test_a_run_has_what_was_there_just_before(monkeypatch: pytest.MonkeyPatch) -> None:
-    """After a pause it reads again. Without one, the failed commit has read just now."""
+    """After a backoff it rereads. Without one, it reuses what the failed commit read."""
     server = Server(0)
     kv: Any = KV(server)
     pauses = iter([0.0, 1.0, 0.0, 1.0])
@@ -168,7 +168,7 @@ def test_a_run_has_what_was_there_just_before(monkeypatch: pytest.MonkeyPatch) -
     async def update() -> None:
         writer = asyncio.ensure_future(write())
         await asyncio.sleep(1.0)
-        with pytest.raises(WaitTimedOut, match="5 runs ended too late"):
+        with pytest.raises(WaitTimedOut, match="timed out after 5 attempt"):
             await transaction.update(kv, "clock", change, None, "safe", None)
         writer.cancel()
 
@@ -180,7 +180,7 @@ def test_a_run_has_what_was_there_just_before(monkeypatch: pytest.MonkeyPatch) -
 
 
 def test_pauses_do_not_grow_with_the_number_of_runs() -> None:
-    """They depend on how long a run takes, and half of the runs follow at once."""
+    """Backoff depends on an attempt's duration, and half of the retries are immediate."""
     random = Random(0)
     pauses = [transaction.pause_seconds(random, 0.01) for _ in range(1000)]
     assert 400 < pauses.count(0.0) < 600

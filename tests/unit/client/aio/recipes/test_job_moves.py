@@ -52,7 +52,7 @@ FIELDS = {
 
 
 class RealStore(UnreliableStore):
-    """The bundled server's store, with what StoreStreams needs of one."""
+    """The bundled server's store, with the interface that StoreStreams needs."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -163,7 +163,7 @@ class Scene:
 
     @property
     def folders(self) -> list[str]:
-        """Where each key of the queue is."""
+        """Return the location of each key in the queue."""
         keys = (key.removeprefix(KEYS.prefix) for key in self.store.keys)
         return [key.rpartition(b"/")[0].decode() for key in keys]
 
@@ -407,7 +407,7 @@ def test_a_job_that_cannot_be_moved_stays(scene: Scene, logged: list[dict[str, A
     assert [line["event"] for line in logged] == ["recipe_failing"] * 2
 
 
-# All of it
+# Combined faults
 
 
 @pytest.mark.scaled
@@ -443,7 +443,7 @@ def test_no_job_is_lost_or_doubled_by_lost_and_late_requests(scene: Scene, seed:
     workers = [scene.loop.create_task(work(lease)) for lease in leases]
     while set(scene.folders) & {"jobs", "later"}:
         assert scene.loop.now < HOUR
-        workers = [  # one ends if its answers are lost for longer than the client's timeout
+        workers = [  # a worker exits if responses are lost for longer than the client's timeout
             scene.loop.create_task(work(lease)) if each.done() and each.exception() else each
             for each, lease in zip(workers, leases, strict=True)
         ]

@@ -1,4 +1,4 @@
-"""The loop behind settings, live views, mirrors and presences; its clients never connect."""
+"""The background loop behind settings, watch caches, mirrors and presences, without I/O."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ NOW = 0.0
 
 
 class Streams:
-    """A client's streams, of which a loop needs the threads."""
+    """A fake client core that only starts threads."""
 
     is_forked = False
 
@@ -31,14 +31,14 @@ class Streams:
 
 @pytest.fixture
 def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
-    """How long a loop has slept, each time; it goes on at once."""
+    """Record the loop's sleeps instead of sleeping."""
     taken: list[float] = []
     monkeypatch.setattr(watch_loop, "sleep", taken.append)
     return taken
 
 
 def following(steps: Iterator[Any], told: list[str] | None = None) -> WatchLoop:
-    """A loop that does a step each time: raises an error, or calls a function."""
+    """Return a loop that runs one step per iteration: an error to raise or a function."""
 
     def follow() -> None:
         step = next(steps, loop.end)
@@ -114,7 +114,7 @@ def test_its_watches_end_with_it() -> None:
 
 
 def test_closing_interrupts_no_clean_up() -> None:
-    """Even if it comes while the loop does not wait, and so cannot be interrupted there."""
+    """This holds even if close() arrives while the loop is busy and not interruptible."""
     begun, goes_on, is_clean = threading.Event(), threading.Event(), threading.Event()
     loop = following(iter([lambda: (begun.set(), goes_on.wait(SOON))]))
 
@@ -136,7 +136,7 @@ def test_closing_interrupts_no_clean_up() -> None:
 
 
 def test_work_is_interrupted_before_it_is_over(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Or else it might begin to clean up, and be interrupted in that."""
+    """Otherwise the worker could start its cleanup and be interrupted during it."""
     loop = following(iter([]))
     seen: list[tuple[str, bool]] = []
     worker = SimpleNamespace(
