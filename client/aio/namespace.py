@@ -366,7 +366,7 @@ class AsyncNamespace(AsyncKV):
         from .recipes.once import once
 
         task = task_for(name, every, period, datetime.now().astimezone())
-        return await once(self._core, task, work, _who(None), to_ttl(ttl))
+        return await once(self._core, task, work, _identity(None), to_ttl(ttl))
 
     def lock(
         self,
@@ -396,7 +396,7 @@ class AsyncNamespace(AsyncKV):
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
         queue = LockQueue.of(name, shared=shared)
-        return recipes.AsyncLock(self._core, queue, _who(value), ttl, lease, timeout)
+        return recipes.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def semaphore(
         self,
@@ -425,7 +425,7 @@ class AsyncNamespace(AsyncKV):
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
         queue = LockQueue.of(name, limit=limit)
-        return recipes.AsyncLock(self._core, queue, _who(value), ttl, lease, timeout)
+        return recipes.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def barrier(self, name: KeyLike) -> recipes.AsyncBarrier:
         """Create a handle for a distributed barrier.
@@ -493,11 +493,11 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A party that joins on entering ``async with``.
         """
-        shown = _who(value).decode()
+        shown = _identity(value).decode()
         return recipes.AsyncParty(self._core, prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
-def _who(value: KeyLike | None) -> bytes:
+def _identity(value: KeyLike | None) -> bytes:
     """Return ``value`` as bytes, defaulting to the hostname and process ID."""
     if value is None:
         return f"{socket.gethostname()} pid {os.getpid()}".encode()

@@ -365,7 +365,7 @@ class Namespace(KV):
         from .recipes.once import once
 
         task = task_for(name, every, period, datetime.now().astimezone())
-        return once(self._core, task, work, _who(None), to_ttl(ttl))
+        return once(self._core, task, work, _identity(None), to_ttl(ttl))
 
     def lock(
         self,
@@ -395,7 +395,7 @@ class Namespace(KV):
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
         queue = LockQueue.of(name, shared=shared)
-        return recipes.Lock(self._core, queue, _who(value), ttl, lease, timeout)
+        return recipes.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def semaphore(
         self,
@@ -424,7 +424,7 @@ class Namespace(KV):
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
         queue = LockQueue.of(name, limit=limit)
-        return recipes.Lock(self._core, queue, _who(value), ttl, lease, timeout)
+        return recipes.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def barrier(self, name: KeyLike) -> recipes.Barrier:
         """Create a handle for a distributed barrier.
@@ -490,11 +490,11 @@ class Namespace(KV):
         Returns:
             A party that joins on entering ``with``.
         """
-        shown = _who(value).decode()
+        shown = _identity(value).decode()
         return recipes.Party(self._core, prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
-def _who(value: KeyLike | None) -> bytes:
+def _identity(value: KeyLike | None) -> bytes:
     """Return ``value`` as bytes, defaulting to the hostname and process ID."""
     if value is None:
         return f"{socket.gethostname()} pid {os.getpid()}".encode()

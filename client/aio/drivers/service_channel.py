@@ -51,7 +51,7 @@ class AsyncServiceChannel(grpc.aio.Channel):
         self._worker: Background | None = None
         self._closing: set[asyncio.Task[None]] = set()
 
-    async def _lead_to(self, instances: Iterable[Instance]) -> None:
+    async def _update_targets(self, instances: Iterable[Instance]) -> None:
         self._present.lead_to(await asyncio.to_thread(self._targets.of, instances, resolve))
 
     def _connect(self, target: Target) -> grpc.aio.Channel:
@@ -117,7 +117,7 @@ class AsyncServiceChannel(grpc.aio.Channel):
             await asyncio.wait(self._closing)
 
     async def __aenter__(self) -> Self:
-        self._worker = await self._instances(self._lead_to, RESOLVE_SECONDS)
+        self._worker = await self._instances(self._update_targets, RESOLVE_SECONDS)
         return self
 
     async def __aexit__(

@@ -69,7 +69,7 @@ class AsyncJobClaim:
         self._keys = keys
         self._rules = rules
         self._worker = worker
-        self._own_ttl = ttl
+        self._dedicated_ttl = ttl
         """TTL of the claim's dedicated lease, or None if the application supplied the lease."""
         self.lease = lease
         self.taken: Taken | None = None
@@ -81,7 +81,7 @@ class AsyncJobClaim:
     async def take(self, deadline: float) -> None:
         """Claim the first free job, or wait for one. Outages after the lease grant are retried."""
         await self._renew_lease()
-        pauses = BackoffSequence(Random())
+        backoff = BackoffSequence(Random())
         while self.taken is None:
             try:
                 await self._withdraw_last()  # otherwise it could hold a second job unknowingly
@@ -92,23 +92,23 @@ class AsyncJobClaim:
             except (Compacted, HistoryLost):
                 pass  # read again
             except EtcdError as error:
-                is_own = self._own_ttl is not None and isinstance(error, LeaseNotFound)
+                is_own = self._dedicated_ttl is not None and isinstance(error, LeaseNotFound)
                 if not (is_own or is_temporary(error)) or monotonic() >= deadline:
                     raise
                 if is_own:
                     await self._end_lease()
                     self.lease = None
-                await sleep(pauses.next_seconds())
+                await sleep(backoff.next_seconds())
 
     async def _renew_lease(self) -> None:
         """Grant a dedicated lease if there is none, or if it was lost during the wait."""
-        if self._own_ttl is None:
+        if self._dedicated_ttl is None:
             assert self.lease is not None
             self.lease.lost.check()
         elif self.lease is None or self.lease.lost:
             await self._end_lease()
             self.lease = None
-            lease = AsyncLease(self._core, open_until_known(self._core.call, self._own_ttl))
+            lease = AsyncLease(self._core, open_until_known(self._core.call, self._dedicated_ttl))
             self.lease = await lease.open()
 
     async def _take_free(self) -> Outlook:
@@ -125,7 +125,7 @@ class AsyncJobClaim:
         """Try free jobs until a claim succeeds. Return None if due jobs must be admitted first."""
         limit = FIRST_JOBS
         while True:
-            outlook = await self._look(limit)
+            outlook = await self._read_outlook(limit)
             if now is not None and outlook.next_due <= now:
                 return None
             for job in outlook.free:
@@ -137,7 +137,7 @@ class AsyncJobClaim:
                 return outlook
             limit *= 2
 
-    async def _look(self, limit: int) -> Outlook:
+    async def _read_outlook(self, limit: int) -> Outlook:
         # Not a transaction: etcd before 3.5.5 crashes when a read-only transaction is canceled.
         claims = await self._kv.range(self._keys.claims, prefix=True, keys_only=True)
         head = await self._kv.range(
@@ -162,15 +162,15 @@ class AsyncJobClaim:
         worker = new_worker_id(self._worker)  # unique, so a late withdrawal undoes no other claim
         self._withdrawal = self._keys.withdraw(job, worker)
         try:
-            answer = await self._commit(self._keys.claim(job, worker, self.lease.id, now))
+            response = await self._commit(self._keys.claim(job, worker, self.lease.id, now))
         except (NotSent, Refused):
             self._withdrawal = None
             raise
-        if now is not None and is_overtaken(answer, job):
+        if now is not None and is_overtaken(response, job):
             await self._withdraw_last()  # a duplicate of the request may still be in flight
             return False
-        taken = claimed(answer, worker)
-        if taken is None or await self._fail_if_used_up(taken):
+        taken = claimed(response, worker)
+        if taken is None or await self._fail_if_exhausted(taken):
             self._withdrawal = None
         else:
             self.taken = taken
@@ -181,7 +181,7 @@ class AsyncJobClaim:
             await self._commit(self._withdrawal)
             self._withdrawal = None
 
-    async def _fail_if_used_up(self, taken: Taken) -> bool:
+    async def _fail_if_exhausted(self, taken: Taken) -> bool:
         """Dead-letter a job whose final worker could not, and return whether it was moved."""
         if self._rules.allows(taken.attempts):
             return False
@@ -229,26 +229,26 @@ class AsyncJobClaim:
     async def release(self, move: Txn | None = None) -> None:
         """Release the job, in the background if necessary. ``move`` optionally relocates it."""
         assert self.taken is not None
-        ways = [] if move is None else [move]
-        if self._own_ttl is None:  # with a dedicated lease, revoking it ends the claim
-            ways.append(self._keys.release(self.taken))
-        await self._let_go(ways)
+        candidates = [] if move is None else [move]
+        if self._dedicated_ttl is None:  # with a dedicated lease, revoking it ends the claim
+            candidates.append(self._keys.release(self.taken))
+        await self._release_with(candidates)
 
     @shielded
     async def withdraw(self) -> None:
         """Undo a claim that the application has not seen, even if its outcome is unknown."""
-        await self._let_go([] if self._withdrawal is None else [self._withdrawal])
+        await self._release_with([] if self._withdrawal is None else [self._withdrawal])
 
-    async def _let_go(self, ways: list[Txn]) -> None:
+    async def _release_with(self, candidates: list[Txn]) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
         try:
-            if ways:
+            if candidates:
                 seconds = core.backlog.patience_seconds
-                await core.run(commit_until_known(core.call, ways[0], seconds))
+                await core.run(commit_until_known(core.call, candidates[0], seconds))
         except BaseException as error:
             try:
-                core.backlog.add(partial(self._let_go_at_last, ways))
+                core.backlog.add(partial(self._release_in_background, candidates))
             except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
                 await self._end_lease()
             if not isinstance(error, EtcdError):
@@ -258,14 +258,14 @@ class AsyncJobClaim:
         else:
             await self._end_lease()
 
-    async def _let_go_at_last(self, ways: list[Txn]) -> None:
-        for txn in ways:
+    async def _release_in_background(self, candidates: list[Txn]) -> None:
+        for txn in candidates:
             if await retry_while(lambda: True, partial(self._commit, txn)) is not None:
                 break
         await self._end_lease()
 
     async def _end_lease(self) -> None:
-        if self._own_ttl is not None and self.lease is not None:
+        if self._dedicated_ttl is not None and self.lease is not None:
             await self.lease.__aexit__(None, None, None)
 
     async def _commit(self, txn: Txn) -> TxnResult:

@@ -180,7 +180,7 @@ class AsyncJob:
         self._keys, self._rules = queue._keys, queue._rules
         self._claim = AsyncJobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
         self._wait_seconds = patience("timeout", timeout)
-        self._begun = False
+        self._open_called = False
         self._is_settled = False
         """Whether the application has decided the job's outcome."""
 
@@ -254,9 +254,9 @@ class AsyncJob:
             WaitTimedOut: No job became available within the ``timeout`` given to ``take()``.
             InvalidArgument: This object has already been opened.
         """
-        if self._begun:
+        if self._open_called:
             raise InvalidArgument("a job can only be taken once; call take() again")
-        self._begun = True
+        self._open_called = True
         deadline = monotonic() + self._wait_seconds
         try:
             await self._claim.take(deadline)

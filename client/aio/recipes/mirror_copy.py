@@ -64,14 +64,14 @@ class AsyncMirrorCopy:
     has changed that key. A write that is sent twice is therefore applied once.
     """
 
-    def __init__(self, kv: AsyncKV, route: Route, most_ops: int = MAX_OPS) -> None:
+    def __init__(self, kv: AsyncKV, route: Route, max_ops: int = MAX_OPS) -> None:
         self._kv = kv
         self._route = route
         self._key = progress_key(route.dest_prefix)
         self._name = f"{socket.gethostname()} pid {os.getpid()} {token_hex(8)}"
         self._numbers = count(1)
         """Sequence numbers, so that a delayed write is not mistaken for the next one."""
-        self._most_ops = most_ops
+        self._max_ops = max_ops
         self._revision = 0
         """Last known mod_revision of the progress key, or 0 if the key does not exist."""
         self.progress = MirrorProgress(0, route.prefix, 0)
@@ -113,17 +113,17 @@ class AsyncMirrorCopy:
             is_lost = await self._is_compacted(source, found.revision + 1, facts.revision)
             facts = facts._replace(has_compacted=is_lost)
         there = await self._contents(mirrors.revision)
-        why = obstacle(found, self._revision, self._route.prefix, facts, there)
+        reason = obstacle(found, self._revision, self._route.prefix, facts, there)
         if found is None and start_revision:
-            why = ""
-        if why and not overwrite:
+            reason = ""
+        if reason and not overwrite:
             also = " and omit start_revision" if start_revision else ""
             raise MirrorConflict(
-                f"cannot mirror into the destination: {why}."
+                f"cannot mirror into the destination: {reason}."
                 f" Use overwrite=True{also} to make the destination match the source"
             )
         begun = None
-        if found is None or why:
+        if found is None or reason:
             begun = MirrorProgress(facts.cluster_id, self._route.prefix, 0, term=facts.term)
             if not start_revision:
                 begun = replace(begun, **MirrorProgress.restart(facts.revision, now))
@@ -167,14 +167,14 @@ class AsyncMirrorCopy:
     async def _interrupt(self) -> MirrorProgress | None:
         """Make another mirror's next write fail, and return the progress that it last wrote."""
         try:
-            answer = await self._kv.put(
+            response = await self._kv.put(
                 self._key, ignore_value=True, prev_kv=True, retry="at_least_once"
             )
         except KeyNotFound:
             return None
-        assert answer.prev_kv is not None
-        self._revision = answer.revision
-        return MirrorProgress.of(answer.prev_kv.value)
+        assert response.prev_kv is not None
+        self._revision = response.revision
+        return MirrorProgress.of(response.prev_kv.value)
 
     async def _contents(self, revision: int) -> Destination:
         """Count the destination's keys at a revision, and find the most recently modified one."""
@@ -260,26 +260,26 @@ class AsyncMirrorCopy:
             there = await self._contents(found.revision)
         except Compacted as error:  # callers would take Compacted to refer to the source
             raise WaitTimedOut("the destination was compacted while its keys were read") from error
-        if why := interference(self.progress, known, there):
+        if reason := interference(self.progress, known, there):
             raise MirrorConflict(
-                f"the destination is in use: {why}. If that is intended, call stop_mirror() on the"
+                f"the destination is in use: {reason}. If that is intended, call stop_mirror() on the"
                 " destination. Otherwise use overwrite=True to make it match the source again"
             )
 
-    async def page(self, next_key: bytes, most: int) -> Page:
+    async def page(self, next_key: bytes, limit: int) -> Page:
         """Read the next page of the destination's keys."""
         route = self._route
         first = route.there(next_key) if next_key else route.dest_prefix or b"\0"
-        return route.dest_page(await read_page(self._kv, first, route.dest_prefix, most))
+        return route.dest_page(await read_page(self._kv, first, route.dest_prefix, limit))
 
     async def write(self, writes: Sequence[Write], **progress: Any) -> None:
         """Write keys and progress in one revision, or raise RequestTooLarge."""
         then = replace(self.progress, number=next(self._numbers), **progress)
         value = then.to_bytes()
         while True:
-            if len(writes) > most_nested(self._most_ops - 1):
+            if len(writes) > most_nested(self._max_ops - 1):
                 raise RequestTooLarge(TOO_MANY_OPS.text, code=TOO_MANY_OPS.code, rpc=KV_TXN.path)
-            ops = nested([self._route.op(write) for write in writes], self._most_ops - 1)
+            ops = nested([self._route.op(write) for write in writes], self._max_ops - 1)
             txn = (
                 Txn()
                 .when(mod_revision(self._key) == self._revision)
@@ -287,16 +287,16 @@ class AsyncMirrorCopy:
                 .otherwise(get(self._key))
             )
             try:
-                answer = await self._kv.commit(txn, retry="at_least_once")
+                response = await self._kv.commit(txn, retry="at_least_once")
                 break
             except Refused as error:
-                if error.text != TOO_MANY_OPS.text or self._most_ops <= MIN_OPS:
+                if error.text != TOO_MANY_OPS.text or self._max_ops <= MIN_OPS:
                     raise
-                self._most_ops //= 2
-        if answer.succeeded:
-            self._revision, self.progress = answer.revision, then
+                self._max_ops //= 2
+        if response.succeeded:
+            self._revision, self.progress = response.revision, then
         else:
-            (present,) = answer.responses
+            (present,) = response.responses
             assert isinstance(present, RangeResult)
             self._adopt(present[0] if present else None)
             if present[0].value != value:
@@ -372,16 +372,16 @@ async def last_change(source: AsyncKV, witness: tuple[bytes, int]) -> int | None
 
 
 async def read_page(
-    kv: AsyncKV, first: bytes, prefix: bytes, most: int, **more: Any
+    kv: AsyncKV, first: bytes, prefix: bytes, limit: int, **more: Any
 ) -> RangeResult:
     """Read the next page of a prefix, halving the limit while the response is too large."""
     while True:
         try:
-            return await kv.range(first, prefix_end(prefix), limit=most, **more)
+            return await kv.range(first, prefix_end(prefix), limit=limit, **more)
         except ReplyTooLarge:
-            if most <= 1:
+            if limit <= 1:
                 raise
-            most //= 2
+            limit //= 2
 
 
 def _late_write() -> WaitTimedOut:

@@ -44,11 +44,11 @@ from .mirror_copy import MAX_OPS, AsyncMirrorCopy, look_at, read_page
 from .watch_loop import AsyncWatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
-ASK_SECONDS: Final = 1.0
+MEASURE_INTERVAL_SECONDS: Final = 1.0
 """Interval between lag measurements."""
-NOTE_SECONDS: Final = 10.0
+CHECKPOINT_INTERVAL_SECONDS: Final = 10.0
 """Interval between progress writes while the source is idle."""
-NEWS_SECONDS: Final = 3 * ASK_SECONDS
+ADVANCE_TIMEOUT_SECONDS: Final = 3 * MEASURE_INTERVAL_SECONDS
 """Time to wait for a newer revision when the revision to read is compacted."""
 
 
@@ -89,13 +89,13 @@ class AsyncMirrorMaker:
         self._copy = AsyncMirrorCopy(destination, route, max_txn_ops)
         self._meter = LagMeter()
         self._watch_loop = AsyncWatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
-        self._news = self._watch_loop.news
-        self._begun = self._is_open = False
-        self._trouble: EtcdError | None = None
+        self._condition = self._watch_loop.condition
+        self._open_called = self._is_open = False
+        self._last_error: EtcdError | None = None
         self._watch: AsyncWatch | None = None
         self._creations = 0
         """The watch's creation count when the source's history was last checked."""
-        self._noted_at = 0.0
+        self._checkpointed_at = 0.0
         self._position = 0
         """The revision up to which all changes to already compared keys have been applied."""
         self._term = 0
@@ -123,7 +123,7 @@ class AsyncMirrorMaker:
     @property
     def trouble(self) -> str:
         """The error that has stalled or ended replication, or an empty string."""
-        return str(self._watch_loop.error or self._trouble or "")
+        return str(self._watch_loop.error or self._last_error or "")
 
     @shielded
     async def sync(self, *, timeout: float | None = None) -> None:
@@ -141,12 +141,12 @@ class AsyncMirrorMaker:
         deadline = monotonic() + seconds
         self._check_open()
         target = await self._target(min(seconds, self._core.call.timeout_seconds))
-        rest_seconds = min(ASK_SECONDS, seconds / 2)
+        idle_seconds = min(MEASURE_INTERVAL_SECONDS, seconds / 2)
         reached, since = self._meter.reached, monotonic()
-        while not self._has(target, is_at_rest=monotonic() - since >= rest_seconds):
+        while not self._has_reached(target, is_idle=monotonic() - since >= idle_seconds):
             if (watch := self._watch) is not None:
                 await watch.request_progress()
-            await self._next_news(deadline, rest_seconds)
+            await self._wait_for_update(deadline, idle_seconds)
             if self._meter.reached != reached:
                 reached, since = self._meter.reached, monotonic()
 
@@ -186,10 +186,10 @@ class AsyncMirrorMaker:
             FutureRevision: ``start_revision`` is beyond the source's next revision.
             InvalidArgument: The mirror has already been opened or closed.
         """
-        if self._begun or self._watch_loop.is_over:
+        if self._open_called or self._watch_loop.is_over:
             name = type(self).__name__
             raise InvalidArgument(f"{name} can only be opened once; create a new one")
-        self._begun = True
+        self._open_called = True
         self._core.begin()
         await self._copy.take_over(
             self._source, overwrite=self._overwrite, start_revision=self._start_revision
@@ -216,10 +216,10 @@ class AsyncMirrorMaker:
         await self.close()
 
     def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self._what} at {self.revision}, {self._state}>"
+        return f"<{type(self).__name__} {self._description} at {self.revision}, {self._state}>"
 
     @property
-    def _what(self) -> str:
+    def _description(self) -> str:
         names = (self._route.prefix, self._route.dest_prefix)
         return " to ".join(shown(name) for name in names)
 
@@ -235,13 +235,15 @@ class AsyncMirrorMaker:
             raise InvalidArgument(f"{self!r} is not open")
         self._core.check_process()
 
-    async def _next_news(self, deadline: float, most_seconds: float = ASK_SECONDS) -> None:
-        with self._news:
+    async def _wait_for_update(
+        self, deadline: float, max_seconds: float = MEASURE_INTERVAL_SECONDS
+    ) -> None:
+        with self._condition:
             self._check_open()
             left = deadline - monotonic()
             if left <= 0:
                 raise WaitTimedOut(f"timed out waiting for {self!r} {self.trouble}")
-            await self._news.wait(min(left, most_seconds))
+            await self._condition.wait(min(left, max_seconds))
 
     # Background work
 
@@ -249,12 +251,12 @@ class AsyncMirrorMaker:
         """Replicate from the stored progress until the watch on the source ends."""
         try:
             await self._copy.load()
-            await self._go_on()
+            await self._replicate()
         except (ClientClosed, MirrorConflict) as error:
             self._report(error)
             self._watch_loop.end(error)
 
-    async def _go_on(self) -> None:
+    async def _replicate(self) -> None:
         try:
             await self._apply_watch()
         except (HistoryLost, FutureRevision) as error:
@@ -271,7 +273,7 @@ class AsyncMirrorMaker:
                 ) from error
             self._report(error)
             await self._check_history()
-            await sleep(self._watch_loop.pauses.next_seconds())
+            await sleep(self._watch_loop.backoff.next_seconds())
             now = datetime.now(UTC)
             found = await self._source.range(self._route.prefix or b"\0", keys_only=True)
             await self._copy.write((), **MirrorProgress.restart(found.revision, now))
@@ -288,41 +290,41 @@ class AsyncMirrorMaker:
             try:
                 await self._compare_page(next_key)
             except Compacted as error:
-                if not await self._moves_on(watch):
+                if not await self._advance(watch):
                     raise error from None
-            self._watch_loop.pauses.reset()
-        with self._news:
+            self._watch_loop.backoff.reset()
+        with self._condition:
             self._meter.complete(self._position, self._copy.progress.synced_at)
-            self._news.notify_all()
+            self._condition.notify_all()
 
-    async def _moves_on(self, watch: AsyncWatch) -> bool:
+    async def _advance(self, watch: AsyncWatch) -> bool:
         """Apply changes until the position advances, and return whether it did.
 
         etcd before 3.4.25 and 3.5.8 does not report the progress of an idle watch.
         """
-        before, deadline = self._position, monotonic() + NEWS_SECONDS
+        before, deadline = self._position, monotonic() + ADVANCE_TIMEOUT_SECONDS
         while self._position == before and (left := deadline - monotonic()) > 0:
             with suppress(WaitTimedOut):
                 await self._apply_next(watch, await watch.next_batch(left))
         return self._position > before
 
     async def _compare_page(self, next_key: bytes) -> None:
-        copy, prefix, most = self._copy, self._route.prefix, self._page_keys
+        copy, prefix, limit = self._copy, self._route.prefix, self._page_keys
         first = next_key or prefix or b"\0"
         began = monotonic()
         try:
-            found = await read_page(self._source, first, prefix, most, revision=self._position)
-            there = await copy.page(next_key, most)
+            found = await read_page(self._source, first, prefix, limit, revision=self._position)
+            there = await copy.page(next_key, limit)
             difference = compare(self._route.source_page(found), there)
             then = copy.progress.compared(
                 self._position, difference.keys, difference.next_key, difference.latest
             )
             await copy.write_page(difference.writes, **then)
         except TimedOut:  # the network may be slow
-            self._page_keys = max(1, most // 4)
+            self._page_keys = max(1, limit // 4)
             raise
         was_quick = monotonic() - began < self._core.call.timeout_seconds / 4
-        self._page_keys = next_page_keys(most, found.kvs, was_quick=was_quick)
+        self._page_keys = next_page_keys(limit, found.kvs, was_quick=was_quick)
         self._reached(self._position)
 
     async def _apply_watch(self) -> None:
@@ -340,19 +342,19 @@ class AsyncMirrorMaker:
                     batch := await watch.next_batch()
                 ) is not None and not self._watch_loop.is_over:
                     await self._apply_next(watch, batch)
-                    self._watch_loop.pauses.reset()
+                    self._watch_loop.backoff.reset()
             finally:
                 self._watch = None
 
     async def _apply_next(self, watch: AsyncWatch, batch: WatchBatch | None) -> None:
         """Apply a batch, possibly merged with later ones, or a progress notification."""
         if batch is not None and not batch.is_progress:
-            batches, batch = await self._more(watch, batch)
+            batches, batch = await self._merge_batches(watch, batch)
             await self._apply(batches)
         if batch is not None:
             await self._apply_progress(watch, batch.revision)
 
-    async def _more(
+    async def _merge_batches(
         self, watch: AsyncWatch, batch: WatchBatch
     ) -> tuple[list[WatchBatch], WatchBatch | None]:
         """Return the batches to write together, and the progress notification after them if any."""
@@ -382,7 +384,7 @@ class AsyncMirrorMaker:
                 witness=then.witness,
                 term=self._latest_term,
             )
-            self._noted_at = monotonic()
+            self._checkpointed_at = monotonic()
         self._reached(then.revision)
 
     async def _apply_progress(self, watch: AsyncWatch, revision: int) -> None:
@@ -390,20 +392,20 @@ class AsyncMirrorMaker:
         if watch._watcher.attempts != self._creations:  # resumed, possibly on a restored store
             self._creations = watch._watcher.attempts
             await self._check_history()
-            with self._news:
+            with self._condition:
                 self._meter.forget_questions()
             self._reached(revision)
             return
         if self._is_comparing:
             self._reached(revision)
             return
-        with self._news:
-            self._trouble = None
+        with self._condition:
+            self._last_error = None
             self._position = max(self._position, revision)
             self._meter.answered(revision)
-            self._news.notify_all()
-        if monotonic() >= self._noted_at + NOTE_SECONDS:
-            self._noted_at = monotonic()
+            self._condition.notify_all()
+        if monotonic() >= self._checkpointed_at + CHECKPOINT_INTERVAL_SECONDS:
+            self._checkpointed_at = monotonic()
             await self._copy.write(
                 (), revision=self._position, synced_at=self._synced_at(), term=self._latest_term
             )
@@ -429,7 +431,7 @@ class AsyncMirrorMaker:
                 now = time.time()
                 found = await self._source.range(self._route.prefix or b"\0", keys_only=True)
                 self._term = max(self._term, found.header.raft_term)
-                with self._news:
+                with self._condition:
                     self._meter.ask(Question(now, found.revision))
                 if (watch := self._watch) is not None:
                     await watch.request_progress()
@@ -437,7 +439,7 @@ class AsyncMirrorMaker:
                 return
             except EtcdError:  # the replication worker reports the error
                 pass
-            await sleep(ASK_SECONDS)
+            await sleep(MEASURE_INTERVAL_SECONDS)
 
     # State
 
@@ -450,12 +452,12 @@ class AsyncMirrorMaker:
         return max(self._copy.progress.term, self._term)
 
     def _reached(self, revision: int) -> None:
-        with self._news:
-            self._trouble = None
+        with self._condition:
+            self._last_error = None
             self._position = max(self._position, revision)
             if not self._is_comparing:
                 self._meter.applied(revision)
-            self._news.notify_all()
+            self._condition.notify_all()
 
     def _synced_at(self) -> datetime | None:
         seconds = self._meter.synced_at
@@ -479,24 +481,24 @@ class AsyncMirrorMaker:
             keys -= await self._source.count(prefix, revision=found.revision)
         return _Target(found.revision, found[0].mod_revision if found else 0, keys)
 
-    def _has(self, target: _Target, *, is_at_rest: bool) -> bool:
+    def _has_reached(self, target: _Target, *, is_idle: bool) -> bool:
         """Return whether the destination has caught up with ``target``.
 
         The mirror may not reach that revision if the last writes were deletions or outside the
         prefix. But if it has every put and the same key count, it also has every deletion. This
         holds only when the mirror is idle: a put and a delete of one key may still be in flight.
         """
-        with self._news:
+        with self._condition:
             progress = self._copy.progress
             if progress.next_key is not None:
                 return False
             reached = self._meter.reached
             return reached >= target.revision or (
-                is_at_rest and reached >= target.changed_at and progress.keys == target.keys
+                is_idle and reached >= target.changed_at and progress.keys == target.keys
             )
 
     def _report(self, trouble: EtcdError) -> None:
-        events.recipe_failing(f"mirror of {self._what}", str(trouble))
-        with self._news:
-            self._trouble = trouble
-            self._news.notify_all()
+        events.recipe_failing(f"mirror of {self._description}", str(trouble))
+        with self._condition:
+            self._last_error = trouble
+            self._condition.notify_all()

@@ -36,30 +36,30 @@ async def once(
     """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = AsyncKV(core), AsyncElection(core, task.election)
     while True:
-        turn = await election._stand(own_name, ttl)
+        leadership = await election._stand(own_name, ttl)
         try:
-            if await _answer(partial(kv.count, task.done)):
+            if await _retry_transient(partial(kv.count, task.done)):
                 return False
-            if await _finish(work, turn):
-                await _answer(partial(_record, core, task, own_name))
+            if await _finish(work, leadership):
+                await _retry_transient(partial(_record, core, task, own_name))
                 return True
         finally:
-            await turn.__aexit__(None, None, None)
+            await leadership.__aexit__(None, None, None)
 
 
 async def _finish(
-    work: Callable[[AsyncLeadership], Awaitable[object]], turn: AsyncLeadership
+    work: Callable[[AsyncLeadership], Awaitable[object]], leadership: AsyncLeadership
 ) -> bool:
     """Run the work. Return False if leadership was lost before it finished."""
 
     async def finish() -> bool:
-        await call(work, turn)
+        await call(work, leadership)
         return True
 
     try:
-        return not turn.lost and bool(await run_until(turn.lost.wait, finish))
+        return not leadership.lost and bool(await run_until(leadership.lost.wait, finish))
     except Exception:
-        if not turn.lost:
+        if not leadership.lost:
             raise
         return False
 
@@ -70,13 +70,13 @@ async def _record(core: AsyncCore, task: Task, own_name: bytes) -> None:
     await AsyncKV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-async def _answer(ask: Callable[[], Awaitable[T]]) -> T:
+async def _retry_transient(request: Callable[[], Awaitable[T]]) -> T:
     """Send a request, and retry transient errors indefinitely."""
-    pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+    backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         try:
-            return await ask()
+            return await request()
         except EtcdError as error:
             if not is_temporary(error):
                 raise
-        await sleep(pauses.next_seconds())
+        await sleep(backoff.next_seconds())

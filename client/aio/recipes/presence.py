@@ -24,9 +24,9 @@ from ..lease import AsyncLease
 from .watch_loop import AsyncWatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
-DENIED_PAUSE_SECONDS: Final = 60.0
+DENIED_BACKOFF_SECONDS: Final = 60.0
 """Retry delay after PermissionDenied. Permissions rarely change."""
-SPREAD_SECONDS: Final = 1.0
+JITTER_SECONDS: Final = 1.0
 """Maximum random delay before lost keys are recreated. After a restore, thousands of clients notice
 the loss at once."""
 
@@ -41,21 +41,21 @@ class AsyncPresence:
     """
 
     def __init__(
-        self, core: AsyncCore, what: str, ttl: int, entries: Callable[[int], Entries]
+        self, core: AsyncCore, description: str, ttl: int, entries: Callable[[int], Entries]
     ) -> None:
         """Create a presence that has not started yet.
 
-        ``what`` names it in logs. ``entries`` maps a lease ID to the desired keys and values, and
+        ``description`` names it in logs. ``entries`` maps a lease ID to the desired keys and values, and
         an empty result means that no key should exist. Call :meth:`refresh` when they change.
         """
         self._core = core
         self._kv = AsyncKV(core)
-        self._what = what
+        self._description = description
         self._ttl = ttl
         self._entries = entries
         self._random = Random()
         self._watch_loop = AsyncWatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
-        self._news = self._watch_loop.news
+        self._condition = self._watch_loop.condition
         self._lease: AsyncLease | None = None
         self._written: Entries = {}
         self._is_lost = False
@@ -72,16 +72,16 @@ class AsyncPresence:
         """
         self.start()
         deadline = monotonic() + self._core.call.timeout_seconds
-        await self._watch_loop.until(lambda: self.is_settled or self._refusal, deadline)
-        if refusal := self._refusal:
+        await self._watch_loop.until(lambda: self.is_settled or self._permanent_error, deadline)
+        if error := self._permanent_error:
             await self.close()
-            raise refusal
+            raise error
 
     @property
-    def _refusal(self) -> EtcdError | None:
+    def _permanent_error(self) -> EtcdError | None:
         """The last error if it is permanent, otherwise None."""
-        passes = self.trouble is None or is_temporary(self.trouble)
-        return None if passes or isinstance(self.trouble, LeaseNotFound) else self.trouble
+        is_transient = self.trouble is None or is_temporary(self.trouble)
+        return None if is_transient or isinstance(self.trouble, LeaseNotFound) else self.trouble
 
     def start(self, after_seconds: float = 0.0) -> None:
         """Start writing and maintaining the keys in the background."""
@@ -115,19 +115,19 @@ class AsyncPresence:
     async def _follow(self) -> None:
         """Reconcile the keys, then wait until they may need to be written again."""
         try:
-            await self._settle()
+            await self._reconcile()
         except PermissionDenied as error:
             self._report(error)
-            await sleep(DENIED_PAUSE_SECONDS)
+            await sleep(DENIED_BACKOFF_SECONDS)
             return
-        self._watch_loop.pauses.reset()
+        self._watch_loop.backoff.reset()
         self._report(None)
-        await self._watch_loop.woken(self._seconds_to_refresh())
+        await self._watch_loop.wait_for_wake(self._seconds_to_refresh())
         if self._is_lost:
             self._is_lost = False
-            await sleep(self._random.uniform(0, SPREAD_SECONDS))
+            await sleep(self._random.uniform(0, JITTER_SECONDS))
 
-    async def _settle(self) -> None:
+    async def _reconcile(self) -> None:
         """Make the store match the desired entries."""
         if self._lease is not None and self._lease.lost:
             await self._end_lease()
@@ -137,7 +137,7 @@ class AsyncPresence:
         if self._lease is None:
             lease = self._kv.lease(self._ttl)
             await lease.open()
-            lease.lost.add_callback(lambda _: self._vanished())
+            lease.lost.add_callback(lambda _: self._on_lost())
             self._lease = lease
         wanted = self._entries(self._lease.id)
         if wanted != self._written:
@@ -150,24 +150,24 @@ class AsyncPresence:
     async def _write(self, lease: AsyncLease, entries: Entries) -> None:
         puts = [put(key, value, lease=lease) for key, value in entries.items()]
         txn = Txn().then(*puts, *map(get, entries))
-        answer = await self._kv.commit(txn, retry="at_least_once")
+        response = await self._kv.commit(txn, retry="at_least_once")
         self._watch_loop.stop_watches()
         self._written = dict(entries)
-        for found in answer.responses:
+        for found in response.responses:
             if isinstance(found, RangeResult):
-                self._watch(found[0], answer.revision)
+                self._watch(found[0], response.revision)
 
     def _watch(self, own: KeyValue, revision: int) -> None:
         def on_deleted(cause: BaseException | None) -> None:
             if not isinstance(cause, ClientClosed):
                 self._written = {}
-                self._vanished()
+                self._on_lost()
 
         watch = KeyDeletion(self._core, own, on_deleted)
         watch.start(revision)
         self._watch_loop.watches.append(watch)
 
-    def _vanished(self) -> None:
+    def _on_lost(self) -> None:
         self._is_lost = True
         self.refresh()
 
@@ -195,8 +195,8 @@ class AsyncPresence:
 
     def _report(self, trouble: EtcdError | None) -> None:
         if trouble is not None:
-            events.recipe_failing(self._what, str(trouble))
-        with self._news:
+            events.recipe_failing(self._description, str(trouble))
+        with self._condition:
             self.trouble = trouble
             self.is_settled = trouble is None
-            self._news.notify_all()
+            self._condition.notify_all()

@@ -255,9 +255,9 @@ class _RegisteredKeys(AsyncPresence):
         super().__init__(core, f"registration of {options.service}", options.ttl, self._current)
         self._registration = registration
 
-    async def _settle(self) -> None:
+    async def _reconcile(self) -> None:
         await self._registration._find_address()
-        await super()._settle()
+        await super()._reconcile()
 
     def _current(self, lease_id: int) -> Entries:
         return self._written_as(lease_id) if self._registration._is_wanted else {}

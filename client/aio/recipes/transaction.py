@@ -27,7 +27,7 @@ class AsyncTransaction:
         self._kv = kv
         self._attempt = attempt
         self._deadline = deadline
-        self._is_late = False
+        self._is_compacted = False
         """Whether the transaction's read revision has been compacted."""
 
     async def get(self, key: KeyLike) -> bytes | None:
@@ -45,7 +45,7 @@ class AsyncTransaction:
             try:
                 found = await self._kv.range(name, revision=attempt.read_revision, timeout=left)
             except Compacted:
-                self._is_late = True
+                self._is_compacted = True
                 raise
             attempt.record(name, found)
         return attempt.value(name)
@@ -96,26 +96,26 @@ async def transact(
             if (txn := attempt.commit()) is None:
                 return result
             if kv._call.now() >= deadline:  # a commit sent now would have an unknown outcome
-                raise _too_late(attempts)
-            answer = await kv.commit(txn, retry=retry, timeout=kv._call.left(deadline))
-            if answer.succeeded:
+                raise _timed_out(attempts)
+            response = await kv.commit(txn, retry=retry, timeout=kv._call.left(deadline))
+            if response.succeeded:
                 return result
-            attempt = attempt.again(answer)
+            attempt = attempt.again(response)
         except Compacted:
-            if not transaction._is_late:  # raised by another call inside the function
+            if not transaction._is_compacted:  # raised by another call inside the function
                 raise
             attempt = StmAttempt(isolation)
         now = kv._call.now()
-        pause = pause_seconds(_random, now - began)
-        if now + pause >= deadline:
-            raise _too_late(attempts)
-        if pause:
-            await sleep(pause)
+        delay = pause_seconds(_random, now - began)
+        if now + delay >= deadline:
+            raise _timed_out(attempts)
+        if delay:
+            await sleep(delay)
             attempt = StmAttempt(isolation)  # values read by the failed commit may now be stale
         attempts += 1
 
 
-def _too_late(attempts: int) -> WaitTimedOut:
+def _timed_out(attempts: int) -> WaitTimedOut:
     return WaitTimedOut(f"transaction timed out after {attempts} attempt(s); nothing was written")
 
 

@@ -37,18 +37,18 @@ class AsyncWatchLoop:
         self,
         core: AsyncCore,
         follow: Callable[[], Awaitable[object]],
-        first_pause_seconds: float,
-        on_trouble: Callable[[EtcdError], object] = lambda _: None,
+        first_backoff_seconds: float,
+        on_error: Callable[[EtcdError], object] = lambda _: None,
     ) -> None:
-        """``on_trouble`` receives every error after which ``follow`` is retried."""
+        """``on_error`` receives every error after which ``follow`` is retried."""
         self._core = core
         self._follow = follow
-        self._on_trouble = on_trouble
+        self._on_error = on_error
         self._workers: list[Background] = []
         self._is_woken = False
-        self.pauses = BackoffSequence(Random(), first_pause_seconds, MAX_BACKOFF_SECONDS)
+        self.backoff = BackoffSequence(Random(), first_backoff_seconds, MAX_BACKOFF_SECONDS)
         """Retry delays. ``follow`` resets them after a success."""
-        self.news = Condition()
+        self.condition = Condition()
         """Guards the state that waiters depend on, and is notified when that state changes."""
         self.watches: list[WakingWatch] = []
         """Watches that wake the loop, for example when a key changes. They stop with the loop."""
@@ -73,8 +73,8 @@ class AsyncWatchLoop:
                 except ClientClosed:
                     return
                 except EtcdError as error:
-                    self._on_trouble(error)
-                    await sleep(self.pauses.next_seconds())
+                    self._on_error(error)
+                    await sleep(self.backoff.next_seconds())
             await sleep(0)  # take the interrupt from close() here, not in the caller's cleanup
         except Exception as error:  # a bug must not look like a normal close
             self.end(error)
@@ -82,7 +82,7 @@ class AsyncWatchLoop:
         finally:
             self.end()
 
-    async def woken(self, seconds: float) -> None:
+    async def wait_for_wake(self, seconds: float) -> None:
         """Wait up to ``seconds`` for :meth:`wake`. A wakeup since the previous wait also counts."""
         await self.until(self._take_wake, monotonic() + seconds)
 
@@ -93,31 +93,31 @@ class AsyncWatchLoop:
     # Callable from any thread or task
 
     def wake(self) -> None:
-        """End the current wait in :meth:`woken`, or the next one if none is in progress."""
-        with self.news:
+        """End the current wait in :meth:`wait_for_wake`, or the next one if none is in progress."""
+        with self.condition:
             self._is_woken = True
-            self.news.notify_all()
+            self.condition.notify_all()
 
-    async def until(self, condition: Callable[[], T], deadline: float = math.inf) -> T:
-        """Wait until ``condition()`` is true, the deadline passes or the loop ends.
+    async def until(self, predicate: Callable[[], T], deadline: float = math.inf) -> T:
+        """Wait until ``predicate()`` is true, the deadline passes or the loop ends.
 
-        The condition is called with :attr:`news` held, immediately and after every notification.
+        The condition is called with :attr:`condition` held, immediately and after every notification.
         Its last result is returned.
         """
-        with self.news:
-            while not (result := condition()) and not self.is_over:
+        with self.condition:
+            while not (result := predicate()) and not self.is_over:
                 if (left := deadline - monotonic()) <= 0:
                     break
-                await self.news.wait(left)
+                await self.condition.wait(left)
             return result
 
     def end(self, error: Exception | None = None) -> None:
         """End the loop and notify waiters. ``error`` is the cause, or None for a normal close."""
         self.stop_watches()
-        with self.news:
+        with self.condition:
             if not self.is_over:
                 self.is_over, self.error = True, error
-            self.news.notify_all()
+            self.condition.notify_all()
 
     def stop_watches(self) -> None:
         """Stop the watches that wake the loop."""

@@ -45,9 +45,9 @@ class ServiceChannel(grpc.Channel):
         self._present: PresentChannels[grpc.Channel] = PresentChannels(
             service, self._connect, _close, _state
         )
-        self._worker = instances(self._lead_to, RESOLVE_SECONDS)
+        self._worker = instances(self._update_targets, RESOLVE_SECONDS)
 
-    def _lead_to(self, instances: Iterable[Instance]) -> None:
+    def _update_targets(self, instances: Iterable[Instance]) -> None:
         self._present.lead_to(self._targets.of(instances, resolve))
 
     def _connect(self, target: Target) -> grpc.Channel:
@@ -133,11 +133,11 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
         use = self._present.begin()
         try:
             started = call(self._method(use))
-            goes_on = started.add_callback(lambda: self._present.end(use))
+            is_active = started.add_callback(lambda: self._present.end(use))
         except BaseException:
             self._present.end(use)
             raise
-        if not goes_on:
+        if not is_active:
             self._present.end(use)
         return started
 

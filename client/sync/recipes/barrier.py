@@ -65,14 +65,14 @@ class Barrier:
         with Mirror(self._core, self.name, contents, only_key=True) as keys:
             closed = keys.kv(name)
 
-            def is_over(_: object) -> bool:
+            def has_opened(_: object) -> bool:
                 """Return whether the barrier has opened, even if it has closed again since."""
                 now = keys.kv(name)
                 same = now and closed and now.create_revision == closed.create_revision
                 return not same
 
             try:
-                keys.wait_for(is_over, timeout=timeout)
+                keys.wait_for(has_opened, timeout=timeout)
             except WaitTimedOut:
                 raise WaitTimedOut(f"barrier {name!r} is still closed after {timeout} s") from None
 
@@ -97,7 +97,7 @@ class DoubleBarrier:
         self._wait_seconds = patience("timeout", timeout)
         self._arrivals = text_of(prefix) + "arrived/"
         self._list = text_of(prefix) + "entered"
-        self._own = ""
+        self._own_key = ""
         self._lease = self._kv.lease(ttl)
         self._keys = Mirror(core, prefix, MirroredKeys(bytes))
 
@@ -113,19 +113,19 @@ class DoubleBarrier:
             ClaimLost: This client's lease was lost.
             InvalidArgument: This object has already been entered.
         """
-        if self._own:
+        if self._own_key:
             raise InvalidArgument("a double barrier can only be entered once; create a new one")
         deadline = monotonic() + self._wait_seconds
         self._lease.open()
         try:
-            self._own = f"{self._arrivals}{self._lease.id:x}"
-            self._kv.put(self._own, lease=self._lease, retry="at_least_once")
+            self._own_key = f"{self._arrivals}{self._lease.id:x}"
+            self._kv.put(self._own_key, lease=self._lease, retry="at_least_once")
             self._keys.open()
             self._keys.sync()
             while not self._is_listed():
                 left = max(deadline - monotonic(), 0.0)
                 try:
-                    self._keys.wait_for(lambda _: self._can_go_on(), timeout=left)
+                    self._keys.wait_for(lambda _: self._can_proceed(), timeout=left)
                 except WaitTimedOut:
                     raise WaitTimedOut(
                         f"timed out with {len(self._arrived())} of {self._count} participants"
@@ -149,7 +149,7 @@ class DoubleBarrier:
         """
         try:
             self._keys.sync()
-            others = self._listed() - {self._own}
+            others = self._listed() - {self._own_key}
             with suppress(LeaseNotFound):
                 self._lease.revoke()
             self._keys.wait_for(
@@ -188,7 +188,7 @@ class DoubleBarrier:
         return set(json.loads(self._keys.get(self._list, b"[]")))
 
     def _is_listed(self) -> bool:
-        return self._own in self._listed()
+        return self._own_key in self._listed()
 
     def _next_round(self) -> list[str]:
         """Return the participants of the next round, or an empty list if it cannot start yet."""
@@ -197,14 +197,14 @@ class DoubleBarrier:
             return []
         return sorted(arrived, key=arrived.__getitem__)[: self._count]
 
-    def _can_go_on(self) -> bool:
+    def _can_proceed(self) -> bool:
         """Return whether this client is in the current round, or the next round can start.
 
         Raises:
             ClaimLost: This client's key no longer exists.
         """
-        if self._own not in self._arrived():
-            raise ClaimLost(self._own.encode(), "its lease is gone")
+        if self._own_key not in self._arrived():
+            raise ClaimLost(self._own_key.encode(), "its lease is gone")
         return self._is_listed() or bool(self._next_round())
 
     def _begin_round(self) -> None:

@@ -70,7 +70,7 @@ class JobClaim:
         self._keys = keys
         self._rules = rules
         self._worker = worker
-        self._own_ttl = ttl
+        self._dedicated_ttl = ttl
         """TTL of the claim's dedicated lease, or None if the application supplied the lease."""
         self.lease = lease
         self.taken: Taken | None = None
@@ -82,7 +82,7 @@ class JobClaim:
     def take(self, deadline: float) -> None:
         """Claim the first free job, or wait for one. Outages after the lease grant are retried."""
         self._renew_lease()
-        pauses = BackoffSequence(Random())
+        backoff = BackoffSequence(Random())
         while self.taken is None:
             try:
                 self._withdraw_last()  # otherwise it could hold a second job unknowingly
@@ -93,23 +93,23 @@ class JobClaim:
             except (Compacted, HistoryLost):
                 pass  # read again
             except EtcdError as error:
-                is_own = self._own_ttl is not None and isinstance(error, LeaseNotFound)
+                is_own = self._dedicated_ttl is not None and isinstance(error, LeaseNotFound)
                 if not (is_own or is_temporary(error)) or monotonic() >= deadline:
                     raise
                 if is_own:
                     self._end_lease()
                     self.lease = None
-                sleep(pauses.next_seconds())
+                sleep(backoff.next_seconds())
 
     def _renew_lease(self) -> None:
         """Grant a dedicated lease if there is none, or if it was lost during the wait."""
-        if self._own_ttl is None:
+        if self._dedicated_ttl is None:
             assert self.lease is not None
             self.lease.lost.check()
         elif self.lease is None or self.lease.lost:
             self._end_lease()
             self.lease = None
-            lease = Lease(self._core, open_until_known(self._core.call, self._own_ttl))
+            lease = Lease(self._core, open_until_known(self._core.call, self._dedicated_ttl))
             self.lease = lease.open()
 
     def _take_free(self) -> Outlook:
@@ -126,7 +126,7 @@ class JobClaim:
         """Try free jobs until a claim succeeds. Return None if due jobs must be admitted first."""
         limit = FIRST_JOBS
         while True:
-            outlook = self._look(limit)
+            outlook = self._read_outlook(limit)
             if now is not None and outlook.next_due <= now:
                 return None
             for job in outlook.free:
@@ -138,7 +138,7 @@ class JobClaim:
                 return outlook
             limit *= 2
 
-    def _look(self, limit: int) -> Outlook:
+    def _read_outlook(self, limit: int) -> Outlook:
         # Not a transaction: etcd before 3.5.5 crashes when a read-only transaction is canceled.
         claims = self._kv.range(self._keys.claims, prefix=True, keys_only=True)
         head = self._kv.range(
@@ -163,15 +163,15 @@ class JobClaim:
         worker = new_worker_id(self._worker)  # unique, so a late withdrawal undoes no other claim
         self._withdrawal = self._keys.withdraw(job, worker)
         try:
-            answer = self._commit(self._keys.claim(job, worker, self.lease.id, now))
+            response = self._commit(self._keys.claim(job, worker, self.lease.id, now))
         except (NotSent, Refused):
             self._withdrawal = None
             raise
-        if now is not None and is_overtaken(answer, job):
+        if now is not None and is_overtaken(response, job):
             self._withdraw_last()  # a duplicate of the request may still be in flight
             return False
-        taken = claimed(answer, worker)
-        if taken is None or self._fail_if_used_up(taken):
+        taken = claimed(response, worker)
+        if taken is None or self._fail_if_exhausted(taken):
             self._withdrawal = None
         else:
             self.taken = taken
@@ -182,7 +182,7 @@ class JobClaim:
             self._commit(self._withdrawal)
             self._withdrawal = None
 
-    def _fail_if_used_up(self, taken: Taken) -> bool:
+    def _fail_if_exhausted(self, taken: Taken) -> bool:
         """Dead-letter a job whose final worker could not, and return whether it was moved."""
         if self._rules.allows(taken.attempts):
             return False
@@ -230,26 +230,26 @@ class JobClaim:
     def release(self, move: Txn | None = None) -> None:
         """Release the job, in the background if necessary. ``move`` optionally relocates it."""
         assert self.taken is not None
-        ways = [] if move is None else [move]
-        if self._own_ttl is None:  # with a dedicated lease, revoking it ends the claim
-            ways.append(self._keys.release(self.taken))
-        self._let_go(ways)
+        candidates = [] if move is None else [move]
+        if self._dedicated_ttl is None:  # with a dedicated lease, revoking it ends the claim
+            candidates.append(self._keys.release(self.taken))
+        self._release_with(candidates)
 
     @shielded
     def withdraw(self) -> None:
         """Undo a claim that the application has not seen, even if its outcome is unknown."""
-        self._let_go([] if self._withdrawal is None else [self._withdrawal])
+        self._release_with([] if self._withdrawal is None else [self._withdrawal])
 
-    def _let_go(self, ways: list[Txn]) -> None:
+    def _release_with(self, candidates: list[Txn]) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
         try:
-            if ways:
+            if candidates:
                 seconds = core.backlog.patience_seconds
-                core.run(commit_until_known(core.call, ways[0], seconds))
+                core.run(commit_until_known(core.call, candidates[0], seconds))
         except BaseException as error:
             try:
-                core.backlog.add(partial(self._let_go_at_last, ways))
+                core.backlog.add(partial(self._release_in_background, candidates))
             except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
                 self._end_lease()
             if not isinstance(error, EtcdError):
@@ -259,14 +259,14 @@ class JobClaim:
         else:
             self._end_lease()
 
-    def _let_go_at_last(self, ways: list[Txn]) -> None:
-        for txn in ways:
+    def _release_in_background(self, candidates: list[Txn]) -> None:
+        for txn in candidates:
             if retry_while(lambda: True, partial(self._commit, txn)) is not None:
                 break
         self._end_lease()
 
     def _end_lease(self) -> None:
-        if self._own_ttl is not None and self.lease is not None:
+        if self._dedicated_ttl is not None and self.lease is not None:
             self.lease.__exit__(None, None, None)
 
     def _commit(self, txn: Txn) -> TxnResult:

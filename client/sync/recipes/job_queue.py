@@ -181,7 +181,7 @@ class Job:
         self._keys, self._rules = queue._keys, queue._rules
         self._claim = JobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
         self._wait_seconds = patience("timeout", timeout)
-        self._begun = False
+        self._open_called = False
         self._is_settled = False
         """Whether the application has decided the job's outcome."""
 
@@ -255,9 +255,9 @@ class Job:
             WaitTimedOut: No job became available within the ``timeout`` given to ``take()``.
             InvalidArgument: This object has already been opened.
         """
-        if self._begun:
+        if self._open_called:
             raise InvalidArgument("a job can only be taken once; call take() again")
-        self._begun = True
+        self._open_called = True
         deadline = monotonic() + self._wait_seconds
         try:
             self._claim.take(deadline)

@@ -54,12 +54,12 @@ class LiveView(Mapping[str, V]):
         self._prefix = prefix
         self._is_prefix = not only_key
         self._contents = contents
-        self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._on_trouble)
-        self._news = self._watch_loop.news
+        self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._on_error)
+        self._condition = self._watch_loop.condition
         self._version = 0
         """Incremented on every update, so that waiters can detect one."""
-        self._begun = self._is_read = False
-        self._caller: Background | None = None
+        self._open_called = self._is_read = False
+        self._callback_worker: Background | None = None
         """Runs the callbacks separately, so that a slow callback cannot stall the watch."""
         self._watch: Watch | None = None
         self._callbacks: deque[Callable[[Change[V]], object]] = deque()
@@ -104,7 +104,7 @@ class LiveView(Mapping[str, V]):
             InvalidArgument: The cache has not been opened.
         """
         contents = self._opened()
-        with self._news:
+        with self._condition:
             if self._snapshot is None:
                 self._snapshot = MappingProxyType(dict(contents.values))
             return self._snapshot
@@ -215,7 +215,7 @@ class LiveView(Mapping[str, V]):
         """
         self._opened()
         reader = Changes(self)
-        with self._news:
+        with self._condition:
             self._readers.add(reader)
         return reader
 
@@ -231,7 +231,7 @@ class LiveView(Mapping[str, V]):
                 thread. The asyncio client also accepts a coroutine function.
         """
         self._callbacks.append(callback)
-        self._start_calling()
+        self._start_callbacks()
 
     def remove_callback(self, callback: Callable[[Change[V]], object]) -> None:
         """Unregister a callback.
@@ -254,10 +254,10 @@ class LiveView(Mapping[str, V]):
         Raises:
             InvalidArgument: The cache has already been opened or closed.
         """
-        if self._begun:
+        if self._open_called:
             name = type(self).__name__
             raise InvalidArgument(f"{name} can only be opened once; create a new one")
-        self._begun = True
+        self._open_called = True
         self._begin()
         if self._watch_loop.is_over:
             raise InvalidArgument(f"{self!r} was closed while opening")
@@ -270,7 +270,7 @@ class LiveView(Mapping[str, V]):
 
     def _start(self) -> None:
         """Start the background workers."""
-        self._start_calling()
+        self._start_callbacks()
         self._watch_loop.start(self._watch_loop.run)
 
     @shielded
@@ -307,7 +307,7 @@ class LiveView(Mapping[str, V]):
         self._is_read = False
         self._apply_watch()
 
-    def _on_trouble(self, error: EtcdError) -> None:
+    def _on_error(self, error: EtcdError) -> None:
         """Handle an error that will be retried. Applications see it through ``synced``."""
 
     def _read(self, seconds: float | None = None) -> None:
@@ -330,7 +330,7 @@ class LiveView(Mapping[str, V]):
         )
         with Watch(self._core, options) as watch:
             self._watch = watch
-            self._watch_loop.pauses.reset()
+            self._watch_loop.backoff.reset()
             try:
                 while self._apply_next(watch) and not self._watch_loop.is_over:
                     pass
@@ -358,24 +358,26 @@ class LiveView(Mapping[str, V]):
 
     def _update(self, change: Callable[[float], Any]) -> None:
         """Update the contents and notify waiters."""
-        with self._news:
+        with self._condition:
             changes = change(monotonic())
             self._version += 1
             if changes:
                 self._snapshot = None
                 for reader in self._readers:
                     reader._pending.add(changes)
-            self._news.notify_all()
+            self._condition.notify_all()
 
-    def _start_calling(self) -> None:
+    def _start_callbacks(self) -> None:
         """Start the callback worker, if there are callbacks and the cache is open."""
         changes = Changes(self)
-        with self._news:
-            if self._callbacks and self._has_contents and self._caller is None:
+        with self._condition:
+            if self._callbacks and self._has_contents and self._callback_worker is None:
                 self._readers.add(changes)
-                self._caller = self._watch_loop.start(partial(self._call_back, changes))
+                self._callback_worker = self._watch_loop.start(
+                    partial(self._run_callbacks, changes)
+                )
 
-    def _call_back(self, changes: Changes[V]) -> None:
+    def _run_callbacks(self, changes: Changes[V]) -> None:
         for change in changes:
             for callback in () if self._watch_loop.is_over else tuple(self._callbacks):
                 call_back(callback, change)
@@ -432,7 +434,7 @@ class Changes(Generic[V]):
 
     def _take_back(self, change: Change[V] | None) -> None:
         if change is not None:
-            with self._view._news:
+            with self._view._condition:
                 self._pending.take_back(change)
 
     def __iter__(self) -> Self:

@@ -65,14 +65,14 @@ class MirrorCopy:
     has changed that key. A write that is sent twice is therefore applied once.
     """
 
-    def __init__(self, kv: KV, route: Route, most_ops: int = MAX_OPS) -> None:
+    def __init__(self, kv: KV, route: Route, max_ops: int = MAX_OPS) -> None:
         self._kv = kv
         self._route = route
         self._key = progress_key(route.dest_prefix)
         self._name = f"{socket.gethostname()} pid {os.getpid()} {token_hex(8)}"
         self._numbers = count(1)
         """Sequence numbers, so that a delayed write is not mistaken for the next one."""
-        self._most_ops = most_ops
+        self._max_ops = max_ops
         self._revision = 0
         """Last known mod_revision of the progress key, or 0 if the key does not exist."""
         self.progress = MirrorProgress(0, route.prefix, 0)
@@ -114,17 +114,17 @@ class MirrorCopy:
             is_lost = self._is_compacted(source, found.revision + 1, facts.revision)
             facts = facts._replace(has_compacted=is_lost)
         there = self._contents(mirrors.revision)
-        why = obstacle(found, self._revision, self._route.prefix, facts, there)
+        reason = obstacle(found, self._revision, self._route.prefix, facts, there)
         if found is None and start_revision:
-            why = ""
-        if why and not overwrite:
+            reason = ""
+        if reason and not overwrite:
             also = " and omit start_revision" if start_revision else ""
             raise MirrorConflict(
-                f"cannot mirror into the destination: {why}."
+                f"cannot mirror into the destination: {reason}."
                 f" Use overwrite=True{also} to make the destination match the source"
             )
         begun = None
-        if found is None or why:
+        if found is None or reason:
             begun = MirrorProgress(facts.cluster_id, self._route.prefix, 0, term=facts.term)
             if not start_revision:
                 begun = replace(begun, **MirrorProgress.restart(facts.revision, now))
@@ -168,12 +168,14 @@ class MirrorCopy:
     def _interrupt(self) -> MirrorProgress | None:
         """Make another mirror's next write fail, and return the progress that it last wrote."""
         try:
-            answer = self._kv.put(self._key, ignore_value=True, prev_kv=True, retry="at_least_once")
+            response = self._kv.put(
+                self._key, ignore_value=True, prev_kv=True, retry="at_least_once"
+            )
         except KeyNotFound:
             return None
-        assert answer.prev_kv is not None
-        self._revision = answer.revision
-        return MirrorProgress.of(answer.prev_kv.value)
+        assert response.prev_kv is not None
+        self._revision = response.revision
+        return MirrorProgress.of(response.prev_kv.value)
 
     def _contents(self, revision: int) -> Destination:
         """Count the destination's keys at a revision, and find the most recently modified one."""
@@ -259,26 +261,26 @@ class MirrorCopy:
             there = self._contents(found.revision)
         except Compacted as error:  # callers would take Compacted to refer to the source
             raise WaitTimedOut("the destination was compacted while its keys were read") from error
-        if why := interference(self.progress, known, there):
+        if reason := interference(self.progress, known, there):
             raise MirrorConflict(
-                f"the destination is in use: {why}. If that is intended, call stop_mirror() on the"
+                f"the destination is in use: {reason}. If that is intended, call stop_mirror() on the"
                 " destination. Otherwise use overwrite=True to make it match the source again"
             )
 
-    def page(self, next_key: bytes, most: int) -> Page:
+    def page(self, next_key: bytes, limit: int) -> Page:
         """Read the next page of the destination's keys."""
         route = self._route
         first = route.there(next_key) if next_key else route.dest_prefix or b"\0"
-        return route.dest_page(read_page(self._kv, first, route.dest_prefix, most))
+        return route.dest_page(read_page(self._kv, first, route.dest_prefix, limit))
 
     def write(self, writes: Sequence[Write], **progress: Any) -> None:
         """Write keys and progress in one revision, or raise RequestTooLarge."""
         then = replace(self.progress, number=next(self._numbers), **progress)
         value = then.to_bytes()
         while True:
-            if len(writes) > most_nested(self._most_ops - 1):
+            if len(writes) > most_nested(self._max_ops - 1):
                 raise RequestTooLarge(TOO_MANY_OPS.text, code=TOO_MANY_OPS.code, rpc=KV_TXN.path)
-            ops = nested([self._route.op(write) for write in writes], self._most_ops - 1)
+            ops = nested([self._route.op(write) for write in writes], self._max_ops - 1)
             txn = (
                 Txn()
                 .when(mod_revision(self._key) == self._revision)
@@ -286,16 +288,16 @@ class MirrorCopy:
                 .otherwise(get(self._key))
             )
             try:
-                answer = self._kv.commit(txn, retry="at_least_once")
+                response = self._kv.commit(txn, retry="at_least_once")
                 break
             except Refused as error:
-                if error.text != TOO_MANY_OPS.text or self._most_ops <= MIN_OPS:
+                if error.text != TOO_MANY_OPS.text or self._max_ops <= MIN_OPS:
                     raise
-                self._most_ops //= 2
-        if answer.succeeded:
-            self._revision, self.progress = answer.revision, then
+                self._max_ops //= 2
+        if response.succeeded:
+            self._revision, self.progress = response.revision, then
         else:
-            (present,) = answer.responses
+            (present,) = response.responses
             assert isinstance(present, RangeResult)
             self._adopt(present[0] if present else None)
             if present[0].value != value:
@@ -370,15 +372,15 @@ def last_change(source: KV, witness: tuple[bytes, int]) -> int | None:
     return 0 if kv is None else kv.mod_revision
 
 
-def read_page(kv: KV, first: bytes, prefix: bytes, most: int, **more: Any) -> RangeResult:
+def read_page(kv: KV, first: bytes, prefix: bytes, limit: int, **more: Any) -> RangeResult:
     """Read the next page of a prefix, halving the limit while the response is too large."""
     while True:
         try:
-            return kv.range(first, prefix_end(prefix), limit=most, **more)
+            return kv.range(first, prefix_end(prefix), limit=limit, **more)
         except ReplyTooLarge:
-            if most <= 1:
+            if limit <= 1:
                 raise
-            most //= 2
+            limit //= 2
 
 
 def _late_write() -> WaitTimedOut:

@@ -45,11 +45,11 @@ from .mirror_copy import MAX_OPS, MirrorCopy, look_at, read_page
 from .watch_loop import WatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
-ASK_SECONDS: Final = 1.0
+MEASURE_INTERVAL_SECONDS: Final = 1.0
 """Interval between lag measurements."""
-NOTE_SECONDS: Final = 10.0
+CHECKPOINT_INTERVAL_SECONDS: Final = 10.0
 """Interval between progress writes while the source is idle."""
-NEWS_SECONDS: Final = 3 * ASK_SECONDS
+ADVANCE_TIMEOUT_SECONDS: Final = 3 * MEASURE_INTERVAL_SECONDS
 """Time to wait for a newer revision when the revision to read is compacted."""
 
 
@@ -90,13 +90,13 @@ class MirrorMaker:
         self._copy = MirrorCopy(destination, route, max_txn_ops)
         self._meter = LagMeter()
         self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
-        self._news = self._watch_loop.news
-        self._begun = self._is_open = False
-        self._trouble: EtcdError | None = None
+        self._condition = self._watch_loop.condition
+        self._open_called = self._is_open = False
+        self._last_error: EtcdError | None = None
         self._watch: Watch | None = None
         self._creations = 0
         """The watch's creation count when the source's history was last checked."""
-        self._noted_at = 0.0
+        self._checkpointed_at = 0.0
         self._position = 0
         """The revision up to which all changes to already compared keys have been applied."""
         self._term = 0
@@ -124,7 +124,7 @@ class MirrorMaker:
     @property
     def trouble(self) -> str:
         """The error that has stalled or ended replication, or an empty string."""
-        return str(self._watch_loop.error or self._trouble or "")
+        return str(self._watch_loop.error or self._last_error or "")
 
     @shielded
     def sync(self, *, timeout: float | None = None) -> None:
@@ -142,12 +142,12 @@ class MirrorMaker:
         deadline = monotonic() + seconds
         self._check_open()
         target = self._target(min(seconds, self._core.call.timeout_seconds))
-        rest_seconds = min(ASK_SECONDS, seconds / 2)
+        idle_seconds = min(MEASURE_INTERVAL_SECONDS, seconds / 2)
         reached, since = self._meter.reached, monotonic()
-        while not self._has(target, is_at_rest=monotonic() - since >= rest_seconds):
+        while not self._has_reached(target, is_idle=monotonic() - since >= idle_seconds):
             if (watch := self._watch) is not None:
                 watch.request_progress()
-            self._next_news(deadline, rest_seconds)
+            self._wait_for_update(deadline, idle_seconds)
             if self._meter.reached != reached:
                 reached, since = self._meter.reached, monotonic()
 
@@ -187,10 +187,10 @@ class MirrorMaker:
             FutureRevision: ``start_revision`` is beyond the source's next revision.
             InvalidArgument: The mirror has already been opened or closed.
         """
-        if self._begun or self._watch_loop.is_over:
+        if self._open_called or self._watch_loop.is_over:
             name = type(self).__name__
             raise InvalidArgument(f"{name} can only be opened once; create a new one")
-        self._begun = True
+        self._open_called = True
         self._core.begin()
         self._copy.take_over(
             self._source, overwrite=self._overwrite, start_revision=self._start_revision
@@ -217,10 +217,10 @@ class MirrorMaker:
         self.close()
 
     def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self._what} at {self.revision}, {self._state}>"
+        return f"<{type(self).__name__} {self._description} at {self.revision}, {self._state}>"
 
     @property
-    def _what(self) -> str:
+    def _description(self) -> str:
         names = (self._route.prefix, self._route.dest_prefix)
         return " to ".join(shown(name) for name in names)
 
@@ -236,13 +236,15 @@ class MirrorMaker:
             raise InvalidArgument(f"{self!r} is not open")
         self._core.check_process()
 
-    def _next_news(self, deadline: float, most_seconds: float = ASK_SECONDS) -> None:
-        with self._news:
+    def _wait_for_update(
+        self, deadline: float, max_seconds: float = MEASURE_INTERVAL_SECONDS
+    ) -> None:
+        with self._condition:
             self._check_open()
             left = deadline - monotonic()
             if left <= 0:
                 raise WaitTimedOut(f"timed out waiting for {self!r} {self.trouble}")
-            self._news.wait(min(left, most_seconds))
+            self._condition.wait(min(left, max_seconds))
 
     # Background work
 
@@ -250,12 +252,12 @@ class MirrorMaker:
         """Replicate from the stored progress until the watch on the source ends."""
         try:
             self._copy.load()
-            self._go_on()
+            self._replicate()
         except (ClientClosed, MirrorConflict) as error:
             self._report(error)
             self._watch_loop.end(error)
 
-    def _go_on(self) -> None:
+    def _replicate(self) -> None:
         try:
             self._apply_watch()
         except (HistoryLost, FutureRevision) as error:
@@ -272,7 +274,7 @@ class MirrorMaker:
                 ) from error
             self._report(error)
             self._check_history()
-            sleep(self._watch_loop.pauses.next_seconds())
+            sleep(self._watch_loop.backoff.next_seconds())
             now = datetime.now(UTC)
             found = self._source.range(self._route.prefix or b"\0", keys_only=True)
             self._copy.write((), **MirrorProgress.restart(found.revision, now))
@@ -289,41 +291,41 @@ class MirrorMaker:
             try:
                 self._compare_page(next_key)
             except Compacted as error:
-                if not self._moves_on(watch):
+                if not self._advance(watch):
                     raise error from None
-            self._watch_loop.pauses.reset()
-        with self._news:
+            self._watch_loop.backoff.reset()
+        with self._condition:
             self._meter.complete(self._position, self._copy.progress.synced_at)
-            self._news.notify_all()
+            self._condition.notify_all()
 
-    def _moves_on(self, watch: Watch) -> bool:
+    def _advance(self, watch: Watch) -> bool:
         """Apply changes until the position advances, and return whether it did.
 
         etcd before 3.4.25 and 3.5.8 does not report the progress of an idle watch.
         """
-        before, deadline = self._position, monotonic() + NEWS_SECONDS
+        before, deadline = self._position, monotonic() + ADVANCE_TIMEOUT_SECONDS
         while self._position == before and (left := deadline - monotonic()) > 0:
             with suppress(WaitTimedOut):
                 self._apply_next(watch, watch.next_batch(left))
         return self._position > before
 
     def _compare_page(self, next_key: bytes) -> None:
-        copy, prefix, most = self._copy, self._route.prefix, self._page_keys
+        copy, prefix, limit = self._copy, self._route.prefix, self._page_keys
         first = next_key or prefix or b"\0"
         began = monotonic()
         try:
-            found = read_page(self._source, first, prefix, most, revision=self._position)
-            there = copy.page(next_key, most)
+            found = read_page(self._source, first, prefix, limit, revision=self._position)
+            there = copy.page(next_key, limit)
             difference = compare(self._route.source_page(found), there)
             then = copy.progress.compared(
                 self._position, difference.keys, difference.next_key, difference.latest
             )
             copy.write_page(difference.writes, **then)
         except TimedOut:  # the network may be slow
-            self._page_keys = max(1, most // 4)
+            self._page_keys = max(1, limit // 4)
             raise
         was_quick = monotonic() - began < self._core.call.timeout_seconds / 4
-        self._page_keys = next_page_keys(most, found.kvs, was_quick=was_quick)
+        self._page_keys = next_page_keys(limit, found.kvs, was_quick=was_quick)
         self._reached(self._position)
 
     def _apply_watch(self) -> None:
@@ -339,19 +341,21 @@ class MirrorMaker:
                 self._compare_keys(watch)
                 while (batch := watch.next_batch()) is not None and not self._watch_loop.is_over:
                     self._apply_next(watch, batch)
-                    self._watch_loop.pauses.reset()
+                    self._watch_loop.backoff.reset()
             finally:
                 self._watch = None
 
     def _apply_next(self, watch: Watch, batch: WatchBatch | None) -> None:
         """Apply a batch, possibly merged with later ones, or a progress notification."""
         if batch is not None and not batch.is_progress:
-            batches, batch = self._more(watch, batch)
+            batches, batch = self._merge_batches(watch, batch)
             self._apply(batches)
         if batch is not None:
             self._apply_progress(watch, batch.revision)
 
-    def _more(self, watch: Watch, batch: WatchBatch) -> tuple[list[WatchBatch], WatchBatch | None]:
+    def _merge_batches(
+        self, watch: Watch, batch: WatchBatch
+    ) -> tuple[list[WatchBatch], WatchBatch | None]:
         """Return the batches to write together, and the progress notification after them if any."""
         batches, filled = [batch], share(batch)
         merges = self._merge or self._is_comparing  # the replica mixes revisions until then anyway
@@ -379,7 +383,7 @@ class MirrorMaker:
                 witness=then.witness,
                 term=self._latest_term,
             )
-            self._noted_at = monotonic()
+            self._checkpointed_at = monotonic()
         self._reached(then.revision)
 
     def _apply_progress(self, watch: Watch, revision: int) -> None:
@@ -387,20 +391,20 @@ class MirrorMaker:
         if watch._watcher.attempts != self._creations:  # resumed, possibly on a restored store
             self._creations = watch._watcher.attempts
             self._check_history()
-            with self._news:
+            with self._condition:
                 self._meter.forget_questions()
             self._reached(revision)
             return
         if self._is_comparing:
             self._reached(revision)
             return
-        with self._news:
-            self._trouble = None
+        with self._condition:
+            self._last_error = None
             self._position = max(self._position, revision)
             self._meter.answered(revision)
-            self._news.notify_all()
-        if monotonic() >= self._noted_at + NOTE_SECONDS:
-            self._noted_at = monotonic()
+            self._condition.notify_all()
+        if monotonic() >= self._checkpointed_at + CHECKPOINT_INTERVAL_SECONDS:
+            self._checkpointed_at = monotonic()
             self._copy.write(
                 (), revision=self._position, synced_at=self._synced_at(), term=self._latest_term
             )
@@ -426,7 +430,7 @@ class MirrorMaker:
                 now = time.time()
                 found = self._source.range(self._route.prefix or b"\0", keys_only=True)
                 self._term = max(self._term, found.header.raft_term)
-                with self._news:
+                with self._condition:
                     self._meter.ask(Question(now, found.revision))
                 if (watch := self._watch) is not None:
                     watch.request_progress()
@@ -434,7 +438,7 @@ class MirrorMaker:
                 return
             except EtcdError:  # the replication worker reports the error
                 pass
-            sleep(ASK_SECONDS)
+            sleep(MEASURE_INTERVAL_SECONDS)
 
     # State
 
@@ -447,12 +451,12 @@ class MirrorMaker:
         return max(self._copy.progress.term, self._term)
 
     def _reached(self, revision: int) -> None:
-        with self._news:
-            self._trouble = None
+        with self._condition:
+            self._last_error = None
             self._position = max(self._position, revision)
             if not self._is_comparing:
                 self._meter.applied(revision)
-            self._news.notify_all()
+            self._condition.notify_all()
 
     def _synced_at(self) -> datetime | None:
         seconds = self._meter.synced_at
@@ -476,24 +480,24 @@ class MirrorMaker:
             keys -= self._source.count(prefix, revision=found.revision)
         return _Target(found.revision, found[0].mod_revision if found else 0, keys)
 
-    def _has(self, target: _Target, *, is_at_rest: bool) -> bool:
+    def _has_reached(self, target: _Target, *, is_idle: bool) -> bool:
         """Return whether the destination has caught up with ``target``.
 
         The mirror may not reach that revision if the last writes were deletions or outside the
         prefix. But if it has every put and the same key count, it also has every deletion. This
         holds only when the mirror is idle: a put and a delete of one key may still be in flight.
         """
-        with self._news:
+        with self._condition:
             progress = self._copy.progress
             if progress.next_key is not None:
                 return False
             reached = self._meter.reached
             return reached >= target.revision or (
-                is_at_rest and reached >= target.changed_at and progress.keys == target.keys
+                is_idle and reached >= target.changed_at and progress.keys == target.keys
             )
 
     def _report(self, trouble: EtcdError) -> None:
-        events.recipe_failing(f"mirror of {self._what}", str(trouble))
-        with self._news:
-            self._trouble = trouble
-            self._news.notify_all()
+        events.recipe_failing(f"mirror of {self._description}", str(trouble))
+        with self._condition:
+            self._last_error = trouble
+            self._condition.notify_all()

@@ -37,28 +37,28 @@ def once(
     """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = KV(core), Election(core, task.election)
     while True:
-        turn = election._stand(own_name, ttl)
+        leadership = election._stand(own_name, ttl)
         try:
-            if _answer(partial(kv.count, task.done)):
+            if _retry_transient(partial(kv.count, task.done)):
                 return False
-            if _finish(work, turn):
-                _answer(partial(_record, core, task, own_name))
+            if _finish(work, leadership):
+                _retry_transient(partial(_record, core, task, own_name))
                 return True
         finally:
-            turn.__exit__(None, None, None)
+            leadership.__exit__(None, None, None)
 
 
-def _finish(work: Callable[[Leadership], object], turn: Leadership) -> bool:
+def _finish(work: Callable[[Leadership], object], leadership: Leadership) -> bool:
     """Run the work. Return False if leadership was lost before it finished."""
 
     def finish() -> bool:
-        call(work, turn)
+        call(work, leadership)
         return True
 
     try:
-        return not turn.lost and bool(run_until(turn.lost.wait, finish))
+        return not leadership.lost and bool(run_until(leadership.lost.wait, finish))
     except Exception:
-        if not turn.lost:
+        if not leadership.lost:
             raise
         return False
 
@@ -69,13 +69,13 @@ def _record(core: SyncCore, task: Task, own_name: bytes) -> None:
     KV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-def _answer(ask: Callable[[], T]) -> T:
+def _retry_transient(request: Callable[[], T]) -> T:
     """Send a request, and retry transient errors indefinitely."""
-    pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+    backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         try:
-            return ask()
+            return request()
         except EtcdError as error:
             if not is_temporary(error):
                 raise
-        sleep(pauses.next_seconds())
+        sleep(backoff.next_seconds())

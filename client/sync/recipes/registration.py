@@ -256,9 +256,9 @@ class _RegisteredKeys(Presence):
         super().__init__(core, f"registration of {options.service}", options.ttl, self._current)
         self._registration = registration
 
-    def _settle(self) -> None:
+    def _reconcile(self) -> None:
         self._registration._find_address()
-        super()._settle()
+        super()._reconcile()
 
     def _current(self, lease_id: int) -> Entries:
         return self._written_as(lease_id) if self._registration._is_wanted else {}

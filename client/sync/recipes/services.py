@@ -24,9 +24,9 @@ from .live_view import Changes, LiveView
 
 START_SECONDS: Final = 1.0
 """Time to wait for etcd on opening when a cache file is available."""
-SAVE_PAUSE_SECONDS: Final = 1.0
+SAVE_INTERVAL_SECONDS: Final = 1.0
 """Minimum interval between cache file writes. A deployment causes many changes per second."""
-SAVE_AGAIN_SECONDS: Final = 30.0
+SAVE_RETRY_SECONDS: Final = 30.0
 """Retry interval after a failed cache file write."""
 
 
@@ -55,11 +55,11 @@ class Services(LiveView[Instance]):
         core: SyncCore,
         prefix: bytes,
         contents: LiveInstances,
-        copy: InstanceCacheFile | None = None,
+        cache_file: InstanceCacheFile | None = None,
     ) -> None:
         super().__init__(core, prefix, contents)
-        self._copy = copy
-        self._what = f"instances of {contents.service}"
+        self._cache_file = cache_file
+        self._description = f"instances of {contents.service}"
         self._random = Random()
         self._weighted: _Weighted | None = None
 
@@ -122,20 +122,20 @@ class Services(LiveView[Instance]):
             A channel that works with any generated stub.
         """
         service = self._contents.service
-        return recipes.ServiceChannel(self._inform, service, credentials, options, authority)
+        return recipes.ServiceChannel(self._subscribe, service, credentials, options, authority)
 
-    def _inform(
+    def _subscribe(
         self, listener: Callable[[Iterable[Instance]], object], seconds: float
     ) -> Background:
         """Call a listener with all instances now, after every change, and every ``seconds``."""
         changes = self.changes()  # subscribe before the first read, so that no change is missed
         listener(self.values())
 
-        def go_on() -> None:
+        def forward_changes() -> None:
             while changes.wait_and_clear(seconds):
                 listener(self.values())
 
-        return self._core.start(go_on)
+        return self._core.start(forward_changes)
 
     @shielded
     def close(self) -> None:
@@ -158,54 +158,56 @@ class Services(LiveView[Instance]):
 
     def _begin(self) -> None:
         """Load the instances from etcd, falling back to the cache file."""
-        copied, why_not = None, ""
-        if self._copy is not None:
+        cached, cache_problem = None, ""
+        if self._cache_file is not None:
             try:
-                copied = run_blocking(self._copy.read)
+                cached = run_blocking(self._cache_file.read)
             except UnusableCacheFile as error:
-                why_not = str(error)
+                cache_problem = str(error)
         seconds = min(START_SECONDS, self._core.call.timeout_seconds)
         try:
-            self._read(None if copied is None else seconds)
+            self._read(None if cached is None else seconds)
         except EtcdError as error:
-            if why_not and is_temporary(error):
-                error.add_note(f"{self._what}: {why_not}")
-            if copied is None or not is_temporary(error):
+            if cache_problem and is_temporary(error):
+                error.add_note(f"{self._description}: {cache_problem}")
+            if cached is None or not is_temporary(error):
                 raise
-            self._contents.start_from(copied)
-            self._on_trouble(error)
+            self._contents.start_from(cached)
+            self._on_error(error)
         self._save()
 
     def _start(self) -> None:
-        if self._copy is not None:  # subscribe before the watch starts, so no change is missed
-            self._watch_loop.start(partial(self._keep_copy, self.changes()))
+        if (
+            self._cache_file is not None
+        ):  # subscribe before the watch starts, so no change is missed
+            self._watch_loop.start(partial(self._save_changes, self.changes()))
         super()._start()
 
-    def _on_trouble(self, error: EtcdError) -> None:
-        if self._copy is None or not self._contents.is_copy:
+    def _on_error(self, error: EtcdError) -> None:
+        if self._cache_file is None or not self._contents.is_copy:
             return
         if is_temporary(error):
-            events.local_copy_used(self._what, str(self._copy.path), str(error))
+            events.local_copy_used(self._description, str(self._cache_file.path), str(error))
         else:
-            events.recipe_failing(self._what, f"still using the cache file: {error}")
+            events.recipe_failing(self._description, f"still using the cache file: {error}")
 
-    def _keep_copy(self, changes: Changes[Instance]) -> None:
+    def _save_changes(self, changes: Changes[Instance]) -> None:
         """Save after changes, in a separate worker so that a slow disk cannot stall the watch."""
-        while changes.wait_and_clear(SAVE_AGAIN_SECONDS):
+        while changes.wait_and_clear(SAVE_RETRY_SECONDS):
             self._save()
-            sleep(SAVE_PAUSE_SECONDS)
+            sleep(SAVE_INTERVAL_SECONDS)
 
     def _save(self) -> None:
         """Write the cache file if the data from etcd has changed. Errors are logged, not raised."""
-        copy = self._copy
-        if copy is None or self.source != "etcd":
+        cache_file = self._cache_file
+        if cache_file is None or self.source != "etcd":
             return
-        copy.latest = self.snapshot()  # the same object until something changes
-        if copy.is_saved:
+        cache_file.latest = self.snapshot()  # the same object until something changes
+        if cache_file.is_saved:
             return
         try:
-            if problem := run_blocking(copy.save):
-                events.local_copy_replaced(self._what, str(copy.path), problem)
+            if problem := run_blocking(cache_file.save):
+                events.local_copy_replaced(self._description, str(cache_file.path), problem)
         except (OSError, TypeError, ValueError) as error:
-            problem = f"cache file {copy.path} cannot be written: {error}"
-            events.recipe_failing(self._what, problem)
+            problem = f"cache file {cache_file.path} cannot be written: {error}"
+            events.recipe_failing(self._description, problem)

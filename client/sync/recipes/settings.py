@@ -49,7 +49,7 @@ F = TypeVar("F", bound=Callable[[Any], object])
 T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.2
-BAD_PAUSE_SECONDS: Final = 30.0
+INVALID_RETRY_SECONDS: Final = 30.0
 """Retry interval for an invalid release, because the secret store may be only briefly down."""
 REPORT_TTL_SECONDS: Final = 30
 REPORT_AFTER_SECONDS: Final = 1.0
@@ -65,7 +65,7 @@ class SettingsArguments(TypedDict, total=False):
     env: str
     inherits: str | Iterable[str]
     defaults: Mapping[str, Any] | PathLike | None
-    copy: PathLike | None
+    cache_file: PathLike | None
     labels: Mapping[str, str] | None
     instance: str | None
     resolve: Callable[[str], object] | None
@@ -80,7 +80,7 @@ class SettingsOptions(Generic[M]):
     layers: tuple[Layer, ...]
     check: Callable[[Mapping[str, Any]], M]
     defaults: Mapping[str, Any]
-    copy: ReleaseCacheFile | None
+    cache_file: ReleaseCacheFile | None
     instance: str
     labels: Mapping[str, str]
     resolve: Callable[[str], object] | None
@@ -163,12 +163,12 @@ class LiveSettings(Generic[M]):
         self._watch_loop = WatchLoop(
             core, self._follow, FIRST_BACKOFF_SECONDS, self._report_problem
         )
-        self._news = self._watch_loop.news
-        self._begun = False
+        self._condition = self._watch_loop.condition
+        self._open_called = False
         self._random = Random()
-        self._look_in_seconds = self._next_look()
+        self._poll_in_seconds = self._next_poll_seconds()
         """Seconds until the releases are polled even without a watch event."""
-        self._caller: Background | None = None
+        self._callback_worker: Background | None = None
         """The worker that runs the callbacks."""
         self._current: M | None = None
         self._seen: Releases | None = None
@@ -226,7 +226,7 @@ class LiveSettings(Generic[M]):
 
         def register(function: F) -> F:
             self._callbacks.append((path, function))
-            self._start_calling()
+            self._start_callbacks()
             return function
 
         return register
@@ -276,16 +276,16 @@ class LiveSettings(Generic[M]):
             InvalidArgument: The settings have already been opened or closed, or an
                 :meth:`on_change` path is not in the model.
         """
-        if self._begun:
+        if self._open_called:
             raise InvalidArgument("settings can only be opened once; call settings() again")
-        self._begun = True
+        self._open_called = True
         try:
             self._begin()
             if self._watch_loop.is_over:
                 raise InvalidArgument(f"{self!r} was closed while opening")
             for path, _ in self._callbacks:
                 find(self._current, path)
-            self._start_calling()
+            self._start_callbacks()
             self._watch_loop.start(self._watch_loop.run)
         except BaseException:
             self._watch_loop.end()
@@ -299,19 +299,21 @@ class LiveSettings(Generic[M]):
         try:
             self._refresh()
         except SettingsError as error:  # the last valid settings are better than none
-            if why_not := self._use_copy():
-                raise SettingsError(f"settings of {self._own}: {error}; {why_not}") from None
+            if cache_problem := self._use_cache_file():
+                raise SettingsError(f"settings of {self._own}: {error}; {cache_problem}") from None
             self._report_problem(error)
         except EtcdError as error:
             if not is_temporary(error):
                 raise
-            why_not = self._use_copy()
-            if why_not and not self._use_defaults():
-                note = f"settings of {self._own}: {why_not}, and the defaults are insufficient"
+            cache_problem = self._use_cache_file()
+            if cache_problem and not self._use_defaults():
+                note = (
+                    f"settings of {self._own}: {cache_problem}, and the defaults are insufficient"
+                )
                 error.add_note(note)
                 raise
-            self._report_problem(f"{error}; {why_not}" if why_not else error)
-            self._look_in_seconds = self._watch_loop.pauses.next_seconds()
+            self._report_problem(f"{error}; {cache_problem}" if cache_problem else error)
+            self._poll_in_seconds = self._watch_loop.backoff.next_seconds()
 
     @shielded
     def close(self) -> None:
@@ -351,13 +353,15 @@ class LiveSettings(Generic[M]):
         if releases == self._seen and not self.trouble:
             return
         if self._seen is None and not self._options.has_defaults:
-            self._doubt(unpublished(self._options.layers, releases))
+            self._warn(unpublished(self._options.layers, releases))
         self._seen = releases
         self._use(releases, "etcd")
-        if (copy := self._options.copy) is not None:
+        if (cache_file := self._options.cache_file) is not None:
             try:
-                if other := run_blocking(copy.write, self._options.layers, releases):
-                    self._doubt(f"cache file {copy.path} belonged to {other}; use separate files")
+                if other := run_blocking(cache_file.write, self._options.layers, releases):
+                    self._warn(
+                        f"cache file {cache_file.path} belonged to {other}; use separate files"
+                    )
             except OSError as error:
                 self._report_problem(f"the cache file cannot be written: {error}")
 
@@ -368,20 +372,20 @@ class LiveSettings(Generic[M]):
         options = self._options
         return Pointer.from_json(pointer).chosen_by(options.instance, options.labels)
 
-    def _use_copy(self) -> str:
+    def _use_cache_file(self) -> str:
         """Load the cache file. Return the reason if that fails, otherwise an empty string."""
-        copy = self._options.copy
-        if copy is None:
+        cache_file = self._options.cache_file
+        if cache_file is None:
             return "no cache file is configured"
         try:
-            copied = run_blocking(copy.read, self._options.layers)
-            if copied is None:
-                return f"cache file {copy.path} does not exist yet"
-            releases, doubt = copied
+            cached = run_blocking(cache_file.read, self._options.layers)
+            if cached is None:
+                return f"cache file {cache_file.path} does not exist yet"
+            releases, warning = cached
             self._use(releases, "copy")
         except SettingsError as error:
-            return f"cache file {copy.path} cannot be used: {error}"
-        self._doubt(f"using cache file {copy.path}, but {doubt}" if doubt else "")
+            return f"cache file {cache_file.path} cannot be used: {error}"
+        self._warn(f"using cache file {cache_file.path}, but {warning}" if warning else "")
         return ""
 
     def _use_defaults(self) -> bool:
@@ -401,14 +405,14 @@ class LiveSettings(Generic[M]):
         values = merged([options.defaults, *layers])
         if twice := same_names(values):  # names in releases are always strings
             twice += "; quote the name in the defaults so that releases override it"
-        self._doubt(path_with_two_values(values) or twice)
+        self._warn(path_with_two_values(values) or twice)
         secrets = {name: self._secret(name) for name in references(values)}
         new = options.check(resolved(values, secrets.__getitem__))
-        with self._news:
+        with self._condition:
             self._current, self._source = new, source if releases else "defaults"
             self._releases = {layer: number for layer, (number, _) in releases.items()}
             self.trouble = "" if source == "etcd" else self.trouble
-            self._news.notify_all()
+            self._condition.notify_all()
 
     def _secret(self, name: str) -> object:
         if self._options.resolve is None:
@@ -423,29 +427,31 @@ class LiveSettings(Generic[M]):
 
     def _follow(self) -> None:
         """Read the releases when a pointer changes or the polling interval elapses."""
-        self._watch_loop.woken(self._look_in_seconds)
-        self._look_in_seconds = 0.0  # on failure, the loop's backoff delays the retry
+        self._watch_loop.wait_for_wake(self._poll_in_seconds)
+        self._poll_in_seconds = 0.0  # on failure, the loop's backoff delays the retry
         try:
             self._refresh()
         except SettingsError as error:
             self._report_problem(error)
-            self._look_in_seconds = min(self._next_look(), BAD_PAUSE_SECONDS)
+            self._poll_in_seconds = min(self._next_poll_seconds(), INVALID_RETRY_SECONDS)
         else:
-            self._watch_loop.pauses.reset()
+            self._watch_loop.backoff.reset()
             self._report.refresh()
-            self._look_in_seconds = self._next_look()
+            self._poll_in_seconds = self._next_poll_seconds()
 
-    def _next_look(self) -> float:
+    def _next_poll_seconds(self) -> float:
         """Return the next polling interval, jittered so that instances do not poll together."""
         return self._options.check_interval_seconds * self._random.uniform(0.5, 1.5)
 
-    def _start_calling(self) -> None:
+    def _start_callbacks(self) -> None:
         """Start the callback worker, if there are callbacks and the settings are open."""
-        with self._news:
-            if self._callbacks and self._source is not None and self._caller is None:
-                self._caller = self._watch_loop.start(partial(self._call_back, self._current))
+        with self._condition:
+            if self._callbacks and self._source is not None and self._callback_worker is None:
+                self._callback_worker = self._watch_loop.start(
+                    partial(self._run_callbacks, self._current)
+                )
 
-    def _call_back(self, known: M | None) -> None:
+    def _run_callbacks(self, known: M | None) -> None:
         """Run each callback whenever the value at its path changes."""
         while True:
             self._wait_for_change(known)
@@ -473,7 +479,7 @@ class LiveSettings(Generic[M]):
         self.trouble = trouble
         self._report.refresh()
 
-    def _doubt(self, reason: str) -> None:
+    def _warn(self, reason: str) -> None:
         if reason:
             events.settings_doubtful(f"settings of {self._own}", reason)
 

@@ -48,8 +48,8 @@ def test_a_mirror_cannot_begin_with_what_is_compacted(
     direct.put("a", "3")
     direct.compact(direct.put("a", "4").revision)
     for again, how in ({}, ""), ({"start_revision": start}, " and omit start_revision"):
-        told = f"compacted .* Use overwrite=True{how} to make the destination match"
-        with pytest.raises(MirrorConflict, match=told):
+        expected = f"compacted .* Use overwrite=True{how} to make the destination match"
+        with pytest.raises(MirrorConflict, match=expected):
             etcd.make_mirror(destination, **again).open()
     copy.delete(KEY)
     with pytest.raises(Compacted):
@@ -94,7 +94,7 @@ def test_a_compaction_that_ends_a_running_mirror_tells_the_way_out(
             direct.put("a", "2")
             direct.compact(direct.put("a", "3").revision)
             proxy.heal()
-            told = "compacted .* Use overwrite=True and omit start_revision"
-            with pytest.raises(MirrorConflict, match=told):
+            expected = "compacted .* Use overwrite=True and omit start_revision"
+            with pytest.raises(MirrorConflict, match=expected):
                 mirror.wait(SOON)
     assert mirrored_contents(copy) == {"a": "1"}

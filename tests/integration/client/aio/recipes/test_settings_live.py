@@ -222,7 +222,7 @@ def test_a_copy_of_another_environment_is_not_used(
     for env in ("prod", "staging"):
         with etcd.settings("billing", env=env, copy=copy):
             pass
-    assert "belonged to billing/prod; use separate files" in ambiguous_failures(logged)[0]
+    assert "belonged to billing/prod; use separate files" in settings_warnings(logged)[0]
     own_server.kill()
     etcd = connect([own_server.endpoint], timeout=0.5)  # the old client may still look connected
     with pytest.raises(NotSent) as caught:
@@ -249,9 +249,7 @@ def test_a_copy_is_used_when_more_is_inherited_than_before(
     own_server.kill()
     with etcd.settings("billing", env="prod", inherits=["common"], copy=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
-    assert (
-        ", but it has no settings of common/default, common/prod" in ambiguous_failures(logged)[0]
-    )
+    assert ", but it has no settings of common/default, common/prod" in settings_warnings(logged)[0]
 
 
 def test_a_copy_of_an_earlier_version_is_used_with_a_warning(
@@ -262,7 +260,7 @@ def test_a_copy_of_an_earlier_version_is_used_with_a_warning(
     copy.write_text('{"billing/prod": {"release": 3, "values": {"db": "prod-db"}}}')
     with etcd.settings("billing", env="prod", copy=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
-    assert "does not say whose it is" in ambiguous_failures(logged)[0]
+    assert "does not say whose it is" in settings_warnings(logged)[0]
     with pytest.raises(NotSent):
         etcd.settings("billing", env="staging", copy=copy).open()
 
@@ -273,11 +271,11 @@ def test_a_name_that_is_a_number_in_the_defaults_is_told(
     direct.releases("billing").publish({"ports": {8080: "web"}})
     with etcd.settings("billing", defaults={"ports": {8080: "admin"}}) as settings:
         assert settings.current.ports["8080"] == "web"
-    (doubt,) = ambiguous_failures(logged)
+    (doubt,) = settings_warnings(logged)
     assert doubt.startswith("ports.8080 is there twice, as 8080 and as '8080'; quote the name in")
     with etcd.settings("billing", defaults={"ports": {"8080": "admin"}}) as settings:
         assert dict(settings.current.ports) == {"8080": "web"}
-    assert ambiguous_failures(logged) == [doubt]
+    assert settings_warnings(logged) == [doubt]
 
 
 def test_a_misspelt_name_is_told(etcd: Any, direct: Client, logged: Any) -> None:
@@ -289,7 +287,7 @@ def test_a_misspelt_name_is_told(etcd: Any, direct: Client, logged: Any) -> None
         pass
     with pytest.raises(SettingsError):
         etcd.settings("bill", Needed).open()
-    assert [text.partition(": ")[0] for text in ambiguous_failures(logged)] == [
+    assert [text.partition(": ")[0] for text in settings_warnings(logged)] == [
         "nothing is published for biling/default, biling/prod",
         "nothing is published for billing/default, billing/production",
         "nothing is published for bill/default",
@@ -309,14 +307,14 @@ def test_names_with_dots(etcd: Any, direct: Client, logged: Any) -> None:
     with etcd.settings("billing", env="prod") as settings:
         assert (settings.current["db.pool"], settings.current.db.pool) == (20, 5)
     assert (
-        ambiguous_failures(logged)[0]
+        settings_warnings(logged)[0]
         == 'db.pool and "db.pool" are two settings: keep the nested one'
     )
     releases.publish({"db": {"pool": 20}})
     assert [each.path for each in releases.diff(2, 3)] == ['"db.pool"', "db.pool"]
 
 
-def ambiguous_failures(logged: Any) -> list[str]:
+def settings_warnings(logged: Any) -> list[str]:
     return [each["reason"] for each in logged if each["event"] == "settings_doubtful"]
 
 

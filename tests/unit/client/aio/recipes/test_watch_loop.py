@@ -20,7 +20,7 @@ SOON = 30.0
 NOW = 0.0
 
 
-class Streams:
+class FakeCore:
     """A fake client core that only starts threads."""
 
     is_forked = False
@@ -30,14 +30,14 @@ class Streams:
 
 
 @pytest.fixture
-def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+def backoff(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     """Record the loop's sleeps instead of sleeping."""
     taken: list[float] = []
     monkeypatch.setattr(watch_loop, "sleep", taken.append)
     return taken
 
 
-def following(steps: Iterator[Any], told: list[str] | None = None) -> WatchLoop:
+def following(steps: Iterator[Any], reported: list[str] | None = None) -> WatchLoop:
     """Return a loop that runs one step per iteration: an error to raise or a function."""
 
     def follow() -> None:
@@ -46,31 +46,31 @@ def following(steps: Iterator[Any], told: list[str] | None = None) -> WatchLoop:
             raise step
         step()
 
-    troubles = [] if told is None else told
-    loop = WatchLoop(Streams(), follow, 0.1, lambda error: troubles.append(str(error)))
+    errors = [] if reported is None else reported
+    loop = WatchLoop(FakeCore(), follow, 0.1, lambda error: errors.append(str(error)))
     return loop
 
 
-def test_pauses_grow_until_it_goes_well(pauses: list[float]) -> None:
-    told: list[str] = []
+def test_pauses_grow_until_it_goes_well(backoff: list[float]) -> None:
+    reported: list[str] = []
     failures = [EtcdError(str(number)) for number in range(10)]
-    loop = following(iter([*failures, lambda: loop.pauses.reset(), EtcdError("again")]), told)
+    loop = following(iter([*failures, lambda: loop.backoff.reset(), EtcdError("again")]), reported)
     loop.run()
-    assert told == [*map(str, range(10)), "again"]
-    *growing, after_success, at_end = pauses
+    assert reported == [*map(str, range(10)), "again"]
+    *growing, after_success, at_end = backoff
     longest = [min(0.1 * 2**number, 10) for number in range(10)]
     assert all(most / 2 <= each <= most for each, most in zip(growing, longest, strict=True))
     assert after_success <= 0.1
     assert at_end == 0
 
 
-def test_it_ends_with_its_client(pauses: list[float]) -> None:
-    told: list[str] = []
-    loop = following(iter([ClientClosed()]), told)
+def test_it_ends_with_its_client(backoff: list[float]) -> None:
+    reported: list[str] = []
+    loop = following(iter([ClientClosed()]), reported)
     loop.run()
     assert loop.is_over
     assert loop.error is None
-    assert told == pauses == []
+    assert reported == backoff == []
 
 
 def test_a_mistake_does_not_look_like_an_end() -> None:
@@ -87,7 +87,7 @@ def test_what_wakes_it_is_not_missed() -> None:
     loop = following(iter([]))
     loop.wake()
     loop.wake()
-    loop.woken(SOON)
+    loop.wait_for_wake(SOON)
     assert not loop._is_woken, "both at once"
 
 
@@ -97,7 +97,7 @@ def test_calls_wait_until_they_see_something(
 ) -> None:
     monkeypatch.setattr(watch_loop, "monotonic", lambda: NOW)
     loop = following(iter([]))
-    monkeypatch.setattr(loop.news, "wait", lambda seconds: None)
+    monkeypatch.setattr(loop.condition, "wait", lambda seconds: None)
     looks = iter(seen)
     assert loop.until(lambda: next(looks), deadline) == last
     loop.end()
@@ -115,8 +115,8 @@ def test_its_watches_end_with_it() -> None:
 
 def test_closing_interrupts_no_clean_up() -> None:
     """This holds even if close() arrives while the loop is busy and not interruptible."""
-    begun, goes_on, is_clean = threading.Event(), threading.Event(), threading.Event()
-    loop = following(iter([lambda: (begun.set(), goes_on.wait(SOON))]))
+    begun, proceed, is_clean = threading.Event(), threading.Event(), threading.Event()
+    loop = following(iter([lambda: (begun.set(), proceed.wait(SOON))]))
 
     def work() -> None:
         try:
@@ -130,7 +130,7 @@ def test_closing_interrupts_no_clean_up() -> None:
     closing = threading.Thread(target=loop.close)
     closing.start()
     assert wait_until(lambda: loop.is_over, SOON)
-    goes_on.set()
+    proceed.set()
     closing.join(SOON)
     assert is_clean.is_set()
 
@@ -143,7 +143,7 @@ def test_work_is_interrupted_before_it_is_over(monkeypatch: pytest.MonkeyPatch) 
         interrupt=lambda: seen.append(("interrupted", loop.is_over)),
         stop=lambda: seen.append(("awaited", loop.is_over)),
     )
-    monkeypatch.setattr(Streams, "start", lambda self, work: worker)
+    monkeypatch.setattr(FakeCore, "start", lambda self, work: worker)
     loop.start(loop.run)
     loop.close()
     assert seen == [("interrupted", False), ("awaited", True)]
