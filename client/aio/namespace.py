@@ -195,6 +195,7 @@ class AsyncNamespace(AsyncKV):
         protected_share: float = 0.5,
         grace: float = 30.0,
         layout: recipes.Layout | None = None,
+        cache_file: PathLike | None = None,
         copy: PathLike | None = None,
     ) -> recipes.AsyncServices:
         """Discover the live instances of a service.
@@ -226,7 +227,8 @@ class AsyncNamespace(AsyncKV):
         contents = LiveInstances(name, how, share, allowed_seconds)
         prefix = to_bytes(how.prefix(name))
         owner = self._call.full_key(prefix).decode(errors="backslashreplace")
-        file = None if copy is None else InstanceCacheFile(copy, owner)
+        path = _cache_path(cache_file, copy)
+        file = None if path is None else InstanceCacheFile(path, owner)
         return recipes.AsyncServices(self._core, prefix, contents, file)
 
     @overload
@@ -245,6 +247,7 @@ class AsyncNamespace(AsyncKV):
         env: str = DEFAULT_ENV,
         inherits: str | Iterable[str] = (),
         defaults: Mapping[str, Any] | PathLike | None = None,
+        cache_file: PathLike | None = None,
         copy: PathLike | None = None,
         labels: Mapping[str, str] | None = None,
         instance: str | None = None,
@@ -282,11 +285,12 @@ class AsyncNamespace(AsyncKV):
         from .recipes.settings import SettingsOptions
 
         start = self._call.full_key(b"").decode(errors="backslashreplace")
+        path = _cache_path(cache_file, copy)
         options = SettingsOptions(
             layers(app, env, inherits),
             checker(model),
             read_defaults(defaults),
-            None if copy is None else ReleaseCacheFile(copy, start),
+            None if path is None else ReleaseCacheFile(path, start),
             socket.gethostname() if instance is None else instance,
             dict(labels or {}),
             resolve,
@@ -495,6 +499,13 @@ class AsyncNamespace(AsyncKV):
         """
         shown = _identity(value).decode()
         return recipes.AsyncParty(self._core, prefix_of(name, ".party"), shown, to_ttl(ttl))
+
+
+def _cache_path(cache_file: PathLike | None, copy: PathLike | None) -> PathLike | None:
+    """Return the cache file's path, whichever of its two argument names was used."""
+    if cache_file is not None and copy is not None:
+        raise InvalidArgument("copy is the former name of cache_file; pass only cache_file")
+    return copy if cache_file is None else cache_file
 
 
 def _identity(value: KeyLike | None) -> bytes:

@@ -66,3 +66,14 @@ def test_stop_mirror(etcd, destination):
         with pytest.raises(MirrorConflict):
             mirror.wait(DEADLINE)
     assert list(contents(destination, "m/")) == ["m/before"]
+
+
+def test_trouble_is_an_alias_of_last_error(etcd, destination):
+    with etcd.make_mirror(destination, prefix="m/") as mirror:
+        mirror.sync(timeout=DEADLINE)
+        destination.stop_mirror("m/")
+        fill(etcd, "m/a")
+        with pytest.raises(MirrorConflict):
+            mirror.wait(DEADLINE)
+        assert "stopped" in mirror.last_error
+        assert mirror.trouble == mirror.last_error

@@ -69,16 +69,16 @@ def test_scheduled_jobs(etcd):
 
 
 @pytest.mark.parametrize("retry_delay", [HOUR, lambda attempts: HOUR], ids=["seconds", "function"])
-def test_give_back(etcd, retry_delay):
+def test_nack(etcd, retry_delay):
     queue = etcd.queue("q", retry_delay=retry_delay)
     queue.put("job")
     with take(queue) as job:
         fence = job.fence
-        job.give_back(delay=0)
+        job.nack(delay=0)
     with take(queue) as job:
         assert job.attempts == 2
         assert job.fence > fence
-        job.give_back()
+        job.nack()
     assert queue.count() == 1
     assert_nothing_is_due(queue)
 
@@ -114,3 +114,12 @@ def test_fail(etcd):
         job.fail("bad input")
     with take(queue.failed) as job:
         assert job.last_error == "bad input"
+
+
+def test_give_back_is_an_alias_of_nack(etcd):
+    queue = etcd.queue("q", retry_delay=HOUR)
+    queue.put("job")
+    with take(queue) as job:
+        job.give_back(delay=0)
+    with take(queue) as job:
+        assert job.attempts == 2

@@ -5,7 +5,7 @@ import threading
 import grpc
 import pytest
 
-from etcd_pinwheel import AsyncClient, GoZeroLayout, Instance, NoInstances
+from etcd_pinwheel import AsyncClient, GoZeroLayout, Instance, InvalidArgument, NoInstances
 from tests.support.contract import DEADLINE, TTL, contents, eventually, granted_ttls
 
 A, B = "127.0.0.1:1", "127.0.0.1:2"  # Only stored, never dialed.
@@ -93,12 +93,29 @@ def test_stale_instances_expire_after_the_grace_period(etcd):
 
 def test_cache_file(connect, proxy, direct, tmp_path):
     path = tmp_path / "instances.json"
-    with register(direct, A), connect([proxy.endpoint]).services("web", copy=path) as services:
+    with (
+        register(direct, A),
+        connect([proxy.endpoint]).services("web", cache_file=path) as services,
+    ):
         assert services.source == "etcd"
         eventually(path.exists)
     proxy.refuse()
-    with connect([proxy.endpoint]).services("web", copy=path) as services:
+    with connect([proxy.endpoint]).services("web", cache_file=path) as services:
         assert (services.source, services.pick().address) == ("copy", A)
+
+
+def test_copy_is_an_alias_of_cache_file(etcd, tmp_path):
+    path = tmp_path / "instances.json"
+    with register(etcd, A), etcd.services("web", copy=path):
+        eventually(path.exists)
+    with pytest.raises(InvalidArgument, match="pass only cache_file"):
+        etcd.services("web", cache_file=path, copy=path)
+
+
+def test_trouble_is_an_alias_of_last_error(etcd):
+    with register(etcd, A, check=lambda: False) as registration:
+        eventually(lambda: registration.last_error)
+        assert registration.trouble == registration.last_error == "health check failed: False"
 
 
 # The etcd server doubles as the gRPC service that these two tests discover and call.

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from etcd_pinwheel import Difference, SettingsError, WaitTimedOut
+from etcd_pinwheel import Difference, InvalidArgument, SettingsError, WaitTimedOut
 from tests.support.contract import BRIEF, DEADLINE, eventually
 
 
@@ -133,9 +133,26 @@ def test_users(etcd):
 def test_cache_file(etcd, connect, proxy, tmp_path):
     path = tmp_path / "settings.json"
     etcd.releases("app").publish({"size": 1})
-    with etcd.settings("app", copy=path):
+    with etcd.settings("app", cache_file=path):
         eventually(path.exists)
     proxy.refuse()
     offline = connect([proxy.endpoint], timeout=BRIEF)
-    with offline.settings("app", copy=path, report=False) as settings:
+    with offline.settings("app", cache_file=path, report=False) as settings:
         assert (settings.source, settings.current.size) == ("copy", 1)
+
+
+def test_copy_is_an_alias_of_cache_file(etcd, tmp_path):
+    path = tmp_path / "settings.json"
+    etcd.releases("app").publish({"size": 1})
+    with etcd.settings("app", copy=path):
+        eventually(path.exists)
+    with pytest.raises(InvalidArgument, match="pass only cache_file"):
+        etcd.settings("app", cache_file=path, copy=path)
+
+
+def test_trouble_is_an_alias_of_last_error(etcd):
+    etcd.releases("app").publish({"size": 1, "name": "a"})
+    with etcd.settings("app", Pool) as settings:
+        etcd.releases("app").publish({"size": "large", "name": "a"})
+        eventually(lambda: "size" in settings.last_error)
+        assert settings.trouble == settings.last_error

@@ -278,7 +278,7 @@ class AsyncJob:
         await self._remove(self._keys.finish(self._taken))
 
     @shielded
-    async def give_back(self, *, delay: float | None = None) -> None:
+    async def nack(self, *, delay: float | None = None) -> None:
         """Return the job to the queue for another attempt.
 
         Exiting ``async with`` with an exception calls this. After its last attempt, the job moves
@@ -291,7 +291,14 @@ class AsyncJob:
         Raises:
             InvalidArgument: The delay is not a finite, non-negative number.
         """
-        await self._give_back(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
+        await self._nack(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
+
+    async def give_back(self, *, delay: float | None = None) -> None:
+        """Call :meth:`nack`. This is its former name.
+
+        :meta private:
+        """
+        await self.nack(delay=delay)
 
     @shielded
     async def fail(self, error: BaseException | str) -> None:
@@ -334,7 +341,7 @@ class AsyncJob:
         traceback: TracebackType | None,
     ) -> None:
         if kind is not None:
-            await self._give_back(None, GIVEN_BACK if error is None else error)
+            await self._nack(None, GIVEN_BACK if error is None else error)
         elif not self._is_settled:
             await self.done()
 
@@ -357,7 +364,7 @@ class AsyncJob:
         await self._claim.remove(txn)
 
     @shielded
-    async def _give_back(self, seconds: float | None, error: BaseException | str) -> None:
+    async def _nack(self, seconds: float | None, error: BaseException | str) -> None:
         if self._is_settled or self._claim.taken is None:
             return
         self._is_settled = True

@@ -59,7 +59,7 @@ class AsyncPresence:
         self._lease: AsyncLease | None = None
         self._written: Entries = {}
         self._is_lost = False
-        self.trouble: EtcdError | None = None
+        self.last_error: EtcdError | None = None
         """The error of the last attempt to write the keys, or None if it succeeded."""
         self.is_settled = False
         """Whether the store is believed to hold the desired keys."""
@@ -80,8 +80,10 @@ class AsyncPresence:
     @property
     def _permanent_error(self) -> EtcdError | None:
         """The last error if it is permanent, otherwise None."""
-        is_transient = self.trouble is None or is_temporary(self.trouble)
-        return None if is_transient or isinstance(self.trouble, LeaseNotFound) else self.trouble
+        is_transient = self.last_error is None or is_temporary(self.last_error)
+        return (
+            None if is_transient or isinstance(self.last_error, LeaseNotFound) else self.last_error
+        )
 
     def start(self, after_seconds: float = 0.0) -> None:
         """Start writing and maintaining the keys in the background."""
@@ -193,10 +195,10 @@ class AsyncPresence:
         if lease is not None:
             await lease.__aexit__(None, None, None)
 
-    def _report(self, trouble: EtcdError | None) -> None:
-        if trouble is not None:
-            events.recipe_failing(self._description, str(trouble))
+    def _report(self, error: EtcdError | None) -> None:
+        if error is not None:
+            events.recipe_failing(self._description, str(error))
         with self._condition:
-            self.trouble = trouble
-            self.is_settled = trouble is None
+            self.last_error = error
+            self.is_settled = error is None
             self._condition.notify_all()

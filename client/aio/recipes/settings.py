@@ -65,6 +65,8 @@ class SettingsArguments(TypedDict, total=False):
     inherits: str | Iterable[str]
     defaults: Mapping[str, Any] | PathLike | None
     cache_file: PathLike | None
+    copy: PathLike | None
+    """Former name of ``cache_file``."""
     labels: Mapping[str, str] | None
     instance: str | None
     resolve: Callable[[str], object] | None
@@ -174,7 +176,7 @@ class AsyncLiveSettings(Generic[M]):
         """The releases that were last read, valid or not."""
         self._source: Source | None = None
         self._releases: Mapping[Layer, int] = {}
-        self.trouble = ""
+        self.last_error = ""
         """Why the settings may be stale (an outage or an invalid release), or an empty string."""
         self._report = AsyncPresence(
             core, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
@@ -197,6 +199,18 @@ class AsyncLiveSettings(Generic[M]):
     def releases(self) -> Mapping[str, int]:
         """The release number of each merged layer, for example ``{"billing/prod": 12}``."""
         return MappingProxyType({str(layer): number for layer, number in self._releases.items()})
+
+    @property
+    def trouble(self) -> str:
+        """Former name of :attr:`last_error`.
+
+        :meta private:
+        """
+        return self.last_error
+
+    @trouble.setter
+    def trouble(self, value: str) -> None:
+        self.last_error = value
 
     def on_change(self, path: str = "") -> Callable[[F], F]:
         """Register a callback for changes to part of the settings. Use it as a decorator.
@@ -349,7 +363,7 @@ class AsyncLiveSettings(Generic[M]):
         self._watch_pointers(revision)
         chosen = {layer: self._choose(layer, data) for layer, data in pointers.items()}
         releases = await self._reader.read(chosen)
-        if releases == self._seen and not self.trouble:
+        if releases == self._seen and not self.last_error:
             return
         if self._seen is None and not self._options.has_defaults:
             self._warn(unpublished(self._options.layers, releases))
@@ -410,7 +424,7 @@ class AsyncLiveSettings(Generic[M]):
         with self._condition:
             self._current, self._source = new, source if releases else "defaults"
             self._releases = {layer: number for layer, (number, _) in releases.items()}
-            self.trouble = "" if source == "etcd" else self.trouble
+            self.last_error = "" if source == "etcd" else self.last_error
             self._condition.notify_all()
 
     async def _secret(self, name: str) -> object:
@@ -472,10 +486,10 @@ class AsyncLiveSettings(Generic[M]):
             loop.watches.append(watch)
 
     def _report_problem(self, problem: EtcdError | str) -> None:
-        trouble = str(problem)
-        if trouble and trouble != self.trouble:
-            events.recipe_failing(f"settings of {self._own}", trouble)
-        self.trouble = trouble
+        text = str(problem)
+        if text and text != self.last_error:
+            events.recipe_failing(f"settings of {self._own}", text)
+        self.last_error = text
         self._report.refresh()
 
     def _warn(self, reason: str) -> None:
@@ -488,6 +502,6 @@ class AsyncLiveSettings(Generic[M]):
             "instance": self._options.instance,
             "releases": dict(self.releases),
             "source": self._source,
-            "trouble": self.trouble,
+            "trouble": self.last_error,
         }
         return {f"{self._own.instances}{lease_id:x}": to_json(fields)}

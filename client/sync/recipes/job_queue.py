@@ -279,7 +279,7 @@ class Job:
         self._remove(self._keys.finish(self._taken))
 
     @shielded
-    def give_back(self, *, delay: float | None = None) -> None:
+    def nack(self, *, delay: float | None = None) -> None:
         """Return the job to the queue for another attempt.
 
         Exiting ``with`` with an exception calls this. After its last attempt, the job moves
@@ -292,7 +292,14 @@ class Job:
         Raises:
             InvalidArgument: The delay is not a finite, non-negative number.
         """
-        self._give_back(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
+        self._nack(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
+
+    def give_back(self, *, delay: float | None = None) -> None:
+        """Call :meth:`nack`. This is its former name.
+
+        :meta private:
+        """
+        self.nack(delay=delay)
 
     @shielded
     def fail(self, error: BaseException | str) -> None:
@@ -335,7 +342,7 @@ class Job:
         traceback: TracebackType | None,
     ) -> None:
         if kind is not None:
-            self._give_back(None, GIVEN_BACK if error is None else error)
+            self._nack(None, GIVEN_BACK if error is None else error)
         elif not self._is_settled:
             self.done()
 
@@ -358,7 +365,7 @@ class Job:
         self._claim.remove(txn)
 
     @shielded
-    def _give_back(self, seconds: float | None, error: BaseException | str) -> None:
+    def _nack(self, seconds: float | None, error: BaseException | str) -> None:
         if self._is_settled or self._claim.taken is None:
             return
         self._is_settled = True

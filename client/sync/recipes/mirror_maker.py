@@ -122,9 +122,17 @@ class MirrorMaker:
         return self._meter.reached
 
     @property
-    def trouble(self) -> str:
+    def last_error(self) -> str:
         """The error that has stalled or ended replication, or an empty string."""
         return str(self._watch_loop.error or self._last_error or "")
+
+    @property
+    def trouble(self) -> str:
+        """Former name of :attr:`last_error`.
+
+        :meta private:
+        """
+        return self.last_error
 
     @shielded
     def sync(self, *, timeout: float | None = None) -> None:
@@ -243,7 +251,7 @@ class MirrorMaker:
             self._check_open()
             left = deadline - monotonic()
             if left <= 0:
-                raise WaitTimedOut(f"timed out waiting for {self!r} {self.trouble}")
+                raise WaitTimedOut(f"timed out waiting for {self!r} {self.last_error}")
             self._condition.wait(min(left, max_seconds))
 
     # Background work
@@ -496,8 +504,8 @@ class MirrorMaker:
                 is_idle and reached >= target.changed_at and progress.keys == target.keys
             )
 
-    def _report(self, trouble: EtcdError) -> None:
-        events.recipe_failing(f"mirror of {self._description}", str(trouble))
+    def _report(self, error: EtcdError) -> None:
+        events.recipe_failing(f"mirror of {self._description}", str(error))
         with self._condition:
-            self._last_error = trouble
+            self._last_error = error
             self._condition.notify_all()

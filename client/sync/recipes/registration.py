@@ -79,9 +79,17 @@ class Registration:
         return is_there and self._is_wanted and not self._core.is_forked
 
     @property
-    def trouble(self) -> str:
+    def last_error(self) -> str:
         """The write error or failed health check that prevents registration, or an empty string."""
-        return str(self._presence.trouble or self._failure)
+        return str(self._presence.last_error or self._failure)
+
+    @property
+    def trouble(self) -> str:
+        """Former name of :attr:`last_error`.
+
+        :meta private:
+        """
+        return self.last_error
 
     @property
     def ready(self) -> bool:

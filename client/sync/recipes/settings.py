@@ -66,6 +66,8 @@ class SettingsArguments(TypedDict, total=False):
     inherits: str | Iterable[str]
     defaults: Mapping[str, Any] | PathLike | None
     cache_file: PathLike | None
+    copy: PathLike | None
+    """Former name of ``cache_file``."""
     labels: Mapping[str, str] | None
     instance: str | None
     resolve: Callable[[str], object] | None
@@ -175,7 +177,7 @@ class LiveSettings(Generic[M]):
         """The releases that were last read, valid or not."""
         self._source: Source | None = None
         self._releases: Mapping[Layer, int] = {}
-        self.trouble = ""
+        self.last_error = ""
         """Why the settings may be stale (an outage or an invalid release), or an empty string."""
         self._report = Presence(
             core, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
@@ -198,6 +200,18 @@ class LiveSettings(Generic[M]):
     def releases(self) -> Mapping[str, int]:
         """The release number of each merged layer, for example ``{"billing/prod": 12}``."""
         return MappingProxyType({str(layer): number for layer, number in self._releases.items()})
+
+    @property
+    def trouble(self) -> str:
+        """Former name of :attr:`last_error`.
+
+        :meta private:
+        """
+        return self.last_error
+
+    @trouble.setter
+    def trouble(self, value: str) -> None:
+        self.last_error = value
 
     def on_change(self, path: str = "") -> Callable[[F], F]:
         """Register a callback for changes to part of the settings. Use it as a decorator.
@@ -350,7 +364,7 @@ class LiveSettings(Generic[M]):
         self._watch_pointers(revision)
         chosen = {layer: self._choose(layer, data) for layer, data in pointers.items()}
         releases = self._reader.read(chosen)
-        if releases == self._seen and not self.trouble:
+        if releases == self._seen and not self.last_error:
             return
         if self._seen is None and not self._options.has_defaults:
             self._warn(unpublished(self._options.layers, releases))
@@ -411,7 +425,7 @@ class LiveSettings(Generic[M]):
         with self._condition:
             self._current, self._source = new, source if releases else "defaults"
             self._releases = {layer: number for layer, (number, _) in releases.items()}
-            self.trouble = "" if source == "etcd" else self.trouble
+            self.last_error = "" if source == "etcd" else self.last_error
             self._condition.notify_all()
 
     def _secret(self, name: str) -> object:
@@ -473,10 +487,10 @@ class LiveSettings(Generic[M]):
             loop.watches.append(watch)
 
     def _report_problem(self, problem: EtcdError | str) -> None:
-        trouble = str(problem)
-        if trouble and trouble != self.trouble:
-            events.recipe_failing(f"settings of {self._own}", trouble)
-        self.trouble = trouble
+        text = str(problem)
+        if text and text != self.last_error:
+            events.recipe_failing(f"settings of {self._own}", text)
+        self.last_error = text
         self._report.refresh()
 
     def _warn(self, reason: str) -> None:
@@ -489,6 +503,6 @@ class LiveSettings(Generic[M]):
             "instance": self._options.instance,
             "releases": dict(self.releases),
             "source": self._source,
-            "trouble": self.trouble,
+            "trouble": self.last_error,
         }
         return {f"{self._own.instances}{lease_id:x}": to_json(fields)}

@@ -52,7 +52,7 @@ def test_a_job_is_not_taken_before_it_is_due(etcd: Any, direct: Client) -> None:
     queue.put_json(None, at=soon)
     with queue.take(ttl=60, timeout=SOON) as job:
         assert (job.json(), datetime.now(UTC) >= soon) == (None, True)
-        job.give_back(delay=86400)
+        job.nack(delay=86400)
     with pytest.raises(WaitTimedOut):
         queue.take(ttl=60, timeout=SHORT).open()
     assert queue.count() == 2
@@ -107,7 +107,7 @@ def test_jobs_move_once_while_connections_break(
             with queue.take(lease=lease, timeout=SOON) as job:
                 seen.append((job.id, job.attempts))
                 pool.submit(proxy.cut)
-                job.give_back()
+                job.nack()
     assert sorted(seen) == [(job_id, attempt) for job_id in ids for attempt in (1, 2)]
     assert (queue.count(), queue.failed.count()) == (0, 5)
 

@@ -52,7 +52,7 @@ def test_a_prefix_is_copied_and_followed(
         assert len(changed) == 1, "one revision"
         assert wait_until(lambda: mirror.lag.seconds < 5, SOON)
         assert mirror.lag.revisions == 0
-        assert not mirror.trouble
+        assert not mirror.last_error
         mirror.wait(0.01)
     mirror.wait()
     with pytest.raises(InvalidArgument, match="not open"):
@@ -430,7 +430,7 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
             proxy.refuse()
             proxy.cut()
             direct.put("x", "2")
-            assert wait_until(lambda: bool(mirror.trouble), SOON)
+            assert wait_until(lambda: bool(mirror.last_error), SOON)
             own_server.kill()
             shutil.rmtree(own_server.data_dir / "data")
             own_server.start()
@@ -486,7 +486,7 @@ def test_the_lag_grows_while_the_destination_is_down(
             for number in range(10):
                 direct.put("a/x", str(number))
             assert wait_until(lambda: mirror.lag.revisions >= 9, SOON)
-            assert wait_until(lambda: bool(mirror.trouble), SOON)
+            assert wait_until(lambda: bool(mirror.last_error), SOON)
             with pytest.raises(WaitTimedOut):
                 mirror.sync(timeout=0)  # any other value also limits its read of the source
             set_timeout(destination, SOON)

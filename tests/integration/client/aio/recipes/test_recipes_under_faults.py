@@ -73,7 +73,7 @@ def test_settings_go_on_after_a_repaired_pointer(etcd: Any, direct: Client) -> N
     assert pointer is not None
     with etcd.settings("billing") as settings:
         direct.put(pointer.key, "12")
-        assert wait_until(lambda: "pointer" in settings.trouble, SOON)
+        assert wait_until(lambda: "pointer" in settings.last_error, SOON)
         direct.put(pointer.key, pointer.value)
         releases.publish({"a": 2})
         settings.wait_for(lambda now: now.a == 2, timeout=SOON)
@@ -174,7 +174,7 @@ async def test_a_cancelled_worker_leaves_no_claim(server: LocalMember, direct: C
             taking.cancel()
             (result,) = await asyncio.gather(taking, return_exceptions=True)
             if not isinstance(result, BaseException):
-                await result.give_back()
+                await result.nack()
         async with etcd.queue("jobs").take(lease=lease, timeout=SOON) as job:
             assert job.text == "x"
 
@@ -241,7 +241,7 @@ def test_a_job_is_given_back_after_an_outage(
         job = etcd.queue("jobs").take(lease=lease)
         job.open()
         proxy.refuse()
-        job.give_back()
+        job.nack()
         proxy.heal()
         with direct.queue("jobs").take(ttl=60, timeout=SOON) as job:
             assert job.attempts == 2
@@ -263,7 +263,7 @@ def test_a_failing_health_check_says_why(etcd: Any, work: Callable[[Any], Any]) 
 
     with etcd.register("web", WEB, check=work(fails), check_interval=0.05, drain=0) as me:
         assert not me.registered
-        assert "the disk is gone" in me.trouble
+        assert "the disk is gone" in me.last_error
 
 
 async def test_a_check_that_is_cancelled_within_goes_on(server: LocalMember) -> None:
@@ -403,11 +403,11 @@ def test_settings_that_vanish_are_kept(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing", defaults={"a": 0}) as settings:
         direct.delete("settings/", prefix=True)
-        assert wait_until(lambda: "disappeared" in settings.trouble, SOON)
+        assert wait_until(lambda: "disappeared" in settings.last_error, SOON)
         assert settings.current.a == 1
         direct.releases("billing").publish({"a": 2})
         settings.wait_for(lambda now: now.a == 2, timeout=SOON)
-        assert wait_until(lambda: not settings.trouble, SOON)
+        assert wait_until(lambda: not settings.last_error, SOON)
 
 
 def test_a_missing_release_does_not_prevent_the_next_one(etcd: Any) -> None:
@@ -442,7 +442,7 @@ def test_a_blocking_client_refuses_async_functions(server: LocalMember) -> None:
         with pytest.raises(InvalidArgument, match="AsyncClient"):
             etcd.transact(nothing)
         with etcd.register("web", WEB, check=nothing, drain=0) as me:
-            assert "AsyncClient" in me.trouble
+            assert "AsyncClient" in me.last_error
 
 
 async def test_asyncio_takes_functions_of_both_kinds(server: LocalMember, direct: Client) -> None:

@@ -282,11 +282,11 @@ def test_it_starts_without_etcd_and_registers_later(
     etcd = connect([own_server.endpoint], timeout=0.3)
     with etcd.register("web", WEB, drain=0) as me:
         assert not me.registered
-        assert wait_until(lambda: "connect" in me.trouble.lower())
+        assert wait_until(lambda: "connect" in me.last_error.lower())
         set_timeout(etcd, SOON)
         own_server.start()
         assert wait_until(lambda: me.registered, SOON)
-        assert me.trouble == ""
+        assert me.last_error == ""
 
 
 def test_what_refuses_a_registration_is_raised(etcd: Any) -> None:

@@ -88,7 +88,7 @@ def test_a_bad_release_keeps_the_last_good_one(etcd: Any, direct: Client) -> Non
     unchecked.publish({"db": {"size": 7}})
     with etcd.settings("billing", Settings, env="prod") as settings:
         unchecked.publish({"db": {"size": "many"}})
-        assert wait_until(lambda: "db.size" in settings.trouble, SOON)
+        assert wait_until(lambda: "db.size" in settings.last_error, SOON)
         assert settings.current.db.size == 7
 
         def told() -> bool:
@@ -97,7 +97,7 @@ def test_a_bad_release_keeps_the_last_good_one(etcd: Any, direct: Client) -> Non
         assert wait_until(told, SOON)
         unchecked.publish({"db": {"size": 9}})
         settings.wait_for(lambda now: now.db.size == 9, timeout=SOON)
-        assert settings.trouble == ""
+        assert settings.last_error == ""
 
 
 def test_rolling_back_keeps_everything(etcd: Any) -> None:
@@ -190,13 +190,13 @@ def test_starting_while_etcd_is_down(
     copy = tmp_path / "copy.json"
     with Client([own_server.endpoint]) as other:
         other.releases("billing").publish({"db": {"size": 7}})
-    with etcd.settings("billing", Settings, copy=copy):
+    with etcd.settings("billing", Settings, cache_file=copy):
         assert copy.exists()
     set_timeout(etcd, 0.5)
     own_server.kill()
     shipped = {"db": {"size": 1}, "name": "shipped"}
     with (
-        etcd.settings("billing", Settings, copy=copy, defaults=shipped) as copied,
+        etcd.settings("billing", Settings, cache_file=copy, defaults=shipped) as copied,
         etcd.settings("billing", Settings, defaults=shipped) as fresh,
     ):
         assert (copied.source, copied.current) == ("copy", Settings(Db(7), "shipped"))
@@ -220,15 +220,15 @@ def test_a_copy_of_another_environment_is_not_used(
         for env in ("prod", "staging"):
             other.releases("billing", env=env).publish({"db": f"{env}-db"})
     for env in ("prod", "staging"):
-        with etcd.settings("billing", env=env, copy=copy):
+        with etcd.settings("billing", env=env, cache_file=copy):
             pass
     assert "belonged to billing/prod; use separate files" in settings_warnings(logged)[0]
     own_server.kill()
     etcd = connect([own_server.endpoint], timeout=0.5)  # the old client may still look connected
     with pytest.raises(NotSent) as caught:
-        etcd.settings("billing", env="prod", copy=copy).open()
+        etcd.settings("billing", env="prod", cache_file=copy).open()
     assert "cannot be used: it is of billing/staging" in caught.value.__notes__[0]
-    with etcd.settings("billing", env="staging", copy=copy) as settings:
+    with etcd.settings("billing", env="staging", cache_file=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "staging-db")
 
 
@@ -243,11 +243,11 @@ def test_a_copy_is_used_when_more_is_inherited_than_before(
     copy = tmp_path / "copy.json"
     with Client([own_server.endpoint]) as other:
         other.releases("billing", env="prod").publish({"db": "prod-db"})
-    with etcd.settings("billing", env="prod", copy=copy):
+    with etcd.settings("billing", env="prod", cache_file=copy):
         pass
     set_timeout(etcd, 0.5)
     own_server.kill()
-    with etcd.settings("billing", env="prod", inherits=["common"], copy=copy) as settings:
+    with etcd.settings("billing", env="prod", inherits=["common"], cache_file=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
     assert ", but it has no settings of common/default, common/prod" in settings_warnings(logged)[0]
 
@@ -258,11 +258,11 @@ def test_a_copy_of_an_earlier_version_is_used_with_a_warning(
     etcd = connect(["127.0.0.1:1"], timeout=0.3)
     copy = tmp_path / "copy.json"
     copy.write_text('{"billing/prod": {"release": 3, "values": {"db": "prod-db"}}}')
-    with etcd.settings("billing", env="prod", copy=copy) as settings:
+    with etcd.settings("billing", env="prod", cache_file=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
     assert "does not say whose it is" in settings_warnings(logged)[0]
     with pytest.raises(NotSent):
-        etcd.settings("billing", env="staging", copy=copy).open()
+        etcd.settings("billing", env="staging", cache_file=copy).open()
 
 
 def test_a_name_that_is_a_number_in_the_defaults_is_told(
@@ -356,10 +356,12 @@ def test_secrets_are_resolved_and_not_kept(
     copy = tmp_path / "copy.json"
     with pytest.raises(SettingsError, match="pass resolve="):
         etcd.settings("billing", Settings).open()
-    with etcd.settings("billing", Settings, copy=copy, resolve=work(known.__getitem__)) as settings:
+    with etcd.settings(
+        "billing", Settings, cache_file=copy, resolve=work(known.__getitem__)
+    ) as settings:
         assert settings.current.db.password == "hidden"
         direct.releases("billing").publish({"db": {"password": "secret://vault/other"}})
-        assert wait_until(lambda: "vault/other" in settings.trouble, SOON)
+        assert wait_until(lambda: "vault/other" in settings.last_error, SOON)
         assert settings.current.db.password == "hidden"
         assert "hidden" not in f"{settings!r} {copy.read_text()} {logged}"
 
@@ -368,7 +370,7 @@ def test_a_damaged_store_is_told(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing") as settings:
         direct.txn().then(put("settings/billing/default/current", "no JSON")).commit()
-        assert wait_until(lambda: "pointer" in settings.trouble, SOON)
+        assert wait_until(lambda: "pointer" in settings.last_error, SOON)
         assert settings.current.a == 1
     with pytest.raises(SettingsError):
         etcd.settings("billing", dict[str, int], defaults={"a": "x"}).open()

@@ -262,7 +262,7 @@ def test_attempts_go_on_across_delays_until_the_job_fails(scene: Scene) -> None:
     assert seen == [(job_id, 1, 0), (job_id, 2, 10), (job_id, 3, 110)]
     assert scene.folders == ["failed.queue/jobs", "failed.queue/notes"]
     job = scene.take(queue.failed)
-    scene.do(job.give_back(delay=5))
+    scene.do(job.nack(delay=5))
     job = scene.take(queue.failed)
     assert (job.id, job.text, job.attempts) == (job_id, "x", 2)
     assert (job.failed_after, job.last_error) == (3, "OSError: number 3")
@@ -334,8 +334,8 @@ def test_a_late_copy_of_a_claim_that_had_to_wait_takes_nothing(scene: Scene) -> 
 
 ENDS: dict[str, tuple[Callable[[AsyncJob], Any], list[str]]] = {
     "done": (lambda job: job.done(), []),
-    "given back": (lambda job: job.give_back(delay=0), ["jobs"]),
-    "delayed": (lambda job: job.give_back(), ["later", "notes"]),
+    "given back": (lambda job: job.nack(delay=0), ["jobs"]),
+    "delayed": (lambda job: job.nack(), ["later", "notes"]),
     "failed": (lambda job: job.fail("no"), ["failed.queue/jobs", "failed.queue/notes"]),
 }
 
@@ -368,7 +368,7 @@ def test_a_lost_job_is_not_done_wherever_it_is_now(scene: Scene, end: str) -> No
 def test_giving_back_the_last_attempt_fails_the_job(scene: Scene) -> None:
     scene.put("x")
     queue = scene.queue(1)
-    scene.do(scene.take(queue).give_back(delay=5))
+    scene.do(scene.take(queue).nack(delay=5))
     assert scene.take(queue.failed).last_error == GIVEN_BACK
 
 
@@ -434,7 +434,7 @@ def test_no_job_is_lost_or_doubled_by_lost_and_late_requests(scene: Scene, seed:
             async with queue.take(lease=lease) as job:
                 attempts[job.id].append(job.attempts)
                 if rng.random() < 0.6:
-                    await job.give_back()
+                    await job.nack()
                 else:
                     done.append(job.id)
 
