@@ -45,8 +45,8 @@ class AsyncPresence:
     ) -> None:
         """Create a presence that has not started yet.
 
-        ``description`` names it in logs. ``entries`` maps a lease ID to the desired keys and values, and
-        an empty result means that no key should exist. Call :meth:`refresh` when they change.
+        ``description`` names it in logs. ``entries`` maps a lease ID to the desired keys and
+        values, where empty means that no key should exist. Call :meth:`refresh` when they change.
         """
         self._core = core
         self._kv = AsyncKV(core)

@@ -50,7 +50,7 @@ FIRST_JOBS: Final = 16
 DUE_JOBS: Final = 32
 """Due jobs to move per transaction. Each uses two of etcd's 128 operations."""
 CLOCK_SECONDS: Final = 10.0
-"""How often a waiting worker checks whether the wall clock has jumped. This sends no request."""
+"""Interval at which a waiting worker checks for wall-clock jumps. This sends no request."""
 
 
 class JobClaim:

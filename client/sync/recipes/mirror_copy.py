@@ -263,8 +263,8 @@ class MirrorCopy:
             raise WaitTimedOut("the destination was compacted while its keys were read") from error
         if reason := interference(self.progress, known, there):
             raise MirrorConflict(
-                f"the destination is in use: {reason}. If that is intended, call stop_mirror() on the"
-                " destination. Otherwise use overwrite=True to make it match the source again"
+                f"the destination is in use: {reason}. If that is intended, call stop_mirror() on"
+                " the destination. Otherwise use overwrite=True to make it match the source again"
             )
 
     def page(self, next_key: bytes, limit: int) -> Page:

@@ -102,8 +102,8 @@ class WatchLoop:
     def until(self, predicate: Callable[[], T], deadline: float = math.inf) -> T:
         """Wait until ``predicate()`` is true, the deadline passes or the loop ends.
 
-        The condition is called with :attr:`condition` held, immediately and after every notification.
-        Its last result is returned.
+        The predicate is called with :attr:`condition` held, immediately and after every
+        notification. Its last result is returned.
         """
         with self.condition:
             while not (result := predicate()) and not self.is_over:

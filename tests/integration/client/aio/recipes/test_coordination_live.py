@@ -20,7 +20,7 @@ SHORT = 0.1
 
 
 @pytest.fixture
-def beside() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
+def in_background() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
     """Run a function on another thread, in parallel to the test."""
     with ThreadPoolExecutor(8) as pool:
         yield pool.submit
@@ -38,17 +38,17 @@ def test_a_lock_tells_who_holds_it(etcd: Any, direct: Client) -> None:
             direct.lock("door", ttl=60, timeout=SHORT).open()
 
 
-def test_shared_locks_are_held_together(etcd: Any, direct: Client, beside: Any) -> None:
+def test_shared_locks_are_held_together(etcd: Any, direct: Client, in_background: Any) -> None:
     def shared() -> Any:
         return etcd.lock("door", ttl=60, shared=True, timeout=SOON)
 
     with shared() as first, shared() as second:
         assert first.fence < second.fence
         writer = direct.lock("door", ttl=60, timeout=SOON)
-        writing = beside(writer.open)
+        writing = in_background(writer.open)
         assert wait_until(lambda: direct.count("door/", prefix=True) == 3)
         late = etcd.lock("door", ttl=60, shared=True)
-        reading = beside(late.open)
+        reading = in_background(late.open)
         assert wait_until(lambda: direct.count("door/", prefix=True) == 4)
         assert not writing.done()
         assert not reading.done(), "it came after the writer, which would starve otherwise"
@@ -58,7 +58,7 @@ def test_shared_locks_are_held_together(etcd: Any, direct: Client, beside: Any) 
     reading.result(SOON).release()
 
 
-def test_a_semaphore_has_places(etcd: Any, direct: Client, beside: Any) -> None:
+def test_a_semaphore_has_places(etcd: Any, direct: Client, in_background: Any) -> None:
     def place(**how: Any) -> Any:
         return etcd.semaphore("gpu", 2, ttl=60, **how)
 
@@ -70,7 +70,7 @@ def test_a_semaphore_has_places(etcd: Any, direct: Client, beside: Any) -> None:
     waiting = [place(timeout=SOON) for _ in range(2)]
     opening = []
     for number, each in enumerate(waiting, 3):
-        opening.append(beside(each.open))
+        opening.append(in_background(each.open))
         assert wait_until(lambda number=number: direct.count("gpu/", prefix=True) == number)
     second.release()
     opening[0].result(SOON)
@@ -114,14 +114,16 @@ def test_an_error_of_the_leader_is_raised(etcd: Any, work: Callable[[Any], Any])
 # Barriers
 
 
-def test_a_barrier_opens_once_for_all(etcd: Any, direct: Client, beside: Any) -> None:
+def test_a_barrier_opens_once_for_all(etcd: Any, direct: Client, in_background: Any) -> None:
     barrier = etcd.barrier("migration")
     barrier.wait(timeout=SHORT)
     assert barrier.hold()
     assert not direct.barrier("migration").hold()
     with pytest.raises(WaitTimedOut):
         barrier.wait(timeout=SHORT)
-    waiting = [beside(lambda: etcd.barrier("migration").wait(timeout=SOON)) for _ in range(3)]
+    waiting = [
+        in_background(lambda: etcd.barrier("migration").wait(timeout=SOON)) for _ in range(3)
+    ]
     assert not any(each.done() for each in waiting)
     barrier.release()
     for each in waiting:
@@ -129,14 +131,14 @@ def test_a_barrier_opens_once_for_all(etcd: Any, direct: Client, beside: Any) ->
     barrier.release()
 
 
-def test_a_barrier_opens_with_its_lease(etcd: Any, beside: Any) -> None:
+def test_a_barrier_opens_with_its_lease(etcd: Any, in_background: Any) -> None:
     with etcd.lease(ttl=60) as lease:
         etcd.barrier("b").hold(lease=lease)
-        waiting = beside(lambda: etcd.barrier("b").wait(timeout=SOON))
+        waiting = in_background(lambda: etcd.barrier("b").wait(timeout=SOON))
     waiting.result(SOON)
 
 
-def test_a_double_barrier_is_entered_and_left_together(etcd: Any, beside: Any) -> None:
+def test_a_double_barrier_is_entered_and_left_together(etcd: Any, in_background: Any) -> None:
     inside, arrived = [], threading.Barrier(3)
 
     def take_part(number: int) -> None:
@@ -147,7 +149,7 @@ def test_a_double_barrier_is_entered_and_left_together(etcd: Any, beside: Any) -
                 assert len(inside) % 3 == 0, "all are inside"
                 arrived.wait(SOON)
 
-    for each in [beside(lambda number=number: take_part(number)) for number in range(3)]:
+    for each in [in_background(lambda number=number: take_part(number)) for number in range(3)]:
         each.result(SOON)
     assert sorted(inside[:3]) == sorted(inside[3:]) == [0, 1, 2]
 
@@ -206,11 +208,11 @@ def test_a_job_that_was_lost_is_not_done_twice_unnoticed(etcd: Any, direct: Clie
     assert queue.count() == 0
 
 
-def test_a_worker_waits_for_a_job(etcd: Any, beside: Any) -> None:
+def test_a_worker_waits_for_a_job(etcd: Any, in_background: Any) -> None:
     queue = etcd.queue("jobs")
     with pytest.raises(WaitTimedOut):
         queue.take(ttl=60, timeout=SHORT).open()
-    waiting = [beside(queue.take(ttl=60, timeout=SOON).open) for _ in range(3)]
+    waiting = [in_background(queue.take(ttl=60, timeout=SOON).open) for _ in range(3)]
     for number in range(3):
         queue.put(str(number))
     jobs = [each.result(SOON) for each in waiting]
@@ -219,7 +221,7 @@ def test_a_worker_waits_for_a_job(etcd: Any, beside: Any) -> None:
         job.done()
 
 
-def test_many_workers_do_each_job_once(etcd: Any, beside: Any) -> None:
+def test_many_workers_do_each_job_once(etcd: Any, in_background: Any) -> None:
     queue, done = etcd.queue("jobs"), []
     for number in range(40):
         queue.put(str(number))
@@ -233,7 +235,7 @@ def test_many_workers_do_each_job_once(etcd: Any, beside: Any) -> None:
                 except WaitTimedOut:
                     return
 
-    for worker in [beside(work_on) for _ in range(4)]:
+    for worker in [in_background(work_on) for _ in range(4)]:
         worker.result(SOON)
     assert sorted(map(int, done)) == list(range(40))
 

@@ -24,7 +24,7 @@ DONE = "report.once/done/"
 
 
 @pytest.fixture
-def beside() -> Iterator[Callable[..., Future[Any]]]:
+def in_background() -> Iterator[Callable[..., Future[Any]]]:
     """Run functions on other threads, in parallel to the test."""
     with ThreadPoolExecutor(4) as pool:
         yield pool.submit
@@ -35,7 +35,7 @@ def test_one_of_three_machines_does_it(
     server: LocalMember,
     direct: Client,
     work: Callable[[Any], Any],
-    beside: Any,
+    in_background: Any,
     same_day: None,
 ) -> None:
     machines = [connect([server.endpoint]) for _ in range(3)]
@@ -45,7 +45,7 @@ def test_one_of_three_machines_does_it(
         assert wait_until(lambda: direct.count(TURNS, prefix=True) == 3, SOON), "the others wait"
         done_by.append(direct.election("report.once/turn").leader().text)  # type: ignore[union-attr]
 
-    started = [beside(each.once, "report", work(report)) for each in machines]
+    started = [in_background(each.once, "report", work(report)) for each in machines]
     assert sorted(each.result(SOON) for each in started) == [False, False, True]
     assert len(done_by) == 1
     assert machines[0].once("report", work(report)) is False, "one that is late"
@@ -104,7 +104,7 @@ def test_work_that_ends_while_etcd_is_away_is_not_repeated(
     own_server: LocalMember,
     connect: Callable[..., Any],
     work: Callable[[Any], Any],
-    beside: Any,
+    in_background: Any,
     same_day: None,
 ) -> None:
     etcd, other = (connect([own_server.endpoint], timeout=1) for _ in range(2))
@@ -116,9 +116,9 @@ def test_work_that_ends_while_etcd_is_away_is_not_repeated(
         own_server.kill()
         killed.set()
 
-    first = beside(etcd.once, "report", work(report))
+    first = in_background(etcd.once, "report", work(report))
     assert killed.wait(SOON)
-    second = beside(other.once, "report", work(report))
+    second = in_background(other.once, "report", work(report))
     own_server.start()
     assert (first.result(SOON), second.result(SOON)) == (True, False)
     assert done == ["once"]

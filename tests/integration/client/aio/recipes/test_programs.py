@@ -86,7 +86,7 @@ def test_the_tests_of_a_shop_pass(start: Any) -> None:
 
 
 def test_a_web_service_registers_itself(start: Any, direct: Client, free_port: int) -> None:
-    """It also deregisters before the server stops (go-chassis/go-chassis#710, apache/dubbo#2514)."""
+    """Deregistration precedes shutdown (go-chassis/go-chassis#710, apache/dubbo#2514)."""
     address = f"127.0.0.1:{free_port}"
     with direct.services("greeter") as greeters:
         served = start(

@@ -214,7 +214,7 @@ def test_health_that_expires_during_the_write_removes_it(etcd, direct, monkeypat
 def test_processes_with_one_address_are_one_instance(
     connect: Callable[..., Any], server: LocalMember
 ) -> None:
-    """benoitc/gunicorn#3074, nacos-group/nacos-sdk-python#21; distinct IDs give distinct instances."""
+    """benoitc/gunicorn#3074, nacos-group/nacos-sdk-python#21; explicit IDs separate them."""
     first, second = connect([server.endpoint]), connect([server.endpoint])
     with first.services("web") as web, first.register("web", WEB, drain=0):
         with second.register("web", WEB, drain=0), second.register("web", WEB, id="2", drain=0):

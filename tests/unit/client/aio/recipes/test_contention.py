@@ -19,7 +19,7 @@ from tests.support.client.unreliable_store import UnreliableStore
 
 READ_SECONDS: Final = 0.00015
 COMMIT_SECONDS: Final = 0.0003
-"""How long the server is busy with a request."""
+"""Server processing time per request."""
 WAY_SECONDS: Final = 0.0005
 """One-way latency of a request or response, including the client's own work."""
 
@@ -30,7 +30,7 @@ class _Clock(selectors.SelectSelector):
     now = 0.0
 
     def select(self, timeout: float | None = None) -> list[Any]:
-        assert timeout is not None, "nobody will ever go on"
+        assert timeout is not None, "nobody will ever continue"
         self.now += timeout
         return []
 
