@@ -1,4 +1,4 @@
-"""A watch that calls back, and so needs no thread or task of its own."""
+"""A callback-based watch that needs no dedicated thread or task."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from .core import ClientCore
 
 
 class KeyWatch:
-    """Calls back when something may have changed, or when the watch has ended.
+    """A watch that calls ``on_change`` when a key may have changed, and ``on_end`` when it ends.
 
-    Progress counts as a change. The callbacks run on the thread or task of the stream, and must not
-    block.
+    A progress notification counts as a change. The callbacks run on the stream's thread or task,
+    and must not block.
     """
 
     def __init__(
@@ -35,12 +35,12 @@ class KeyWatch:
         self._pump.update(lambda now: self._machine.add(self._watcher, now))
 
     def stop(self) -> None:
-        """End the watch; nothing is reported any more."""
+        """Cancel the watch. No further callbacks are invoked."""
         if self._is_over:
             return
         self._is_over = True
         if self._core.is_forked:
-            return  # the thread that holds a lock may not exist in this process
+            return  # a lock may be held by a thread that does not exist in this process
         self._pump.update(lambda now: self._machine.remove(self._watcher, now))
         self._pump.unsubscribe(self._watcher)
 

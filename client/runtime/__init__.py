@@ -1,1 +1,13 @@
-"""Flows, clocks, threads, and the handling of forks, signals and re-entrant calls."""
+"""Process-level support for both clients: forks, signals, re-entrancy, threads and clocks.
+
+- Forks: ``forks`` detects a forked child and resets inherited state.
+- Signals: ``interrupts`` keeps the blocking client consistent when a signal handler raises, using
+  ``helper_threads``. ``signals`` closes a client on a signal such as SIGTERM.
+- Re-entrancy: ``reentrancy`` handles calls from finalizers and log handlers. ``log_queue`` holds
+  the log reports that it defers.
+- Threads: ``threads`` is the base for ``background`` work and ``timers``. ``waiting`` has the
+  synchronization primitives. ``green_threads`` and ``uwsgi`` check that threads can run.
+- Clocks: ``clock`` has one clock for timeouts and one for leases.
+
+Each ``async_*`` module is the asyncio counterpart of the module without the prefix.
+"""

@@ -1,4 +1,4 @@
-"""Work in the background, as a task. sync/drivers/background.py has the same names, for threads."""
+"""Background work on an asyncio task. background.py has the same interface for threads."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ Work: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
 
 
 class Background:
-    """Work that goes on until it ends, is stopped, or the client is closed."""
+    """A task that runs until it finishes, is stopped, or the client is closed."""
 
     def __init__(self, work: Work, running: set[Background]) -> None:
         self._work = work
         self._is_interrupted = False
         self.is_ending = False
-        """Whether it has stopped itself, e.g. in a callback; then it ends when that is over."""
+        """Whether the work has stopped itself, e.g. from a callback. It ends once that returns."""
         running.add(self)
         self._task = asyncio.get_running_loop().create_task(self._run())
-        self._task.add_done_callback(lambda _: running.discard(self))  # also if it never began
+        self._task.add_done_callback(lambda _: running.discard(self))  # even if it never started
 
     async def _run(self) -> None:
         try:
@@ -31,11 +31,11 @@ class Background:
 
     @property
     def is_caller(self) -> bool:
-        """Whether this work itself is running."""
+        """Whether the current task is this background task."""
         return self._task is asyncio.current_task()
 
     def interrupt(self) -> None:
-        """Interrupt it where it waits; its clean-up goes on, also when this is called again."""
+        """Cancel the work at its current wait. Repeated calls do not interrupt its cleanup."""
         if self.is_caller:
             self.is_ending = True
         elif not self._is_interrupted:
@@ -43,17 +43,14 @@ class Background:
             self._task.cancel()
 
     async def stop(self) -> None:
-        """Interrupt it, and wait for it to end, unless it is what calls this."""
+        """Interrupt the work and wait for it to end. The work never waits for itself."""
         self.interrupt()
         if not self.is_caller:
             await asyncio.wait((self._task,))
 
 
 async def stop_all(running: set[Background], seconds: float) -> bool:
-    """Stop everything that a client does in the background; return whether there was anything.
-
-    ``seconds``: how long to wait for it to end.
-    """
+    """Stop all background work, waiting up to ``seconds``. Return whether there was any."""
     stopping = list(running)
     for each in stopping:
         each.interrupt()

@@ -1,4 +1,4 @@
-"""Closing an asyncio client when its process is asked to end. For threads: sync/drivers."""
+"""Graceful shutdown of the asyncio client on a signal. signals.py is the blocking version."""
 
 from __future__ import annotations
 
@@ -19,11 +19,14 @@ not exist on Windows.
 
 
 def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
-    """Close a client at a signal; then do what the process would have done without this.
+    """Close a client on a signal, then chain to the previous handler.
 
-    If that is to end at once, SystemExit ends the event loop instead, so that ``finally`` clauses
-    run. A handler that the program has set on the loop is called as well, at once. Raises
-    ValueError outside the main thread.
+    If the previous action was to terminate the process, SystemExit stops the event loop instead, so
+    that ``finally`` clauses run. A handler that the application registered on the loop is also
+    called, without waiting for the client to close.
+
+    Raises:
+        ValueError: Called outside the main thread.
     """
     loop = asyncio.get_running_loop()
     earlier = signal.getsignal(number)
@@ -32,7 +35,7 @@ def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
     async def end() -> None:
         try:
             await close()
-        finally:  # not within this task, which would report what ends the loop as its own failure
+        finally:  # run it outside this task, which would report SystemExit as its own failure
             if callable(earlier):
                 loop.call_soon(earlier, number, None)
             elif earlier != signal.SIG_IGN:
@@ -43,7 +46,7 @@ def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
             closing.add(loop.create_task(end()))
 
     def received(_: int, frame: FrameType | None) -> None:
-        loop.call_soon_threadsafe(begin)  # which also wakes the loop
+        loop.call_soon_threadsafe(begin)  # also wakes the loop
 
     def keep_waking() -> None:
         if not closing:

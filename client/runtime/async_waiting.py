@@ -1,4 +1,4 @@
-"""How tasks wait for each other. sync/drivers/waiting.py has the same names, for threads."""
+"""Synchronization primitives for tasks. waiting.py has the same interface for threads."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 async def sleep(seconds: float) -> None:
-    """Sleep, unless the task is cancelled."""
+    """Sleep, unless the task is canceled."""
     await asyncio.sleep(seconds)
 
 
 def running() -> object:
-    """Return the task that calls this."""
+    """Return the current task."""
     return asyncio.current_task() or object()
 
 
 class Condition:
-    """A condition for the tasks of one event loop: they run one at a time, so it has no lock."""
+    """A condition variable for one event loop. Tasks run one at a time, so it needs no lock."""
 
     def __init__(self) -> None:
         self._waiting: list[asyncio.Future[None]] = []
@@ -36,7 +36,7 @@ class Condition:
     def __exit__(self, *_: object) -> None: ...
 
     async def wait(self, seconds: float = math.inf) -> bool:
-        """Wait until notified; return False when time is up."""
+        """Wait for a notification. Return False on timeout."""
         notified = asyncio.get_running_loop().create_future()
         self._waiting.append(notified)
         try:
@@ -50,7 +50,7 @@ class Condition:
                 self._waiting.remove(notified)
 
     def notify_all(self) -> None:
-        """Let all waiting tasks go on."""
+        """Wake all waiting tasks."""
         waiting, self._waiting = self._waiting, []
         for notified in waiting:
             if not notified.done():
@@ -72,14 +72,14 @@ class Event:
         self._changed.notify_all()
 
     async def wait(self, seconds: float = math.inf) -> bool:
-        """Wait until it is set; return False when time is up."""
+        """Wait until the event is set. Return False on timeout."""
         return self._is_set or await self._changed.wait(seconds)
 
 
 async def run_until(
     ended: Callable[[], Awaitable[object]], work: Callable[[], Awaitable[T]]
 ) -> T | None:
-    """Do some work until ``ended`` returns; then cancel it, and return None."""
+    """Run ``work`` and return its result. If ``ended`` returns first, cancel it and return None."""
     working, ending = asyncio.ensure_future(work()), asyncio.ensure_future(ended())
     try:
         await asyncio.wait((working, ending), return_when=asyncio.FIRST_COMPLETED)
@@ -91,39 +91,39 @@ async def run_until(
 
 
 async def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
-    """Call a function of the program's, which may be async."""
+    """Call an application function, and await the result if it is awaitable."""
     result = function(*args, **kwargs)
     return await result if isawaitable(result) else result
 
 
 async def result_of(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
-    """Call a function of the program's; return its result, or the exception that it has raised."""
+    """Call an application function. Return its result, or the exception that it raised."""
     try:
         return await call(function, *args, **kwargs)
     except asyncio.CancelledError as error:
         task = asyncio.current_task()
         if task is None or task.cancelling():
             raise
-        return error  # something within it was cancelled
+        return error  # something that the function awaited was canceled, not this task
     except Exception as error:
         return error
 
 
 async def call_back(function: Callable[[T], object], argument: T) -> None:
-    """Call a function of the program's; exceptions go to the loop's exception handler."""
+    """Call an application function. Exceptions go to the loop's exception handler."""
     if isinstance(result := await result_of(function, argument), BaseException):
         report(result)
 
 
 async def run_blocking(function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-    """Call a function that blocks, such as a write to a file, on another thread."""
+    """Run a blocking function, such as a file write, on another thread."""
     return await asyncio.to_thread(function, *args, **kwargs)
 
 
 def shielded(work: F) -> F:
-    """Mark what a signal handler must not interrupt in the blocking client.
+    """Mark a function that signal handlers must not interrupt in the blocking client.
 
-    On an event loop there is nothing to do: a task is cancelled only where it awaits.
+    This is a no-op for asyncio, because a task can be canceled only at an ``await``.
     """
     return work
 
@@ -132,8 +132,8 @@ closes = postponable = shielded
 
 
 def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[F], F]:
-    """Mark a method whose result is taken back if a signal handler keeps it from its caller.
+    """Mark a method whose result is rolled back if a signal keeps it from reaching the caller.
 
-    On an event loop there is nothing to do, as for :func:`shielded`.
+    Like :func:`shielded`, this is a no-op for asyncio.
     """
     return shielded

@@ -1,4 +1,4 @@
-"""Work in the background, on a thread. aio/drivers/background.py has the same names, for tasks."""
+"""Background work on a thread. async_background.py has the same interface for tasks."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from .threads import ClientThread, wait_seconds
 Work: TypeAlias = Callable[[], None]
 
 STOP_SECONDS: Final = 4.0
-"""How long to wait for a thread that does not end, because a callback of the program blocks it."""
+"""The maximum wait for a thread to stop. An application callback may be blocking it."""
 
 
 class Background:
-    """Work that goes on until it ends, is stopped, or the client is closed."""
+    """A thread that runs until it finishes, is stopped, or the client is closed."""
 
     def __init__(self, work: Work, running: set[Background]) -> None:
         uwsgi.check_threads()
@@ -28,9 +28,9 @@ class Background:
         self._running = running
         self._is_interrupted = False
         self.is_ending = False
-        """Whether it has stopped itself, e.g. in a callback; then it ends when that is over."""
+        """Whether the work has stopped itself, e.g. from a callback. It ends once that returns."""
         self._job = Job(self._run, cancels_calls=True)
-        self._thread = ClientThread(self._job.carry_out, "background")
+        self._thread = ClientThread(self._job.run, "background")
         running.add(self)
         try:
             self._thread.start()
@@ -48,29 +48,26 @@ class Background:
 
     @property
     def is_caller(self) -> bool:
-        """Whether this work itself is running."""
+        """Whether the current thread is this background thread."""
         return self._thread is threading.current_thread()
 
     def interrupt(self) -> None:
-        """Interrupt it where it waits; its clean-up goes on, also when this is called again."""
+        """Abort the work at its current wait. Repeated calls do not interrupt its cleanup."""
         if self.is_caller:
             self.is_ending = True
-        elif not self._is_interrupted and self._thread.is_alive():  # in a forked child it is not
+        elif not self._is_interrupted and self._thread.is_alive():  # not alive in a forked child
             self._is_interrupted = True
             self._job.interrupt()
 
     def stop(self, seconds: float = STOP_SECONDS) -> None:
-        """Interrupt it, and wait for it to end, unless it is what calls this."""
+        """Interrupt the work and wait for it to end. The work never waits for itself."""
         self.interrupt()
         if not self.is_caller:
             wait(None, self._thread.join, wait_seconds(seconds))
 
 
 def stop_all(running: set[Background], seconds: float) -> bool:
-    """Stop everything that a client does in the background; return whether there was anything.
-
-    ``seconds``: how long to wait for it to end.
-    """
+    """Stop all background work, waiting up to ``seconds``. Return whether there was any."""
     stopping = list(running)
     deadline = monotonic() + seconds
     for each in stopping:

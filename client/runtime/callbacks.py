@@ -1,7 +1,7 @@
-"""Calls user callbacks from a pump, which must survive whatever they raise.
+"""Exception isolation for application callbacks.
 
-An exception would have no caller to go to: on the thread or task of a stream it would end
-everything that shares the stream.
+Callbacks run on the thread or task of a stream, where no caller can catch an exception. An uncaught
+exception would end every watch or lease that shares the stream.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ P = ParamSpec("P")
 
 @reentrancy.reentrancy_safe
 def call_back(callback: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> None:
-    """Call it; exceptions go to the loop's exception handler, or to threading.excepthook."""
+    """Invoke a callback, and pass any exception to :func:`report`."""
     try:
         callback(*args, **kwargs)
     except Exception as error:
@@ -27,11 +27,11 @@ def call_back(callback: Callable[P, object], *args: P.args, **kwargs: P.kwargs) 
     except SystemExit as error:
         if threading.current_thread() is threading.main_thread():
             raise
-        report(error)  # elsewhere it would only end this thread, which serves others too
+        report(error)  # it would not exit the process, only this shared thread
 
 
 def call_all(callbacks: deque[Callable[[Any], object]], argument: object) -> None:
-    """Remove the callbacks one by one, and call each of them once."""
+    """Drain the queue, invoking each callback exactly once."""
     while True:
         try:
             callback = callbacks.popleft()
@@ -41,8 +41,8 @@ def call_all(callbacks: deque[Callable[[Any], object]], argument: object) -> Non
 
 
 def report(error: BaseException) -> None:
-    """Pass on an exception that has no caller to go to."""
-    asyncio = sys.modules.get("asyncio")  # programs with threads need not import it
+    """Send an exception to the event loop's exception handler, or to ``threading.excepthook``."""
+    asyncio = sys.modules.get("asyncio")  # avoid importing asyncio in threaded applications
     loop = None if asyncio is None else asyncio._get_running_loop()
     if loop is None:
         thread = threading.current_thread()

@@ -1,11 +1,11 @@
-"""The client's clocks.
+"""Monotonic clocks for timeouts and leases.
 
-:data:`monotonic` is for time-outs. Libraries that freeze time for tests (freezegun) replace
-``time.monotonic`` wherever they find it, and a time-out would never end. They leave this one alone.
+:data:`monotonic` is for timeouts. Libraries that freeze time in tests, such as freezegun, patch
+every reference to ``time.monotonic``, so a timeout would never expire. They leave this clock alone.
 
-:data:`clock_that_counts_sleep` is for leases. The server goes on counting while a laptop is closed
-or a virtual machine suspended. On Linux and macOS ``time.monotonic`` stops then: a client that used
-it would believe that it holds a lease, or a lock, long after another process has it.
+:data:`clock_that_counts_sleep` is for leases. The server's clock keeps running while a laptop or
+virtual machine is suspended, but ``time.monotonic`` stops on Linux and macOS. A client that used it
+would believe that it holds a lease or lock long after another process has acquired it.
 """
 
 from __future__ import annotations
@@ -18,12 +18,13 @@ from types import ModuleType
 
 
 def sleepless_clock(platform: str, time: ModuleType) -> Callable[[], float]:
-    """Return a platform's monotonic clock that counts sleep; ``time.monotonic`` if there is none.
+    """Return a monotonic clock that includes suspended time, or else :func:`steady_clock`.
 
-    Linux: CLOCK_BOOTTIME is CLOCK_MONOTONIC plus the time suspended (clock_gettime(2)). macOS:
-    CLOCK_MONOTONIC and its raw twin count sleep (clock_gettime(3)); mach_absolute_time, which
-    Python reads, does not. Windows: ``time.monotonic`` counts sleep, with GetTickCount64 and with
-    QueryPerformanceCounter.
+    - Linux: CLOCK_BOOTTIME is CLOCK_MONOTONIC plus the time suspended (clock_gettime(2)).
+    - macOS: CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW include sleep (clock_gettime(3)). Python reads
+      mach_absolute_time, which does not.
+    - Windows: ``time.monotonic`` includes sleep, whether it uses GetTickCount64 or
+      QueryPerformanceCounter.
     """
     name = "CLOCK_MONOTONIC_RAW" if platform == "darwin" else "CLOCK_BOOTTIME"
     number = getattr(time, name, None)
@@ -33,15 +34,15 @@ def sleepless_clock(platform: str, time: ModuleType) -> Callable[[], float]:
 
 
 def steady_clock(time: ModuleType) -> Callable[[], float]:
-    """Return what ``time.monotonic`` is, under no name that is replaced by others."""
-    for name in ("CLOCK_UPTIME_RAW", "CLOCK_MONOTONIC"):  # the second counts sleep on macOS
+    """Return an equivalent of ``time.monotonic`` that time-freezing libraries do not patch."""
+    for name in ("CLOCK_UPTIME_RAW", "CLOCK_MONOTONIC"):  # the latter includes sleep on macOS
         if (number := getattr(time, name, None)) is not None:
             return partial(time.clock_gettime, number)
     return partial(time.monotonic)
 
 
 monotonic = steady_clock(time)
-"""Seconds since some moment."""
+"""Seconds since an arbitrary point."""
 
 clock_that_counts_sleep = sleepless_clock(sys.platform, time)
-"""Seconds since some moment. Not comparable with ``time.monotonic``."""
+"""Seconds since an arbitrary point, including sleep. Not comparable with ``time.monotonic``."""

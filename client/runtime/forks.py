@@ -1,8 +1,8 @@
-"""Notices that this process is a forked child, also where Python was not told.
+"""Fork detection, including forks that bypass Python's at-fork hooks.
 
-In a forked child the threads of its parent are gone, locks that they held are never released, and
-the connections are the parent's. Python says so through ``os.register_at_fork`` when it forks
-itself. Servers written in C (uWSGI) fork without that, so each use of a client looks, too.
+In a forked child, the parent's threads are gone, the locks they held are never released, and the
+connections still belong to the parent. ``os.register_at_fork`` covers forks that Python makes.
+Servers written in C, such as uWSGI, bypass those hooks, so every client call also checks.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from typing import Any, Final, TypeVar
 Adapt = TypeVar("Adapt", bound=Callable[[], None])
 
 _WIPE_ON_FORK: Final = 18
-"""MADV_WIPEONFORK of madvise(2), since Linux 4.14; Python has no name for it."""
+"""MADV_WIPEONFORK from madvise(2), available since Linux 4.14. Python has no constant for it."""
 
 
 class _Process:
-    """The process that the client's objects were adapted to."""
+    """The process that the client's state was last reset for."""
 
     pid = getpid()
     is_adapting = False
@@ -30,17 +30,17 @@ class _Process:
 _process: Final = _Process()
 _adapting: Final[list[Callable[[], None]]] = []
 _locks: Final[dict[int, threading.RLock]] = {}
-"""One for each process, because that of the parent may be held by a thread that is gone."""
+"""One lock per PID, because the parent's lock may be held by a thread that no longer exists."""
 
 
 def in_child(adapt: Adapt) -> Adapt:
-    """Have a function called once in each forked child, in the order in which they are given."""
+    """Register a hook to run once in each forked child. Hooks run in registration order."""
     _adapting.append(adapt)
     return adapt
 
 
 def _page() -> Any:
-    """Return memory that Linux clears in each forked child; None: there is no such thing here."""
+    """Return a memory page that Linux zeroes in each forked child, or None if unsupported."""
     try:
         page = mmap.mmap(-1, mmap.PAGESIZE, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
         page.madvise(_WIPE_ON_FORK)
@@ -50,9 +50,9 @@ def _page() -> Any:
 
 
 def notice() -> None:
-    """Adapt the client's objects if this is a child that has not done so.
+    """Run the fork hooks if this process is a child that has not run them yet.
 
-    To be called before anything of the client's is used that may belong to the parent.
+    Call this before using any client state that may have been inherited from the parent.
     """
     if not (_mark[0] if _mark else getpid() == _process.pid):
         _adapt()
@@ -61,7 +61,7 @@ def notice() -> None:
 def _adapt() -> None:
     pid = getpid()
     with _locks.setdefault(pid, threading.RLock()):
-        # A child may have its parent's process id, in a namespace of its own
+        # A child in a new PID namespace can have the same PID as its parent
         if _process.is_adapting or (_mark[0] if _mark else _process.pid == pid):
             return
         _process.is_adapting = True
@@ -76,7 +76,7 @@ def _adapt() -> None:
 
 
 _mark: Final = _page()
-"""Its first byte is 1, and 0 in a new child. Reading it takes a tenth of the time of getpid()."""
+"""The first byte is 1, but 0 in a new child. Reading it is ten times faster than getpid()."""
 if _mark:
     _mark[0] = 1
 

@@ -1,4 +1,4 @@
-"""Programs in which gevent or eventlet have replaced the threads of the standard library."""
+"""Compatibility checks for gevent and eventlet monkey patching."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from typing import Any, Final
 from ..errors import InvalidArgument
 
 _NEW_LOCK: Final = _thread.allocate_lock
-"""What the client's locks are made with: it was imported together with this module."""
+"""The client's lock factory, captured at import time to detect later monkey patching."""
 
 
 def has_eventlet() -> bool:
-    """Whether eventlet has replaced threads, or how they wait for sockets."""
+    """Return whether eventlet has patched ``thread`` or ``select``."""
     return any(_of_eventlet())
 
 
 def _of_eventlet() -> tuple[bool, bool]:
-    """Whether the modules ``thread`` and ``select`` are eventlet's."""
+    """Return whether eventlet has patched ``thread``, and whether it has patched ``select``."""
     patcher: Any = sys.modules.get("eventlet.patcher")
     if patcher is None:
         return False, False
@@ -31,9 +31,9 @@ def _has_gevent() -> bool:
 
 
 def check_threads() -> None:
-    """Raise InvalidArgument if a wait of the client would stop all green threads.
+    """Raise InvalidArgument if a wait in the client would block all green threads.
 
-    That is so if they were replaced after the client was imported, or only in part.
+    This happens if monkey patching was partial, or was applied after the client was imported.
     """
     if has_eventlet() and not all(_of_eventlet()):
         raise InvalidArgument("eventlet.monkey_patch() has to replace both thread and select")

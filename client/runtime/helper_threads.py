@@ -1,7 +1,7 @@
-"""Threads that do the main thread's work, so that no signal handler can interrupt it halfway.
+"""Helper threads that run the main thread's work out of reach of signal handlers.
 
-The main thread only puts a :class:`Job` into a queue and waits for its end, both in C. So a signal
-handler finds it holding no lock: it may raise, or start another job.
+The main thread only enqueues a :class:`Job` and waits for it to finish, and both steps run in C. A
+signal handler therefore never runs while a lock is held, and can safely raise or start another job.
 """
 
 from __future__ import annotations
@@ -28,20 +28,20 @@ class Interrupted(BaseException):
 
 class _Here(threading.local):
     job: Job | None = None
-    """The job of this thread."""
+    """The job that this thread is running."""
 
 
 here: Final = _Here()
 
 
 def _nothing() -> None:
-    """The end of no wait."""
+    """Do nothing. This is the abort callback of a job that is not waiting."""
 
 
 class Job:
-    """A piece of work that can be interrupted where it waits.
+    """A unit of work that can be interrupted while it waits.
 
-    Another thread does it for the main thread, or it goes on in the background.
+    A job runs on a helper thread on behalf of the main thread, or on a background thread.
     """
 
     def __init__(self, work: Callable[[], Any], *, cancels_calls: bool = False) -> None:
@@ -50,9 +50,9 @@ class Job:
         self.result: Any = None
         self.error: BaseException | None = None
         self.left = False
-        """Whether it has to end at its next wait: nobody needs its result any more."""
+        """Whether the result is no longer needed, so that the job must abort at its next wait."""
         self.cancels_calls: Final = cancels_calls
-        """Whether an interrupt also cancels a call that has a timeout, instead of awaiting it."""
+        """Whether an interrupt also cancels an RPC that has a timeout, instead of awaiting it."""
         self._work = work
         self._context = copy_context()
         self._lock = allocate_lock()
@@ -61,8 +61,8 @@ class Job:
         self._was_told = False
         self._end_wait: Callable[[], object] | None = _nothing
 
-    def carry_out(self) -> None:
-        """Do the work, on this thread."""
+    def run(self) -> None:
+        """Run the job on the current thread."""
         if not self._begins():
             return
         here.job = self
@@ -81,8 +81,8 @@ class Job:
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> T:
-        """Wait within the job; see :func:`.interrupts.wait`."""
-        if self._was_told:  # then this is part of the clean-up
+        """Block interruptibly inside the job. See :func:`.interrupts.wait`."""
+        if self._was_told:  # this wait is part of the cleanup
             return function(*args, **kwargs)
         self._end_wait = end
         try:
@@ -90,7 +90,7 @@ class Job:
             try:
                 return function(*args, **kwargs)
             finally:
-                self._check()  # also instead of the error that a cancelled call raises
+                self._check()  # also replaces the error that a canceled call raises
         finally:
             self._end_wait = _nothing
 
@@ -100,19 +100,19 @@ class Job:
             raise Interrupted
 
     def interrupt(self) -> bool:
-        """End its present wait, or else its next one; False: it cannot be ended."""
+        """Abort the current or next wait. Return False if the current wait cannot be aborted."""
         self.left = True
         end_wait = self._end_wait
         if end_wait is None:
             return False
-        with suppress(RuntimeError):  # the lock was released already
+        with suppress(RuntimeError):  # the lock was already released
             end_wait()
         return True
 
     def end(self, undo: Callable[[Any], object] | None) -> None:
-        """End the job and clean up after it; this is a job of its own.
+        """Abort the job and roll back its result. This method must run as a separate job.
 
-        What cannot be interrupted goes on until it ends, and is not waited for.
+        A job that cannot be interrupted is left to finish in the background.
         """
         if self._begins():
             return
@@ -131,9 +131,10 @@ class Job:
 
 
 class Helpers:
-    """Threads that wait for jobs; always one more than there are jobs, so that none has to wait.
+    """A thread pool that always keeps a spare thread, so that a new job never has to wait.
 
-    Raises RuntimeError when no thread can be started, as while Python exits.
+    Raises:
+        RuntimeError: No thread can be started, as at interpreter shutdown.
     """
 
     def __init__(self) -> None:
@@ -143,11 +144,11 @@ class Helpers:
         start_new_thread(self._begin, ())  # an interrupt could leave Thread.start half done
 
     def take(self, job: Job) -> None:
-        """Have a thread do a job."""
+        """Submit a job to the pool."""
         self._jobs.put(job)
 
     def dismiss(self) -> None:
-        """End the idle threads. Those with a job end after it, and are not waited for."""
+        """Stop and join the idle threads. Busy threads exit after their job, and are not joined."""
         self._jobs.put(None)
         for thread in list(self._idle):
             with suppress(RuntimeError):  # not started yet
@@ -158,7 +159,7 @@ class Helpers:
             self._serve()
 
     def _add(self) -> bool:
-        """Start another thread; return False if that is not possible."""
+        """Start another thread. Return False if that is not possible."""
         thread = ClientThread(self._serve, "main")
         with self._lock:
             self._idle.add(thread)
@@ -178,16 +179,16 @@ class Helpers:
                 is_last = not self._idle
             if is_last:
                 self._add()
-            job.carry_out()
+            job.run()
             with self._lock:
                 self._idle.add(me)
             job.over.release()
             del job
-        self._jobs.put(None)  # for the next thread
+        self._jobs.put(None)  # pass the stop sentinel to the next thread
 
 
 def locked() -> Any:
-    """Return a new lock that is taken."""
+    """Return a new lock that is already acquired."""
     lock = allocate_lock()
     lock.acquire()
     return lock

@@ -1,18 +1,18 @@
-"""Keeps the client consistent when a signal handler interrupts it.
+"""Signal safety for the blocking client.
 
-Python runs signal handlers in the main thread, between any two bytecodes. If a handler raises
-(Ctrl-C, ``sys.exit`` at SIGTERM, a time limit), the thread leaves its work half done: the lock of a
-``threading.Condition``, which is Python code, then stays locked for ever, grpc's included. And if a
-handler calls the client, it can wait for a lock that its own thread holds. So everything that takes
-locks is :func:`shielded`: it can be interrupted only where it waits.
+Python runs signal handlers in the main thread, between any two bytecodes. A handler that raises
+(Ctrl-C, ``sys.exit`` on SIGTERM, a time limit) leaves the thread's work half done. For example,
+``threading.Condition`` is written in Python, so its lock can stay held forever, including inside
+grpc. A handler that calls the client can deadlock on a lock that its own thread holds. All code
+that takes locks is therefore :func:`shielded`, which makes it interruptible only while it waits.
 
-- If the program has signal handlers of its own, another thread does the work (jobs.py). The main
-  thread waits in C and holds no lock, so it can be interrupted at any time.
-- If there is only Python's own handler for Ctrl-C, the main thread does the work, which is faster.
-  An interrupt at a bad moment is postponed by some milliseconds.
+- If the application has installed signal handlers, a helper thread does the work
+  (helper_threads.py). The main thread waits in C and holds no lock, so an interrupt is always safe.
+- If only Python's default SIGINT handler is installed, the main thread does the work, which is
+  faster. An interrupt that arrives at an unsafe point is deferred by a few milliseconds.
 
-The application's handlers are never replaced; only Python's own is, for the time of a call.
-Handlers of real-time signals are not looked for, because that would cost every call time.
+The application's handlers are never replaced. Python's default handler is replaced for the duration
+of a call. Handlers for real-time signals are not detected, because checking would slow every call.
 """
 
 from __future__ import annotations
@@ -37,17 +37,17 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 AGAIN_SECONDS: Final = 0.01
-"""How long an interrupt is postponed."""
+"""The delay before a deferred interrupt is delivered again."""
 
-LOOK_SECONDS: Final = 0.2
-"""How often the main thread checks for a signal that came just before it began to wait."""
+SIGNAL_POLL_SECONDS: Final = 0.2
+"""The interval between checks for a signal that arrived just before the main thread blocked."""
 
 _THREADING: Final = threading.Condition.notify.__code__.co_filename
-"""Where the code of threading is from. In a frozen program that is not its ``__file__``."""
+"""The filename in ``threading``'s code objects. It differs from ``__file__`` in a frozen app."""
 _LOCKING: Final = frozenset({"__enter__", "__exit__", "notify", "notify_all"})
-"""Methods of a Condition that take or release its lock, or that grpc's C code calls with it."""
+"""Condition methods that acquire or release the lock, or that grpc's C code calls holding it."""
 
-# The functions of ``signal`` wrap results of C functions in enums, and take ten times as long
+# The ``signal`` wrappers convert results to enums, and are ten times slower than the C functions
 _in_c: Final = sys.modules.get("_signal", signal)
 _set_handler: Callable[[int, Any], Any] = _in_c.signal
 _handler_of: Callable[[int], Any] = _in_c.getsignal
@@ -62,32 +62,32 @@ _OTHERS: Final = tuple(
 
 
 def _main_thread() -> int | None:
-    """Return the thread that Python's signal handlers interrupt.
+    """Return the ID of the thread that runs Python's signal handlers, or None under uWSGI.
 
-    uWSGI handles signals in C. It ends its workers by SIGINT: if Python's handler were set again,
-    they would stay until they are killed.
+    uWSGI handles signals in C and stops its workers with SIGINT. If Python's handler were
+    reinstalled, the workers would keep running until they are killed.
     """
     return None if "uwsgi" in sys.modules else threading.main_thread().ident
 
 
 class _State:
-    """What is known about the main thread."""
+    """Signal-related state of the main thread."""
 
     main = _main_thread()
     harmless: tuple[Any, ...] = ()
-    """The last handlers of other signals among which none was the application's."""
+    """The most recent handlers for other signals, cached if none belonged to the application."""
     helpers: Helpers | None = None
     put_off: Final[list[None]] = []
-    """Holds an item while an interrupt is postponed; the thread that removes it interrupts."""
+    """Holds one item while an interrupt is deferred. The thread that pops it delivers it."""
     jobs = 0
-    """How many are in progress: a handler may start one within another."""
+    """The number of jobs in progress. A signal handler can start a job during another job."""
 
 
 _state: Final = _State()
 
 
 def shielded(work: Callable[P, T]) -> Callable[P, T]:
-    """Make a function that can be interrupted only where it waits, with :func:`wait`."""
+    """Make a function interruptible only while it is blocked in :func:`wait`."""
 
     def method(*args: P.args, **kwargs: P.kwargs) -> T:
         return _shield(partial(work, *args, **kwargs), None)
@@ -96,9 +96,9 @@ def shielded(work: Callable[P, T]) -> Callable[P, T]:
 
 
 def postponable(work: Callable[P, None]) -> Callable[P, None]:
-    """Make a function :func:`shielded` that nobody has to wait for, such as closing something.
+    """Shield a function whose completion the caller need not wait for, such as ``close``.
 
-    Code that interrupts the client's own work (inside.py) has it done on another thread.
+    A re-entrant call (reentrancy.py) runs the function on another thread instead of raising.
     """
 
     def method(*args: P.args, **kwargs: P.kwargs) -> None:
@@ -108,10 +108,10 @@ def postponable(work: Callable[P, None]) -> Callable[P, None]:
 
 
 def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], Callable[P, T]]:
-    """Make a method :func:`shielded`, and take back a result that its caller did not receive.
+    """Shield a method, and roll back a result that never reached the caller.
 
-    A signal handler may raise when the work is done and before the caller has its result. Then
-    ``undo`` is called with the method's object and the result.
+    A signal handler can raise after the work is done but before the caller has the result. In that
+    case, ``undo(self, result)`` is called.
     """
 
     def shield(work: Callable[P, T]) -> Callable[P, T]:
@@ -128,7 +128,7 @@ def _refuse(_: object) -> NoReturn:
 
 
 def _do_later(work: Callable[[], None]) -> Any:
-    if not sys.is_finalizing():  # else it ends with the process
+    if not sys.is_finalizing():  # otherwise the resource goes away with the process
         ClientThread(partial(_shield, work, None), "closing").start()
 
 
@@ -137,11 +137,10 @@ def _shield(
     undo: Callable[[Any], object] | None,
     if_busy: Callable[[Callable[[], T]], T] = _refuse,
 ) -> T:
-    """Do the work so that it can be interrupted only in a wait.
+    """Run ``work`` so that it can be interrupted only while it waits.
 
-    ``if_busy`` gets the work instead if this is code that interrupts the client's own.
-    Called without ``*args``: Python runs signal handlers when such a call returns, and the result
-    would be lost.
+    In a re-entrant call, ``work`` is passed to ``if_busy`` instead. Do not call this function with
+    ``*args``: Python runs signal handlers when such a call returns, which could lose the result.
     """
     forks.notice()
     me = get_ident()
@@ -150,7 +149,7 @@ def _shield(
     if me != _state.main:
         return reentrancy.work(work)
     at_interrupt = _handler_of(_SIGINT)
-    if at_interrupt is _interrupt:  # called within another shielded function
+    if at_interrupt is _interrupt:  # nested in another shielded function
         return reentrancy.work(work)
     others = tuple(map(_handler_of, _OTHERS))
     if others != _state.harmless:
@@ -163,7 +162,7 @@ def _shield(
 
 
 def _put_off_interrupts(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
-    """Do the work on this thread. Ctrl-C interrupts its waits, or comes a moment later."""
+    """Run ``work`` on this thread. Ctrl-C interrupts its waits, and is deferred elsewhere."""
     results: list[T] = []
     try:
         try:
@@ -179,7 +178,7 @@ def _put_off_interrupts(work: Callable[[], T], undo: Callable[[Any], object] | N
 
 
 class ShieldedGenerator(Generic[T]):
-    """A generator whose steps are shielded; it ends if an item did not reach the caller."""
+    """A generator with shielded steps. It closes if an item fails to reach the caller."""
 
     def __init__(self, steps: Generator[T, None, None]) -> None:
         self._steps = steps
@@ -200,10 +199,10 @@ def wait(
     *args: P.args,
     **kwargs: P.kwargs,
 ) -> T:
-    """Call a function that waits; here a signal handler may interrupt. No lock may be held.
+    """Call a blocking function at a point where interrupts are allowed. No lock may be held.
 
-    ``end`` makes it return, or raise, when called on another thread. None: there is no way; after
-    an interrupt it then goes on in the background until it returns.
+    Calling ``end`` from another thread must make ``function`` return or raise. Pass None if the
+    wait cannot be aborted. After an interrupt, it then runs to completion in the background.
     """
     job = here.job
     if job is not None:
@@ -215,7 +214,7 @@ def wait(
 
 
 def rest() -> None:
-    """End the threads that did jobs for the main thread, when called there."""
+    """Stop the helper threads. Does nothing outside the main thread or during a job."""
     if get_ident() == _state.main and not _state.jobs:
         helpers, _state.helpers = _state.helpers, None
         if helpers is not None:
@@ -224,7 +223,7 @@ def rest() -> None:
 
 @reentrancy.reentrancy_safe
 def _elsewhere(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
-    """Do the work on another thread. An exception from a signal handler ends it, and is raised."""
+    """Run ``work`` on a helper thread. If a signal handler raises, abort the work and re-raise."""
     job = Job(work)
     _state.jobs += 1
     try:
@@ -232,7 +231,7 @@ def _elsewhere(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T
         if helpers is None:
             return reentrancy.work(work)
         helpers.take(job)
-        while not job.over.acquire(timeout=LOOK_SECONDS):
+        while not job.over.acquire(timeout=SIGNAL_POLL_SECONDS):
             pass
     except BaseException:
         job.left = True
@@ -251,14 +250,14 @@ def _elsewhere(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T
 
 
 def _engage_helpers() -> Helpers | None:
-    """Start the first threads; None: there can be none, as while Python exits."""
+    """Start the helper threads. Return None if threads cannot start, as at interpreter shutdown."""
     with suppress(RuntimeError):
         _state.helpers = Helpers()
     return _state.helpers
 
 
 def _interrupt(number: int, frame: FrameType | None) -> None:
-    """Handle Ctrl-C as Python does, unless that would leave something half done."""
+    """Raise KeyboardInterrupt like the default handler, but defer it at an unsafe point."""
     if is_waiting(frame):
         raise KeyboardInterrupt
     if not _state.put_off:
@@ -275,7 +274,7 @@ def _takes_interrupt() -> bool:
 
 
 def is_waiting(frame: FrameType | None) -> bool:
-    """Whether a thread can be interrupted at this frame: in a wait, and not while taking a lock."""
+    """Return whether an interrupt is safe at this frame: in a wait, and not acquiring a lock."""
     while frame is not None:
         code = frame.f_code
         if code is wait.__code__:
@@ -287,13 +286,13 @@ def is_waiting(frame: FrameType | None) -> bool:
 
 
 def is_locking(frame: FrameType) -> bool:
-    """Whether the frame is in a method that takes or releases a Condition's lock."""
+    """Return whether the frame is in a method that acquires or releases a Condition's lock."""
     code = frame.f_code
     return code.co_name in _LOCKING and code.co_filename == _THREADING
 
 
 def _interrupt_again() -> None:
-    """Interrupt a wait that is still going on; one that ends checks for itself."""
+    """Resend a deferred SIGINT, unless a wait has returned and raised it in the meantime."""
     time.sleep(AGAIN_SECONDS)
     if _takes_interrupt() and _state.main is not None:
         signal.pthread_kill(_state.main, signal.SIGINT)
@@ -301,10 +300,10 @@ def _interrupt_again() -> None:
 
 @forks.in_child
 def _in_forked_child() -> None:
-    """Make the thread that has forked the main thread: in the child, it is."""
+    """Reset the state after a fork. The forking thread is the child's main thread."""
     _state.put_off.clear()
     _state.main = _main_thread()
     _state.helpers = None
     _state.jobs = 0
-    if _handler_of(_SIGINT) is _interrupt:  # the parent forked within a call
+    if _handler_of(_SIGINT) is _interrupt:  # the parent forked during a call
         _set_handler(_SIGINT, _DEFAULT)

@@ -1,4 +1,4 @@
-"""What the client has to tell the program, in order."""
+"""An ordered queue of log records and other notifications for the application."""
 
 from __future__ import annotations
 
@@ -8,22 +8,22 @@ from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
 Report: TypeAlias = Callable[[], None]
-"""Tells the program one thing when called."""
+"""A callable that delivers one notification to the application."""
 
 
 class Reports:
-    """Reports of many threads; one of them tells what all have added."""
+    """A queue that any thread can add to, and that one thread at a time flushes."""
 
     def __init__(self) -> None:
         self._untold: deque[Report] = deque()
         self._telling = threading.Lock()
 
     def add(self, reports: Iterable[Report]) -> None:
-        """Add reports, which are told later."""
+        """Queue reports for later delivery."""
         self._untold.extend(reports)
 
     def tell(self) -> None:
-        """Tell what there is, unless another thread does so."""
+        """Deliver the queued reports, unless another thread is already doing so."""
         while self._untold and self._telling.acquire(blocking=False):
             try:
                 while self._untold:
@@ -33,5 +33,5 @@ class Reports:
 
     @property
     def is_telling(self) -> bool:
-        """Whether a thread will tell what is added now."""
+        """Whether a flush is in progress, which will also deliver reports that are added now."""
         return self._telling.locked()

@@ -34,27 +34,27 @@ DEEPEST: Final = 3
 """The number of extra connection sets, which limits how deeply calls can nest."""
 
 BUSY: Final = (
-    "called in the middle of the client's own work on this thread, from a __del__ method, a "
-    "weakref callback or a logging handler: do it on another thread"
+    "re-entrant call from a __del__ method, a weakref callback or a logging handler while this "
+    "thread is inside the client; make the call from another thread"
 )
 
-ENDING: Final = "Python is exiting: only single calls work now, such as get and put"
+ENDING: Final = "only unary calls such as get and put are available during interpreter shutdown"
 
 LAST: Final = 100
-"""The depth of calls that are made when Python ends, and all other threads have stopped: each may
-have a lock of the connections that were there before."""
+"""The base depth for calls made at interpreter shutdown. All other threads have stopped by then,
+and any of them may hold a lock on the existing connections."""
 
 threads: Final[dict[int, int]] = {}
-"""Those that are inside the client, and how many calls deep."""
+"""The nesting depth of each thread that is currently inside the client, by thread ID."""
 
 _PACKAGE: Final = __name__.partition(".")[0]
-_OWN: Final = tuple(f"{_PACKAGE}.{room}" for room in ("client", "balancers", "http2", "protos"))
+_OWN: Final = tuple(f"{_PACKAGE}.{name}" for name in ("client", "balancers", "http2", "protos"))
 _PASSED_OVER: Final = frozenset({"contextlib", "functools"})
 """Modules through which the client calls itself."""
 _entries: Final[set[CodeType]] = set()
 _reentrancy_safe: Final[set[CodeType]] = set()
 _serving: Final[set[int]] = set()
-"""The client's own threads, which never leave it."""
+"""The client's background threads, which are always inside the client."""
 _suspended: Final[dict[object, int]] = {}
 """The depth of the interrupted work, for each re-entrant call in progress on any thread."""
 postponed: Final[dict[int, list[Report]]] = {}
@@ -63,27 +63,27 @@ postponed: Final[dict[int, list[Report]]] = {}
 
 class _Here(threading.local):
     depth = 0
-    """Where the next call of this thread begins."""
+    """The depth at which this thread's next call starts."""
 
 
 _here: Final = _Here()
 
 
 def entry(function: Code) -> Code:
-    """Mark a function within which a thread is inside the client."""
+    """Mark a function as an entry point. A thread that runs it is inside the client."""
     _entries.add(function.__code__)
     return function
 
 
 def reentrancy_safe(function: Code) -> Code:
-    """Mark a function that calls the program's code on purpose, while it holds nothing."""
+    """Mark a function that deliberately calls application code while it holds no lock."""
     _reentrancy_safe.add(function.__code__)
     return function
 
 
 @entry
 def work(function: Callable[[], T]) -> T:
-    """Do some of the client's work, on this thread."""
+    """Run ``function`` with the current thread marked as inside the client."""
     me = get_ident()
     if me in threads:
         return function()
@@ -91,19 +91,19 @@ def work(function: Callable[[], T]) -> T:
     try:
         return function()
     finally:
-        threads.pop(me, None)  # it may have forked meanwhile
+        threads.pop(me, None)  # a fork may have cleared the entry
         if me in postponed:
             flush_deferred_logs()
 
 
 def present_depth() -> int:
-    """Return how many calls deep this thread is."""
+    """Return the nesting depth of the current thread."""
     return threads.get(get_ident(), _here.depth)
 
 
 @entry
 def serve(function: Callable[[], None], depth: int) -> None:
-    """Do all the work of one of the client's own threads, which serves calls of that depth."""
+    """Run the body of a background thread that serves calls at the given depth."""
     me = get_ident()
     threads[me] = depth
     _serving.add(me)
@@ -115,9 +115,9 @@ def serve(function: Callable[[], None], depth: int) -> None:
 
 
 def is_interrupted(frame: FrameType | None) -> bool:
-    """Whether code at this frame runs in the middle of the client's work, and is no part of it.
+    """Return whether this frame is application code that has interrupted the client's work.
 
-    Only to be asked for a thread that is inside.
+    The result is meaningful only for a thread that is inside the client.
     """
     is_programs = False
     while frame is not None:
@@ -134,21 +134,21 @@ def is_interrupted(frame: FrameType | None) -> bool:
 
 
 def is_reentrant(thread: int, frame: FrameType | None) -> bool:
-    """Whether what is called from this frame must not use the client's present connections."""
+    """Return whether a call from this frame must avoid the client's current connections."""
     if thread in threads:
         return is_interrupted(frame)
     return is_finalizing() and _here.depth < LAST
 
 
 def call_reentrantly(call: Callable[[int], T]) -> T:
-    """Make a call that :func:`is_reentrant`; ``call`` gets its depth."""
+    """Make a re-entrant call. ``call`` receives the depth that selects its connection set."""
     me = get_ident()
     outer, outer_reports = threads.pop(me, None), postponed.pop(me, None)
     before = _here.depth
     interrupted = max(before if outer is None else outer, LAST if is_finalizing() else 0)
     ticket = object()
     try:
-        _suspended[ticket] = interrupted  # first, so that two threads never choose each other's
+        _suspended[ticket] = interrupted  # register first, so two threads never swap sets
         _here.depth = depth = _free_depth(interrupted)
         return call(depth)
     finally:
@@ -193,7 +193,7 @@ def defer_log(report: Report) -> None:
         _reports.add((report,))
         if not _reports.is_telling:
             name = "etcd-pinwheel reports"
-            with suppress(RuntimeError):  # there can be no thread: the next one tells it, too
+            with suppress(RuntimeError):  # no thread available; the next report flushes this one
                 threading.Thread(target=_reports.tell, name=name, daemon=True).start()
     else:
         postponed.setdefault(me, []).append(report)
@@ -201,7 +201,7 @@ def defer_log(report: Report) -> None:
 
 @reentrancy_safe
 def flush_deferred_logs() -> None:
-    """Report what this thread has kept back; it must hold nothing."""
+    """Deliver this thread's deferred reports. The caller must hold no lock."""
     for report in postponed.pop(get_ident(), ()):
         report()
 

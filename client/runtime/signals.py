@@ -1,4 +1,4 @@
-"""Closing a client when its process is asked to end. For asyncio: aio/drivers."""
+"""Graceful shutdown of the blocking client on a signal. See async_signals.py for asyncio."""
 
 from __future__ import annotations
 
@@ -8,10 +8,13 @@ from types import FrameType
 
 
 def close_on_signal(close: Callable[[], None], number: int) -> None:
-    """Close a client at a signal; then do what the process would have done without this.
+    """Close a client on a signal, then chain to the previous handler.
 
-    If that is to end at once, SystemExit is raised instead, so that ``finally`` clauses run. Raises
-    ValueError outside the main thread.
+    If the previous action was to terminate the process, SystemExit is raised instead, so that
+    ``finally`` clauses run.
+
+    Raises:
+        ValueError: Called outside the main thread.
     """
     earlier = signal.getsignal(number)
 

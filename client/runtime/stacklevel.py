@@ -1,4 +1,4 @@
-"""The line of the program that has called the client, for warnings to show."""
+"""Attribution of warnings to the application code that called the client."""
 
 from __future__ import annotations
 

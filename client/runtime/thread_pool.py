@@ -1,4 +1,4 @@
-"""Threads that ask several members at once."""
+"""A thread pool for querying several members concurrently."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from contextlib import contextmanager
 
 
 @contextmanager
-def threads(most: int) -> Iterator[ThreadPoolExecutor]:
-    """Give the block so many threads. Ctrl-C ends it at once, though a member may hang."""
-    pool = ThreadPoolExecutor(most)
+def threads(max_workers: int) -> Iterator[ThreadPoolExecutor]:
+    """Yield a thread pool. Ctrl-C exits the block immediately, even if a member hangs."""
+    pool = ThreadPoolExecutor(max_workers)
     try:
         yield pool
     except BaseException:
-        pool.shutdown(wait=False, cancel_futures=True)  # closing the client ends their calls
+        pool.shutdown(wait=False, cancel_futures=True)  # closing the client aborts running calls
         raise
     pool.shutdown()

@@ -1,4 +1,4 @@
-"""The blocking client's own threads."""
+"""Daemon threads for the blocking client."""
 
 from __future__ import annotations
 
@@ -11,22 +11,22 @@ from . import reentrancy
 
 
 class ClientThread(threading.Thread):
-    """A thread of the client's; it does not keep the process alive.
+    """A daemon thread owned by the client.
 
-    When Python ends, daemon threads stop wherever they are, and new ones would never begin. So then
-    there is nothing to wait for.
+    At interpreter shutdown, daemon threads stop wherever they are and new threads never run.
+    ``join`` therefore returns immediately at that point.
     """
 
     def __init__(self, work: Callable[[], None], name: str = "") -> None:
-        """``name``: what it is for."""
+        """Create the thread. ``name`` describes its purpose and is added to the thread name."""
         full_name = f"etcd-pinwheel {name}".rstrip()
         served = partial(reentrancy.serve, work, reentrancy.present_depth())
         super().__init__(target=served, name=full_name, daemon=True)
 
     def start(self) -> None:
-        """Raises RuntimeError if no thread can be started."""
+        """Start the thread, or raise RuntimeError if that is not possible."""
         if sys.is_finalizing():
-            raise RuntimeError("no thread can be started while Python exits")
+            raise RuntimeError("cannot start a thread during interpreter shutdown")
         super().start()
 
     def is_alive(self) -> bool:
@@ -38,5 +38,5 @@ class ClientThread(threading.Thread):
 
 
 def wait_seconds(seconds: float) -> float:
-    """Limit a time to what threads can wait: for ``math.inf`` they raise OverflowError."""
+    """Clamp a timeout to ``threading.TIMEOUT_MAX``, because ``math.inf`` raises OverflowError."""
     return min(seconds, threading.TIMEOUT_MAX)

@@ -12,23 +12,24 @@ from .threads import ClientThread, wait_seconds
 
 
 class Timers:
-    """Calls functions at given times, on a thread that lives while any are set."""
+    """A scheduler for callbacks. Its thread runs only while a timer is pending."""
 
     def __init__(self, clock: Callable[[], float] = clock_that_counts_sleep) -> None:
         self._clock = clock
         self._changed = threading.Condition()
         self._times: dict[Callable[[], None], float] = {}
         self._thread: threading.Thread | None = None
-        """The latest; it may have ended."""
+        """The most recent timer thread, which may have exited."""
         self._is_running = False
-        """Whether it will look at the times again."""
+        """Whether a thread is serving the timers and will notice changes."""
         self._has_ended = False
 
     def set(self, wake: Callable[[], None], moment: float | None) -> None:
-        """Call ``wake`` at that moment, and not at its earlier one; None: not at all.
+        """Schedule ``wake`` for ``moment``, replacing its previous timer. None cancels the timer.
 
-        Raises RuntimeError if no thread can be started. Then it is called once there is one, or
-        by a :meth:`stand_in`.
+        Raises:
+            RuntimeError: No thread can be started. The timer stays pending until a thread starts
+                or :meth:`stand_in` is called.
         """
         with self._changed:
             if moment is None or self._has_ended:
@@ -37,12 +38,12 @@ class Timers:
                 self._times[wake] = moment
                 if not self._is_running:
                     thread = ClientThread(self._run, "timers")
-                    thread.start()  # it first waits for the lock
+                    thread.start()  # blocks on the lock until this method returns
                     self._thread, self._is_running = thread, True
             self._changed.notify()
 
     def stand_in(self) -> None:
-        """Serve the timers on this thread, which would end now, if no other does."""
+        """Serve the timers on a thread that is about to exit, if no timer thread is running."""
         with self._changed:
             if self._is_running or not self._times:
                 return
@@ -56,16 +57,16 @@ class Timers:
             self._changed.notify()
 
     def end(self) -> None:
-        """Set no timers from now on, and wait for the thread to end.
+        """Ignore all future timers, and wait for the thread to exit.
 
-        A call that closing has ended may still want to set one.
+        A call that was aborted by closing the client may still try to set a timer.
         """
         with self._changed:
             self._has_ended = True
         self.join()
 
     def join(self) -> None:
-        """Cancel all timers, and wait for the thread to end."""
+        """Cancel all timers, and wait for the thread to exit."""
         self.clear()
         thread = self._thread
         if thread is not None and thread is not threading.current_thread():
@@ -76,7 +77,7 @@ class Timers:
             call_back(wake)
 
     def _next(self) -> Callable[[], None] | None:
-        """Wait for the next timer; None when there are no more."""
+        """Wait until a timer is due and return its callback, or None if no timers remain."""
         with self._changed:
             while self._times:
                 wake = min(self._times, key=self._times.__getitem__)

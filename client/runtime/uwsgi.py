@@ -1,4 +1,4 @@
-"""uWSGI runs the threads of a Python program only during requests, unless it is told otherwise."""
+"""Detection of uWSGI configurations in which Python threads run only during requests."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ _OFF: Final = {"", "0", "false", "no", "off"}
 
 
 def check_threads() -> None:
-    """Warn if what is begun now, on a thread of its own, will stand still between requests."""
-    uwsgi = sys.modules.get("uwsgi")  # there only in its own processes
+    """Warn if a background thread started now would be suspended between requests."""
+    uwsgi = sys.modules.get("uwsgi")  # present only in uWSGI processes
     options = getattr(uwsgi, "opt", None)
     if isinstance(options, dict) and not runs_threads(options):
         events.threads_stand_still()
 
 
 def runs_threads(options: dict[Any, Any]) -> bool:
-    """Whether threads run all the time with these options of uWSGI."""
+    """Return whether these uWSGI options let threads run between requests."""
     given = {_text(name): value for name, value in options.items()}
-    # --threads and --gevent turn them on by themselves
+    # --threads and --gevent imply --enable-threads
     return any(
         name in given and _text(given[name]).lower() not in _OFF
         for name in ("enable-threads", "threads", "gevent")

@@ -1,6 +1,6 @@
-"""How threads wait for each other. aio/drivers/waiting.py has the same names, for tasks.
+"""Synchronization primitives for threads. async_waiting.py has the same interface for tasks.
 
-A signal handler that raises (Ctrl-C, ``sys.exit``) can interrupt these waits without harm; see
+A signal handler that raises (Ctrl-C, ``sys.exit``) can safely interrupt these waits. See
 interrupts.py.
 """
 
@@ -30,17 +30,17 @@ T = TypeVar("T")
 
 
 def sleep(seconds: float) -> None:
-    """Sleep, unless a signal handler raises."""
+    """Sleep interruptibly."""
     _acquire(locked(), seconds)
 
 
 def running() -> object:
-    """Return the thread that calls this; not within :func:`shielded`, where it may be a helper."""
+    """Return the current thread. Avoid this in :func:`shielded` code, which may run on a helper."""
     return threading.current_thread()
 
 
 def _acquire(lock: Any, seconds: float) -> bool:
-    """Wait until another thread releases a lock; return False when time is up."""
+    """Wait until another thread releases the lock. Return False on timeout."""
     timeout = min(max(seconds, 0), threading.TIMEOUT_MAX)
     got: bool = wait(lock.release, lock.acquire, timeout=timeout)
     return got
@@ -65,7 +65,7 @@ class Condition:
         self._lock.release()
 
     def wait(self, seconds: float = math.inf) -> bool:
-        """Release the lock until notified; return False when time is up."""
+        """Release the lock and wait for a notification. Return False on timeout."""
         notified = locked()
         self._waiting.append(notified)
         self._lock.release()
@@ -77,14 +77,14 @@ class Condition:
                 self._waiting.remove(notified)
 
     def notify_all(self) -> None:
-        """Let all waiting threads go on."""
+        """Wake all waiting threads."""
         while self._waiting:
             with suppress(RuntimeError):  # its wait was interrupted
                 self._waiting.popleft().release()
 
 
 class Event:
-    """A threading.Event that works after a signal handler has interrupted it."""
+    """A threading.Event that stays usable after a signal handler interrupts it."""
 
     def __init__(self) -> None:
         self._changed = Condition()
@@ -99,55 +99,55 @@ class Event:
             self._changed.notify_all()
 
     def wait(self, seconds: float = math.inf) -> bool:
-        """Wait until it is set; return False when time is up."""
+        """Wait until the event is set. Return False on timeout."""
         with self._changed:
             return self._is_set or self._changed.wait(seconds)
 
 
 def run_until(ended: Callable[[], object], work: Callable[[], T]) -> T | None:
-    """Do some work; it has to find out for itself that it should end."""
+    """Run ``work``. Threads cannot be canceled, so the work itself must check when to stop."""
     return work()
 
 
 @reentrancy.reentrancy_safe
 def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
-    """Call a function of the program's. Raises InvalidArgument if it is async."""
+    """Call an application function. Raise InvalidArgument if it returns a coroutine."""
     result = function(*args, **kwargs)
     if iscoroutine(result):
         result.close()
-        raise InvalidArgument(f"an async function needs an AsyncClient: {function!r}")
+        raise InvalidArgument(f"an async function requires AsyncClient; got {function!r}")
     return result
 
 
 def result_of(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
-    """Call a function of the program's; return its result, or the exception that it has raised."""
+    """Call an application function. Return its result, or the exception that it raised."""
     try:
         return call(function, *args, **kwargs)
-    except (Exception, SystemExit) as error:  # this is no thread that could end the process
+    except (Exception, SystemExit) as error:  # SystemExit cannot exit the process from this thread
         return error
 
 
 def call_back(function: Callable[[T], object], argument: T) -> None:
-    """Call a function of the program's; exceptions go to threading.excepthook."""
+    """Call an application function. Exceptions go to ``threading.excepthook``."""
     callbacks.call_back(call, function, argument)
 
 
 def run_blocking(function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-    """Call a function that blocks."""
+    """Call a blocking function directly."""
     return function(*args, **kwargs)
 
 
 def closes(work: Callable[P, None]) -> Callable[P, None]:
-    """Shield a client's close, and end the threads that shielding has started.
+    """Shield a client's ``close`` method, and stop the helper threads afterward.
 
-    When Python ends, threads have stopped wherever they were: then it only revokes leases.
+    At interpreter shutdown the other threads have already stopped, so closing only revokes leases.
     """
     shielded_work = postponable(work)
 
     def method(*args: P.args, **kwargs: P.kwargs) -> None:
         if sys.is_finalizing():
-            if streams := getattr(args[0], "_given", None):  # a command's client has none
-                streams.revoke_held()
+            if core := getattr(args[0], "_given", None):  # the CLI's client has no core
+                core.revoke_held()
             return
         shielded_work(*args, **kwargs)
         rest()

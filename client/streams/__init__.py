@@ -1,7 +1,7 @@
-"""Long-lived streams: watches, which resume after a disconnect, and leases, which are kept alive.
+"""Long-lived streams: watches that resume after a disconnect, and lease keep-alives.
 
-Begin with watch_machine.py and keep_alive.py, which decide what happens; stream.py has the rules
-that both follow.
+Start with the state machines in watch_machine.py and keep_alive.py. Their base class and its rules
+are in stream.py.
 """
 
 from typing import Final

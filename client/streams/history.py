@@ -1,8 +1,8 @@
-"""Whether a cluster has lost history that a watch had seen already. No I/O.
+"""Detection of a cluster that has lost history that a watch has already seen. No I/O.
 
-A watch that resumes on a member with a lower revision than before would be silent until new
-revisions catch up with the past. Either the member lags, or the cluster has lost its data: a
-linearizable read of the revision tells which.
+A watch that resumes on a member with a lower revision stays silent until the member reaches the
+watch's position. Either the member is lagging or the cluster has lost data. A linearizable read of
+the current revision distinguishes the two cases.
 """
 
 from __future__ import annotations
@@ -16,46 +16,46 @@ RECHECK_SECONDS: Final = 1.0
 
 
 class HistoryCheck:
-    """Compares watches with the cluster's revision, with one read at a time."""
+    """A check of watches against the cluster's revision, with at most one read in flight."""
 
     def __init__(self) -> None:
         self._behind: dict[Watcher, int] = {}
-        """Watches to compare with the next read, and the revision that the cluster had reached."""
+        """The watches waiting for the next read, each with the highest revision it has seen."""
         self._comparing: dict[Watcher, int] | None = None
-        """Those to compare with the read in progress; None: there is none.
+        """The watches covered by the read in flight, or None if no read is in flight.
 
-        Their revisions are from before the read: later ones may be higher than its result.
+        Their revisions were recorded before the read, because later ones may exceed its result.
         """
         self.retry_at: float | None = None
-        """When to repeat a read that failed."""
+        """The time at which to retry a failed read."""
 
     def add(self, watcher: Watcher) -> None:
-        """Check a watch that was created by a member with a lower revision than it knows."""
+        """Schedule a check for a watch that was created on a member behind its known revision."""
         self._behind[watcher] = watcher.known_revision
 
     def discard(self, watcher: Watcher) -> None:
-        """Do not check this watch."""
+        """Cancel the pending check for a watch."""
         self._behind.pop(watcher, None)
 
     def clear(self) -> None:
-        """Check none of the watches: their stream broke, and each is checked when it resumes."""
+        """Cancel pending checks after the stream breaks. Each watch is checked when it resumes."""
         self._behind.clear()
         self.retry_at = None
 
     def begins_read(self) -> bool:
-        """Begin a read if one is needed and none is in progress; return whether it did."""
+        """Start a read if a check is pending and no read is in flight. Return whether it did."""
         if not self._behind or self._comparing is not None:
             return False
         self._comparing, self._behind = self._behind, {}
         return True
 
     def compare(self, header: ResponseHeader | None, now: float) -> list[tuple[Watcher, int]]:
-        """Return the watches that had seen more than the cluster has now, with what they had seen.
+        """Return the watches that are ahead of the cluster, each with the revision it had seen.
 
-        ``header``: the result of the read; None: it failed, and is repeated later.
+        ``header`` is the result of the read. None means that the read failed and will be retried.
         """
         compared, self._comparing = self._comparing or {}, None
-        # One that is not live is checked when it is created again
+        # A watch that is not live is checked when it is re-created
         live = {w: known for w, known in compared.items() if w.state is WatcherState.LIVE}
         if header is None:
             self._behind = live | self._behind

@@ -1,20 +1,21 @@
-"""Leases kept alive on one shared stream, and when one counts as lost. No I/O; see stream.py.
+"""The state machine that renews leases on a shared stream and detects lease loss.
 
-A lease is renewed after a third of its time to live. Its deadline is kept here: the moment at which
-the last *answered* renewal was sent, plus the time to live in the answer. The server counts from
-when the renewal arrived, so this deadline is never later than the server's, whatever delayed the
-answer. ``now`` also counts while the computer sleeps, but timers stand still: so the deadlines are
-checked every second.
+It performs no I/O. See stream.py.
 
-If a renewal is not answered within a sixth of the time to live, the stream is dropped and opened
-again, on another endpoint if there is one, and everything is renewed there. So a half-open
-connection is detected while there is time for more attempts, not when TCP gives up after a quarter
-of an hour. The lease is lost only when its deadline passes.
+A lease is renewed after a third of its TTL. The client tracks a local deadline: the send time of
+the last *acknowledged* renewal plus the TTL in its response. The server counts from when the
+renewal arrived, so the local deadline is never later than the server's, however long the response
+takes. ``now`` includes system sleep but timers do not, so deadlines are checked every second.
 
-From 3.4.42, 3.5.28, 3.6.9 and 3.7.0 on etcd ends the whole stream when it is asked to renew a lease
-with a key that the user may not write. It answers in order, so the request that it refused is the
-oldest one without an answer. That lease is tried again, after all others, until its deadline: the
-user may get the permission back.
+If a renewal gets no response within a sixth of the TTL, the stream is reopened, on another endpoint
+if possible, and all leases are renewed there. This detects a half-open connection while there is
+still time to retry, instead of when TCP gives up after 15 minutes. A lease is lost only when its
+deadline passes.
+
+Since 3.4.42, 3.5.28, 3.6.9 and 3.7.0, etcd ends the whole stream if a renewed lease has a key that
+the user may not write. etcd responds in order, so the denied request is the oldest outstanding one.
+That lease is retried after all the others until its deadline, because the user may regain the
+permission.
 """
 
 from __future__ import annotations
@@ -39,54 +40,57 @@ MIN_PATIENCE_SECONDS: Final = 0.5
 MAX_PATIENCE_SECONDS: Final = 30.0
 UNKNOWN_TTL_PATIENCE_SECONDS: Final = 2.0
 CHECK_SECONDS: Final = 1.0
-"""How often deadlines are checked: a computer that has slept reports a loss after this time."""
+"""The interval between deadline checks, which bounds how late a loss is noticed after sleep."""
 
 
 class LossReason(StrEnum):
-    """Why a lease is no longer kept alive, or a lock or leadership that depends on it has ended."""
+    """The reason why a lease is no longer kept alive, or a lock or leadership has ended."""
 
     EXPIRED = "expired"
-    """The server does not have the lease any more: it expired, or another client revoked it."""
+    """The lease no longer exists on the server. It expired, or another client revoked it."""
     UNANSWERED = "unanswered"
-    """No renewal was answered before the client's own deadline; the server may still have it."""
+    """No renewal was acknowledged before the client's deadline. The lease may still exist."""
     REVOKED = "revoked"
-    """This object revoked it."""
+    """The lease was revoked through this object."""
     DENIED = "denied"
-    """It was not renewed in time: the user may not write a key that is attached to it."""
+    """The lease was not renewed in time, because the user may not write a key attached to it."""
     CLOSED = "closed"
-    """This object was closed, and the lease lives until it expires; or the client was closed, which
-    revokes the leases that it made."""
+    """This object or its client was closed.
+
+    Closing this object leaves the lease to expire. Closing the client revokes the leases that the
+    client granted.
+    """
     DELETED = "deleted"
-    """The key of the lock or candidate was deleted, with its lease or alone."""
+    """The lock's or candidate's key was deleted, either directly or together with its lease."""
     RESIGNED = "resigned"
-    """This object released the lock, or resigned."""
+    """The lock was released, or the leader resigned, through this object."""
 
 
 @dataclass(eq=False, slots=True)
 class Renewal:
-    """The renewal of one lease, repeated or (``once``) a single one."""
+    """The renewal state of one lease. Renewal is periodic unless ``once`` is set."""
 
     lease_id: int
     ttl_seconds: int | None
-    """None: not known before the first answer."""
+    """The lease's TTL, or None if it is unknown until the first response."""
     deadline: float = _NEVER
-    """From when on the lease counts as lost. It only moves forward."""
+    """The time at which the lease counts as lost. It only moves forward."""
     next_send: float = 0.0
     once: bool = False
     is_over: bool = False
-    """Whether nothing is left to do: the lease is lost, or was renewed once."""
+    """Whether the lease is lost, or its single renewal has completed."""
     loss: LossReason | None = None
     cause: Exception | None = None
     """The stream's last error when the lease was lost."""
     renewed_ttl_seconds: int | None = None
-    """The time to live in the last answer."""
+    """The TTL in the last response."""
     attempts: int = 0
-    """How many of its requests the server may have carried out, answered or not."""
+    """The number of requests that the server may have applied, with or without a response."""
     attempts_here: int = 0
-    """How many of them were sent on the open stream."""
+    """The number of those requests that were sent on the current stream."""
     added_at: float = 0.0
     answer_by: float = _NEVER
-    """When to give up the stream; never: no answer is awaited."""
+    """The time at which to abandon the stream. Infinite while no response is outstanding."""
 
     @classmethod
     def granted(cls, lease_id: int, ttl_seconds: int, sent_at: float) -> Renewal:
@@ -95,12 +99,12 @@ class Renewal:
 
     @property
     def due(self) -> float:
-        """When it needs the machine next."""
+        """The next time at which the machine must act on this renewal."""
         return min(self.deadline, self.next_send, self.answer_by)
 
     @property
-    def patience_seconds(self) -> float:
-        """How long an answer may take before the stream is given up."""
+    def response_timeout_seconds(self) -> float:
+        """The time to wait for a response before abandoning the stream."""
         if self.ttl_seconds is None:
             return UNKNOWN_TTL_PATIENCE_SECONDS
         return min(max(self.ttl_seconds / 6, MIN_PATIENCE_SECONDS), MAX_PATIENCE_SECONDS)
@@ -109,7 +113,7 @@ class Renewal:
         self.attempts += 1
         self.attempts_here += 1
         self.next_send = _NEVER
-        self.answer_by = min(self.answer_by, now + self.patience_seconds)
+        self.answer_by = min(self.answer_by, now + self.response_timeout_seconds)
 
     def answered(self, ttl_seconds: int, sent_at: float) -> None:
         self.ttl_seconds = self.renewed_ttl_seconds = ttl_seconds
@@ -119,9 +123,9 @@ class Renewal:
         self.answer_by = _NEVER
 
     def interrupted(self, *, carried_out: bool) -> None:
-        """Record that the stream is gone; the next one begins with all renewals.
+        """Record that the stream was lost. The next stream starts by renewing every lease.
 
-        ``carried_out``: whether the server may have carried out what it had not answered.
+        ``carried_out`` is whether the server may have applied the unacknowledged requests.
         """
         if not carried_out:
             self.attempts -= self.attempts_here
@@ -131,7 +135,7 @@ class Renewal:
 
 @dataclass(slots=True)
 class _Schedule:
-    """Renewals by when they are due. An entry is stale when its renewal is due at another time."""
+    """A heap of renewals by due time. An entry is stale if its renewal's due time has changed."""
 
     _heap: list[tuple[float, int, Renewal]] = field(default_factory=list)
     _order: count[int] = field(default_factory=count)
@@ -150,24 +154,24 @@ class _Schedule:
 
 
 class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveResponse]):
-    """All leases that a client keeps alive."""
+    """The keep-alive state of all leases of a client."""
 
     def __init__(self, random: Random, *, linger_seconds: float = 30.0) -> None:
         super().__init__(random, linger_seconds=linger_seconds)
         self._renewals: dict[int, list[Renewal]] = {}
         """Invariant: no empty lists."""
         self._unanswered: dict[int, deque[float]] = {}
-        """When the unanswered requests were sent on this stream, by lease, oldest first. The server
-        answers in order, so an answer belongs to the oldest request of its lease."""
+        """The send times of outstanding requests on this stream, by lease, oldest first. The server
+        responds in order, so a response belongs to its lease's oldest request."""
         self._denied: dict[int, PermissionDenied] = {}
-        """Leases whose last renewal was not permitted. Invariant: all have renewals."""
+        """Leases whose last renewal was denied. Invariant: each is also in ``_renewals``."""
         self._schedule = _Schedule()
         self._checked_at = 0.0
 
-    # What the users of leases ask for
+    # Requests from leases
 
     def add(self, renewal: Renewal, now: float) -> Actions[LeaseKeepAliveRequest]:
-        """Start to keep a lease alive, or renew it once."""
+        """Start keeping a lease alive, or renew it once."""
         if self.closed_by is not None:
             renewal.loss, renewal.cause = LossReason.CLOSED, self.closed_by
             return ()
@@ -187,12 +191,12 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         return self._settle(now)
 
     def broke(self, error: Exception | None, now: float) -> Actions[LeaseKeepAliveRequest]:
-        """Handle a stream that ended. It was a good one if only a lease may not be renewed."""
+        """Handle a stream that ended. A denied renewal is no stream failure, so reset backoff."""
         if isinstance(error, PermissionDenied):
             self._pauses.reset()
         return super().broke(error, now)
 
-    # Hooks of the stream
+    # StreamMachine hooks
 
     def _wanted(self) -> bool:
         return bool(self._renewals)
@@ -232,13 +236,13 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             for renewal in renewals:
                 renewal.interrupted(carried_out=carried_out)
                 if renewal.lease_id in self._denied:
-                    renewal.next_send = now + renewal.patience_seconds
+                    renewal.next_send = now + renewal.response_timeout_seconds
                 self._plan(renewal)
         if isinstance(error, Unauthenticated) and not is_about_token(error):
             self._end_single_renewals(error)
 
     def _deny(self, lease_id: int, error: PermissionDenied) -> None:
-        """Record that a lease may not be renewed, and end its single renewals with the error."""
+        """Record that renewing a lease was denied, and fail its single renewals with the error."""
         for renewal in list(self._renewals.get(lease_id, ())):
             if renewal.once:
                 renewal.cause = error
@@ -247,9 +251,9 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             self._denied[lease_id] = error
 
     def _end_single_renewals(self, error: Unauthenticated) -> None:
-        """End all single renewals because the name or password is wrong.
+        """Fail all single renewals because the username or password is wrong.
 
-        Leases that are kept alive go on until their deadline: the user may be corrected by then.
+        Periodic renewals continue until their deadline, because the account may be fixed in time.
         """
         for renewal in [each for renewals in self._renewals.values() for each in renewals]:
             if renewal.once:
@@ -306,7 +310,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             self._plan(renewal)
 
     def _plan(self, renewal: Renewal) -> None:
-        """Schedule what the renewal needs next; without an open stream that is its deadline."""
+        """Schedule the renewal's next step. Without an open stream, that is its deadline."""
         due = renewal.due if self.phase is Phase.OPEN else renewal.deadline
         if due != _NEVER:
             self._schedule.put(renewal, due)
@@ -325,7 +329,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
 def _unanswered() -> TimedOut:
     return TimedOut(
-        "keep-alive not answered",
+        "no response to the keep-alive request",
         code=Code.DEADLINE_EXCEEDED,
         rpc=LEASE_LEASE_KEEP_ALIVE.path,
         attempts=1,

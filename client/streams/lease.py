@@ -1,19 +1,13 @@
-"""Flows that open a lease for the keep-alive stream."""
+"""Flows that grant or adopt a lease for the keep-alive stream."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from typing import TypeAlias
 
-from ...protos.rpcs import (
-    LEASE_LEASE_KEEP_ALIVE,
-)
+from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..error_handler.classification import AttemptError
-from ..errors import (
-    LeaseLost,
-    PermissionDenied,
-    Unauthenticated,
-)
+from ..errors import LeaseLost, PermissionDenied, Unauthenticated
 from ..interceptors.caller import Caller
 from ..keys import LeaseLike
 from ..operations.lease import LeaseGrant as LeaseGrant
@@ -28,7 +22,7 @@ from ..operations.lease import LeaseRevocation as LeaseRevocation  # isort: skip
 from ..operations.lease import LeaseTimeToLive as LeaseTimeToLive  # isort: skip
 
 Opening: TypeAlias = Callable[[], Flow[tuple[LeaseGrant, Renewal]]]
-"""Makes the flow that opens a lease to be kept alive; again, if the last one failed."""
+"""A factory for the flow that opens a lease. It can be called again after a failure."""
 
 
 def lease(
@@ -38,12 +32,7 @@ def lease(
     id: int = 0,  # noqa: A002 (etcd's own term)
     timeout: float | None = None,
 ) -> Opening:
-    """Return a lease that is granted on entering ``with``, and kept alive; see :class:`Lease`.
-
-    ``ttl``: seconds that it outlives this process. ``id``: the lease's id; 0: the server chooses
-    one. ``timeout``: seconds for granting it; None: the client's ``timeout``. Entering raises
-    LeaseExists when the id is taken.
-    """
+    """Validate the arguments and return an opening that grants a new lease."""
     ttl, id = to_ttl(ttl), to_chosen_id(id)  # noqa: A001
     return lambda: open_lease(call, ttl, id, timeout)
 
@@ -55,9 +44,9 @@ def open_lease(
     timeout: float | None,
     ambiguous_failures: list[AttemptError] | None = None,
 ) -> Flow[tuple[LeaseGrant, Renewal]]:
-    """Grant a lease, and return it with its renewal.
+    """Grant a lease, and return it with its renewal state.
 
-    ``ambiguous_failures`` collects the failures after which it may have been granted.
+    ``ambiguous_failures`` collects the failed attempts that may still have granted a lease.
     """
     requested_at = clock_that_counts_sleep()
     granted = yield from grant_lease(call, ttl, lease_id, timeout, ambiguous_failures)
@@ -65,9 +54,9 @@ def open_lease(
 
 
 def open_until_known(call: Caller, ttl: int) -> Opening:
-    """Return the opening of a lease that is granted for a lock, say, and again without an answer.
+    """Return an opening that retries the grant after ambiguous failures, as locks require.
 
-    What an unanswered request may have granted has no keys, and expires.
+    Retrying is safe, because a lease granted by a failed attempt has no keys and expires.
     """
     return lambda: until_known(
         lambda left, ambiguous_failures: open_lease(call, ttl, 0, left, ambiguous_failures),
@@ -76,11 +65,7 @@ def open_until_known(call: Caller, ttl: int) -> Opening:
 
 
 def keep_alive(call: Caller, lease: LeaseLike, *, timeout: float | None = None) -> Opening:
-    """Keep an existing lease alive, e.g. one granted by another process; use it in ``with``.
-
-    Leaving the block only stops renewing it. ``timeout``: seconds for reading its time to live on
-    entering; None: the client's ``timeout``. Entering raises LeaseNotFound.
-    """
+    """Return an opening that adopts an existing lease."""
 
     def opening() -> Flow[tuple[LeaseGrant, Renewal]]:
         requested_at = clock_that_counts_sleep()
@@ -92,7 +77,7 @@ def keep_alive(call: Caller, lease: LeaseLike, *, timeout: float | None = None) 
 
 
 def renewed_ttl(renewal: Renewal) -> int:
-    """Return the seconds that a lease lives after a single renewal, or raise why it failed."""
+    """Return the TTL in seconds after a single renewal, or raise the error that ended it."""
     if renewal.loss is LossReason.EXPIRED:
         raise lease_not_found(LEASE_LEASE_KEEP_ALIVE.path)
     if isinstance(renewal.cause, Unauthenticated | PermissionDenied):

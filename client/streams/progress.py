@@ -1,14 +1,13 @@
-"""Requests for progress: how far has the server got with a watch? No I/O.
+"""Watch progress requests. No I/O.
 
-Progress that a server sends without a request comes in order with the watch's events, from one
-queue, and so proves that all events before it have arrived. The answer to a request does so only
-from etcd 3.4.25 and 3.5.8 on. Before that it is the store's current revision, and overtakes events
-that are queued, or that the server has not read yet for a watch that is behind (etcd issue 15220).
-So the member's version is read first; the answer of an older one counts for no more than the events
-that have arrived.
+An unsolicited progress notification shares a queue with the watch's events, so it proves that all
+earlier events have arrived. The response to a progress request proves this only since etcd 3.4.25
+and 3.5.8. Older versions respond with the store's current revision, ahead of events that are queued
+or not yet read for a lagging watch (etcd issue 15220). The client therefore reads the member's
+version first. A response from an older member is capped at the watch's current position.
 
-An answer says nothing about a watch that was created after the request: it can arrive after the
-created response.
+A response proves nothing about a watch that was created after the request, even if it arrives after
+that watch's created response.
 """
 
 from __future__ import annotations
@@ -21,14 +20,14 @@ from .stream import ReadVersion, SendMessage
 from .watcher import Watcher, WatcherState
 
 PROGRESS_PATIENCE_SECONDS: Final = 0.5
-"""A server drops a request for progress while any watch of the stream is behind: then repeat it."""
+"""The retry interval. A server drops progress requests while any watch on the stream is lagging."""
 
 _VERSION: Final = re.compile(r"(\d+)\.(\d+)\.(\d+)(-alpha)?")
 _IN_ORDER_FROM: Final = {(3, 4): 25, (3, 5): 8}
 
 
 def answers_in_order(version: str | None) -> bool:
-    """Return whether an etcd version answers requests for progress in order with the events."""
+    """Return whether an etcd version sends progress responses in order with the events."""
     parsed = _VERSION.match(version or "")
     if parsed is None:
         return False
@@ -40,20 +39,20 @@ def answers_in_order(version: str | None) -> bool:
 
 
 class ProgressRequests:
-    """The requests for progress of one stream: one at a time, for all watches that want it."""
+    """The progress requests of one stream. One request at a time serves all waiting watches."""
 
     def __init__(self) -> None:
         self._watchers: set[Watcher] = set()
-        """Watches that wait for their progress."""
+        """The watches that are waiting for progress."""
         self.start_over()
 
     def start_over(self) -> None:
-        """Forget what was sent and answered: another stream was opened."""
+        """Reset the per-stream state after a new stream opens."""
         self.sent = 0
-        """How many requests were sent on this stream."""
+        """The number of requests sent on this stream."""
         self._answers = 0
         self._in_order: bool | None = None
-        """Whether this stream's answers come in order with the events; None: not known yet."""
+        """Whether responses on this stream are ordered with the events. None if not yet known."""
         self._is_reading_version = False
         self._retry_at: float | None = None
 
@@ -62,23 +61,23 @@ class ProgressRequests:
         self._watchers.add(watcher)
 
     def discard(self, watcher: Watcher) -> None:
-        """Request no progress for this watch any more."""
+        """Stop requesting progress for this watch."""
         self._watchers.discard(watcher)
 
     @property
     def is_wanted(self) -> bool:
-        """Whether a watch waits for progress that the server serves; others request it later."""
+        """Whether a live watch is waiting for progress. Others request it once they are live."""
         return any(watcher.state is WatcherState.LIVE for watcher in self._watchers)
 
     @property
     def retry_at(self) -> float | None:
-        """When to repeat the request; None: no answer is awaited."""
+        """The time at which to resend the request, or None if no response is outstanding."""
         return self._retry_at if self.is_wanted else None
 
     def next_action(
         self, stream: int, now: float
     ) -> ReadVersion | SendMessage[WatchRequest] | None:
-        """Return what to do to get progress; None: nothing, or an answer may be on its way."""
+        """Return the next step toward getting progress, or None if there is nothing to do yet."""
         if not self.is_wanted:
             return None
         if self._in_order is None:
@@ -93,12 +92,12 @@ class ProgressRequests:
         return SendMessage(WatchRequest(progress_request=WatchProgressRequest()))
 
     def version_read(self, version: str | None) -> None:
-        """Record the version of the member that serves the stream; None: it is not known."""
+        """Record the version of the member that serves the stream, or None if it is unknown."""
         self._is_reading_version = False
         self._in_order = answers_in_order(version)
 
     def answered(self, revision: int) -> list[Watcher]:
-        """Record an answer; return the watches that have got their progress with it."""
+        """Record a progress response, and return the watches that it satisfies."""
         self._retry_at = None
         self._answers += 1
         done: list[Watcher] = []
@@ -112,9 +111,9 @@ class ProgressRequests:
         return done
 
     def _covers(self, watcher: Watcher, revision: int) -> bool:
-        """Return whether the latest answer was certainly given after that watch was created.
+        """Return whether the latest response was definitely sent after the watch was created.
 
-        Requests are handled in order, and some are dropped: the nth answer is to the nth request or
-        a later one.
+        The server handles requests in order but drops some, so the nth response belongs to the nth
+        request or a later one.
         """
         return revision > watcher.created_revision or self._answers > watcher.requests_before

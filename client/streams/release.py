@@ -1,8 +1,8 @@
-"""How a client releases what it holds: its leases, and claims on leases that live on.
+"""Timeouts and background retries for releasing leases, and claims on leases that stay alive.
 
-Other clients wait for it, so leaving a block and closing the client release it at once. But neither
-may take long: what is not released in time is retried in the background (:class:`Backlog`) until
-etcd has answered or the client is closed.
+Other clients may be waiting for these resources, so exiting a ``with`` block or closing the client
+releases them immediately. Neither may block for long. A release that times out is retried in the
+background (:class:`Backlog`) until etcd responds or the client is closed.
 """
 
 from __future__ import annotations
@@ -15,47 +15,50 @@ from typing import Final, Generic, TypeVar
 from ..arguments import seconds
 
 RELEASE_SECONDS: Final = 2.0
-"""Longer than most leader elections, and well within the 10 seconds that Docker waits."""
+"""Longer than most leader elections, and well within Docker's 10-second stop timeout."""
 
 RETRY_SECONDS: Final = 0.2
-"""The pause before a release that failed for a temporary reason is repeated."""
+"""The delay before retrying a release that failed with a transient error."""
 
 Task = TypeVar("Task")
 
 
 def closing_seconds(timeout: float | None) -> float:
-    """Check the time that a closing client may take to release what it holds."""
+    """Validate the ``timeout`` argument of ``close``, and apply its default."""
     allowed_seconds = seconds("timeout", timeout, or_zero=True)
     return RELEASE_SECONDS if allowed_seconds is None else allowed_seconds
 
 
 class Backlog(Generic[Task]):
-    """Releases that one worker makes in the background, so that an outage takes one thread."""
+    """A queue of pending releases. One worker drains it, so an outage costs only one thread."""
 
-    def __init__(self, begin: Callable[[], None], most_seconds: float) -> None:
-        """``begin``: starts the worker, which goes through ``tasks()``, or raises.
+    def __init__(self, begin: Callable[[], None], max_seconds: float) -> None:
+        """Create an empty backlog.
 
-        ``most_seconds``: how long any call may take.
+        Args:
+            begin: Starts the worker, which iterates over :meth:`tasks`. May raise.
+            max_seconds: The client's timeout for any single call.
         """
         self._begin = begin
-        self._most_seconds = most_seconds
+        self._max_seconds = max_seconds
         self._tasks: deque[Task] = deque()
         self._is_running = False
 
     @property
     def patience_seconds(self) -> float:
-        """How long to wait for a release before it is added here: a long time only once.
+        """The time to wait for a release before moving it to the backlog.
 
-        Otherwise a program with many blocks would take many times as long to stop in an outage.
+        The wait is short once the worker is running. Otherwise, an application with many ``with``
+        blocks would wait the full time for each block when it stops during an outage.
         """
-        return min(RETRY_SECONDS if self._is_running else RELEASE_SECONDS, self._most_seconds)
+        return min(RETRY_SECONDS if self._is_running else RELEASE_SECONDS, self._max_seconds)
 
     def add(self, task: Task) -> None:
-        """Have a task done after those before it. Raises what ``begin`` raises."""
+        """Append a task and start the worker if necessary. Exceptions from ``begin`` propagate."""
         self._tasks.append(task)
         if self._is_running:
             return
-        self._is_running = True  # two that are added at the same time may both run: no harm
+        self._is_running = True  # concurrent calls may start two workers, which is harmless
         try:
             self._begin()
         except BaseException:
@@ -65,8 +68,8 @@ class Backlog(Generic[Task]):
             raise
 
     def tasks(self) -> Iterator[Task]:
-        """Take one task after the other, until there are none."""
-        while self._tasks:  # again, for what was added while this was ending
+        """Yield tasks until the backlog is empty."""
+        while self._tasks:  # recheck for tasks that were added while the worker was stopping
             self._is_running = True
             try:
                 while self._tasks:

@@ -1,29 +1,29 @@
-"""The life of a long-lived stream: when it is opened, dropped and opened again. No I/O.
+"""The base state machine that opens, cancels and reopens a long-lived stream. No I/O.
 
-Rule 1: a machine never waits and never sends. A pump (drivers/streams.py of aio and sync) reports
-one event at a time, and carries out the actions that the machine returns, in order::
+Rule 1: A machine never blocks and never sends. A pump (pump.py, and drivers/streams.py in aio and
+sync) reports one event at a time, and executes the returned actions in order::
 
-    pump -> machine     opened, received, broke, woken, and what users of the machine ask for
+    pump -> machine     opened, received, broke, woken, and requests from watches and leases
     machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, ReadRevision,
                         CheckPermission, ReadVersion
 
-Rule 2: an OpenStream is followed by ``opened`` and later ``broke``, or by ``broke`` alone. After a
-CancelStream nothing more is reported of that stream.
+Rule 2: OpenStream is followed by ``opened`` and later ``broke``, or by ``broke`` alone. After
+CancelStream, the pump reports no further events for that stream.
 
-Rule 3: ``now`` is in seconds of one monotonic clock, which also counts while the computer sleeps
-(see clock.py).
+Rule 3: ``now`` is in seconds on a single monotonic clock that includes system sleep (see
+runtime/clock.py).
 
 The phases::
 
               wanted               opened
       IDLE ------------> OPENING ---------> OPEN
-       ^                  ^    | broke        | broke, or cancelled by the machine
+       ^                  ^    | broke        | broke, or canceled by the machine
        |            later |    v              v
        +-----------------  WAITING <----------+
         no longer wanted
 
-An open stream that is no longer wanted stays open for ``linger_seconds``, so that programs that
-watch or renew again and again do not open a stream each time.
+An unused stream stays open for ``linger_seconds``, so that an application that repeatedly watches
+or renews does not open a new stream each time.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ Q = TypeVar("Q")
 R = TypeVar("R")
 
 STABLE_SECONDS: Final = 1.0
-"""A stream that served for this long was a good one: the backoff starts over when it breaks."""
+"""A stream that served for this long counts as healthy, and resets the backoff when it breaks."""
 
 
 class Phase(Enum):
-    """The phases of a stream's life."""
+    """The lifecycle phase of a stream."""
 
     IDLE = auto()
     OPENING = auto()
@@ -59,12 +59,12 @@ class Phase(Enum):
 
 @dataclass(frozen=True, slots=True)
 class OpenStream:
-    """Open the stream, on another endpoint than the last time if there is one."""
+    """Open the stream, on a different endpoint than last time if possible."""
 
 
 @dataclass(frozen=True, slots=True)
 class SendMessage(Generic[Q]):
-    """Put a message on the open stream. Must not block."""
+    """Send a message on the open stream. Must not block."""
 
     message: Q
 
@@ -74,33 +74,33 @@ class CancelStream:
     """Cancel the stream."""
 
     unanswered: bool = False
-    """Its endpoint did not answer, which counts as a failure of the endpoint."""
+    """Whether the endpoint failed to respond, which counts against its health."""
     token_refused: bool = False
-    """The token that it was opened with must not be used again."""
+    """Whether the stream's token was rejected and must not be reused."""
 
 
 @dataclass(frozen=True, slots=True)
 class SetTimer:
-    """Call ``woken`` at this time, instead of at an earlier SetTimer's; None: do not call it."""
+    """Call ``woken`` at this time, replacing the previous timer. None cancels the timer."""
 
     time: float | None
 
 
 @dataclass(frozen=True, slots=True)
 class Notify:
-    """Call the callback subscribed for this watch or lease: its state has changed."""
+    """Notify the subscriber of a watch or lease that its state has changed."""
 
     subject: object
 
 
 @dataclass(frozen=True, slots=True)
 class ReadRevision:
-    """Read the store's revision, linearizably; report it with ``revision_read``."""
+    """Read the store's revision linearizably, and report it to ``revision_read``."""
 
 
 @dataclass(frozen=True, slots=True)
 class CheckPermission:
-    """Check whether the user may read these keys; report it with ``permission_checked``."""
+    """Check that the user may read these keys, and report the result to ``permission_checked``."""
 
     subject: object
     key: bytes
@@ -109,11 +109,10 @@ class CheckPermission:
 
 @dataclass(frozen=True, slots=True)
 class ReadVersion:
-    """Read the etcd version of the member that serves the stream; report it with
-    ``version_read``."""
+    """Read the etcd version of the stream's member, and report it to ``version_read``."""
 
     stream: int
-    """The number of the stream, to be passed back."""
+    """The stream's sequence number, to be passed back with the result."""
 
 
 Action: TypeAlias = (
@@ -130,19 +129,19 @@ Actions: TypeAlias = Sequence[Action[Q]]
 
 
 class StreamMachine(Generic[Q, R]):
-    """Opens and reopens one stream; subclasses define the messages, through the hooks below."""
+    """The lifecycle of one stream. Subclasses define the messages by implementing the hooks."""
 
     def __init__(self, random: Random, *, linger_seconds: float = 5.0) -> None:
         self.phase = Phase.IDLE
         self.last_error: Exception | None = None
-        """Why the stream last broke or could not be opened; None: the server ended it normally."""
+        """The error that last ended the stream or kept it from opening. None after a clean end."""
         self.closed_by: Exception | None = None
-        """Why the machine was closed."""
+        """The error that the machine was closed with."""
         self._linger_seconds = linger_seconds
         self._pauses = BackoffSequence(random)
         self._actions: list[Action[Q]] = []
         self._requests = 0
-        """How many messages were put on the latest stream."""
+        """The number of messages sent on the latest stream."""
         self._served_since: float | None = None
         self._reopen_at = 0.0
         self._idle_since: float | None = None
@@ -151,7 +150,7 @@ class StreamMachine(Generic[Q, R]):
     # Events, reported by the pump
 
     def opened(self, now: float) -> Actions[Q]:
-        """Handle a stream that can be written to."""
+        """Handle the stream becoming writable."""
         if self.phase is Phase.OPENING:
             self.phase = Phase.OPEN
             self._requests = 0
@@ -160,40 +159,40 @@ class StreamMachine(Generic[Q, R]):
         return self._settle(now)
 
     def received(self, message: R, now: float) -> Actions[Q]:
-        """Handle a message of the server."""
+        """Handle a message from the server."""
         if self.phase is Phase.OPEN:
             self._on_message(message, now)
         return self._settle(now)
 
     def broke(self, error: Exception | None, now: float) -> Actions[Q]:
-        """Handle a stream that ended or could not be opened; None: the server ended it normally."""
+        """Handle a stream that ended or failed to open. ``error`` is None after a clean end."""
         if self.phase in (Phase.OPENING, Phase.OPEN):
             self._lose(error, now)
         return self._settle(now)
 
     def woken(self, now: float) -> Actions[Q]:
-        """Do what is due at the time of the last SetTimer."""
+        """Handle the expiry of the timer set by the last SetTimer."""
         self._wake_at = None
         if self.phase is not Phase.CLOSED:
             self._on_time(now)
         return self._settle(now)
 
     def revision_read(self, header: ResponseHeader | None, now: float) -> Actions[Q]:
-        """Handle the result of ReadRevision; None: the read failed."""
+        """Handle the result of ReadRevision. ``header`` is None if the read failed."""
         raise NotImplementedError
 
     def permission_checked(
         self, subject: object, error: Exception | None, now: float
     ) -> Actions[Q]:
-        """Handle the result of CheckPermission; None: the keys may be read."""
+        """Handle the result of CheckPermission. ``error`` is None if the keys are readable."""
         raise NotImplementedError
 
     def version_read(self, stream: int, version: str | None, now: float) -> Actions[Q]:
-        """Handle the result of ReadVersion; None: the read failed."""
+        """Handle the result of ReadVersion. ``version`` is None if the read failed."""
         raise NotImplementedError
 
     def close(self, error: Exception) -> Actions[Q]:
-        """End for good; all that still use the machine get ``error``."""
+        """Close the machine permanently, and end its remaining watches or leases with ``error``."""
         if self.phase is not Phase.CLOSED:
             self.closed_by = error
             self._on_close(error)
@@ -202,7 +201,7 @@ class StreamMachine(Generic[Q, R]):
             self._do(SetTimer(None))
         return self._drain()
 
-    # Hooks of the subclass
+    # Hooks for subclasses to implement
 
     def _wanted(self) -> bool:
         """Return whether the stream is needed now."""
@@ -216,21 +215,21 @@ class StreamMachine(Generic[Q, R]):
         raise NotImplementedError
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
-        """Forget all state that belongs to the lost stream."""
+        """Discard all state that belongs to the lost stream."""
         raise NotImplementedError
 
     def _on_time(self, now: float) -> None:
-        """Do what is due."""
+        """Process the deadlines that have passed."""
         raise NotImplementedError
 
     def _on_close(self, error: Exception) -> None:
         raise NotImplementedError
 
     def _next_time(self) -> float | None:
-        """Return when ``_on_time`` is needed next."""
+        """Return the time at which ``_on_time`` must run next."""
         raise NotImplementedError
 
-    # For the subclass
+    # Helpers for subclasses
 
     def _do(self, action: Action[Q]) -> None:
         self._actions.append(action)
@@ -240,22 +239,22 @@ class StreamMachine(Generic[Q, R]):
         self._actions.append(SendMessage(message))
 
     def _served(self, now: float) -> None:
-        """Record that the server did real work on the stream, not only accepted it."""
+        """Record that the server has responded on the stream, rather than just accepted it."""
         if self._served_since is None:
             self._served_since = now
 
     def _give_up_on_stream(self, error: Exception, now: float) -> None:
-        """Cancel a stream that does not answer, to open another elsewhere."""
+        """Cancel an unresponsive stream so that it reopens on another endpoint."""
         self._reopen(CancelStream(unanswered=True), error, now)
 
     def _reopen(self, cancel: CancelStream, error: Exception | None, now: float) -> None:
-        """Cancel the stream, to open another."""
+        """Cancel the stream and schedule a new one."""
         if self.phase in (Phase.OPENING, Phase.OPEN):
             self._do(cancel)
             self._lose(error, now)
 
     def _settle(self, now: float) -> Actions[Q]:
-        """Open or cancel the stream if the state requires it; return all pending actions."""
+        """Open or cancel the stream as the state requires, and return all pending actions."""
         if self.phase is Phase.WAITING and not self._wanted():
             self.phase = Phase.IDLE
         if self.phase is Phase.OPEN:

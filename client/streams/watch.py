@@ -1,4 +1,4 @@
-"""The options, events and batches of a watch, as its user sees them."""
+"""Watch options, and the events and batches that a watch delivers."""
 
 from __future__ import annotations
 
@@ -24,60 +24,87 @@ DEFAULT_BUFFER_EVENTS: Final = 4096
 
 
 class EventType(Enum):
-    """What happened to a key."""
+    """The kind of change that a :class:`WatchEvent` describes."""
 
     PUT = "put"
+    """The key was created or updated."""
     DELETE = "delete"
+    """The key was deleted, or its lease expired or was revoked."""
 
 
 class WatchFilter(Enum):
-    """Events that the server leaves out."""
+    """A server-side filter that excludes one type of event from a watch."""
 
     NOPUT = "noput"
+    """Exclude put events."""
     NODELETE = "nodelete"
+    """Exclude delete events."""
 
 
 @dataclass(frozen=True, slots=True)
 class WatchEvent:
-    """A change of one key."""
+    """A change to one key."""
 
     type: EventType
+    """Whether the change is a put or a delete."""
     kv: KeyValue
-    """The key after the change; for a deletion only ``key`` and ``mod_revision`` are set."""
+    """The key after the change. For a delete, only ``key`` and ``mod_revision`` are set."""
     prev_kv: KeyValue | None
+    """The key before the change.
+
+    None if the watch was opened without ``prev_kv=True``, the key did not exist, or the previous
+    revision has been compacted.
+    """
     """The key before the change: with ``prev_kv=True``, if it existed and is not compacted."""
 
     @classmethod
     def of(cls, event: Event) -> WatchEvent:
+        """Convert a protobuf event.
+
+        :meta private:
+        """
         previous = KeyValue.of(event.prev_kv) if event.HasField("prev_kv") else None
         return cls(_TYPES[event.type], KeyValue.of(event.kv), previous)
 
     @property
     def key(self) -> bytes:
+        """The key that changed."""
         return self.kv.key
 
     @property
     def value(self) -> bytes:
-        """The new value; empty for a deletion."""
+        """The new value. Empty for a delete."""
         return self.kv.value
 
     @property
     def text(self) -> str:
-        """The new value as text. Raises ValueError if it is not UTF-8."""
+        """The new value, decoded as UTF-8.
+
+        Raises:
+            ValueError: The value is not valid UTF-8.
+        """
         return self.kv.text
 
     def json(self) -> Any:
-        """Return what the new value means as JSON. Raises ValueError if it is none."""
+        """Parse the new value as JSON.
+
+        Returns:
+            The decoded JSON value.
+
+        Raises:
+            ValueError: The value is not valid UTF-8 or not valid JSON. This includes the empty
+                value of a delete.
+        """
         return self.kv.json()
 
     @property
     def revision(self) -> int:
-        """The revision that made the change."""
+        """The revision of the change."""
         return self.kv.mod_revision
 
     @property
     def is_create(self) -> bool:
-        """Whether the key was created, not changed."""
+        """Whether this event is a put that created the key."""
         return self.type is EventType.PUT and self.kv.create_revision == self.kv.mod_revision
 
 
@@ -86,21 +113,22 @@ _TYPES: Final = {Event.PUT: EventType.PUT, Event.DELETE: EventType.DELETE}
 
 @dataclass(frozen=True, slots=True)
 class WatchBatch:
-    """The events of one revision that the watch asked for."""
+    """All events of one revision that match a watch, or a progress notification."""
 
     revision: int
+    """The revision of the events. Every matching event up to this revision has been delivered."""
     events: tuple[WatchEvent, ...]
-    """Empty: progress; everything up to the revision has been delivered."""
+    """The events in order. Empty for a progress notification."""
 
     @property
     def is_progress(self) -> bool:
-        """Whether it has no events, and only reports how far the watch has got."""
+        """Whether this batch is a progress notification, which has no events."""
         return not self.events
 
 
 @dataclass(frozen=True, slots=True)
 class WatchOptions:
-    """The checked arguments of ``watch``."""
+    """The validated arguments of :func:`watch`."""
 
     request: WatchCreateRequest
     require_leader: bool
@@ -108,12 +136,12 @@ class WatchOptions:
     max_outage_seconds: float | None
     timeout_seconds: float
     key_prefix: KeyPrefix | None = None
-    """What the request's keys begin with, and those of the events that its user gets do not."""
+    """The namespace prefix, which is added to the request's keys and stripped from event keys."""
     stream: str = ""
     known_revision: int = 0
-    """A revision that the cluster has certainly reached."""
+    """A revision that the cluster is known to have reached."""
     tells_resumption: bool = False
-    """Whether there is progress whenever another stream serves it."""
+    """Whether to deliver a progress notification each time the watch resumes."""
 
     def watcher(self) -> Watcher:
         return Watcher(
@@ -143,38 +171,12 @@ def watch(
     max_outage: float | None = None,
     timeout: float | None = None,
 ) -> WatchOptions:
-    """Return a watch of a key, a range or a prefix; use it in ``with``. See :class:`Watch`.
-
-    ``range_end``, ``prefix``, ``from_key``: the range, as for ``range``. ``start_revision``:
-    deliver all events from this revision on; 0: from now on. ``filters``: leave out ``noput`` or
-    ``nodelete`` events. ``prev_kv``: add the key as it was before each event.
-
-    ``progress_notify``: have the server report how far the watch has got, after ten minutes without
-    an event. ``require_leader``: leave a member that has lost its leader, where the watch would be
-    silent. ``max_outage``: end the watch with WatchInterrupted when no member has served it for so
-    many seconds; None: never. ``timeout``: seconds for creating it; None: the client's ``timeout``.
-
-    ``stream``: watches with the same name share a stream. A server tells progress only when all
-    watches of a stream have caught up, so one that reads a long history should have its own. The
-    client keeps a little for each name: use few.
-
-    ``buffer_events``: when so many events wait to be read, the watch pauses: it is cancelled on the
-    server, and resumed at the same place when half of them have been read. So a slow consumer needs
-    bounded memory (those events, and one response of the server, which has up to 1,000 revisions)
-    and does not delay other watches. It loses nothing unless the history that it still needs is
-    compacted meanwhile (Compacted).
-
-    ``fragment``: let the server split responses that are larger than its ``--max-request-bytes``
-    and 512 KiB (2 MiB together, by default). They are joined here: a revision is always delivered
-    whole. None: only if ``max_receive_bytes`` was lowered, because etcd 3.5 takes seconds to split
-    25,000 small events. A ``max_receive_bytes`` below that size, or below the largest event with
-    its ``prev_kv``, still ends watches with ReplyTooLarge.
-    """
+    """Validate the arguments of a watch and return its options."""
     start, end = to_range(key, range_end, prefix, from_key)
     if not start:
         raise _no_key()
     if not isinstance(stream, str):
-        raise InvalidArgument(f"stream: a name is needed, not {stream!r}")
+        raise InvalidArgument(f"stream must be a str; got {stream!r}")
     request = WatchCreateRequest(
         key=start,
         range_end=end,
@@ -196,7 +198,7 @@ def watch(
 
 
 def _no_key() -> Refused:
-    """Return the error that reading such a key ends with; etcd would watch another key."""
+    """Return the error that a read of the empty key raises. etcd would watch a different key."""
     row = KEY_NOT_PROVIDED
     advice = "for all keys: prefix=True"
     return Refused(row.text, code=row.code, rpc=WATCH_WATCH.path, advice=advice)
@@ -212,14 +214,14 @@ def watch_after(
     filters: Iterable[WatchFilter] = (),
     tells_resumption: bool = False,
 ) -> WatchOptions:
-    """Return a watch that continues after a read.
+    """Return the options for a watch that continues after a read at ``revision``.
 
-    If the cluster loses its data between the two, the watch raises HistoryLost. With a mere
-    ``start_revision`` it would be silent until new revisions have caught up.
+    If the cluster loses data between the read and the watch, the watch raises HistoryLost. With
+    only ``start_revision``, it would stay silent until the cluster reached that revision again.
 
-    ``tells_resumption``: have progress whenever another stream serves it, and also every ten
-    minutes. A store that was restored, and has caught up with its former revision by then, looks
-    like the old one; only the data can tell.
+    ``tells_resumption`` requests a progress notification each time the watch resumes, and every ten
+    minutes. A restored store that has caught up with its former revision looks like the original,
+    so the caller can detect the restore only by comparing data.
     """
     options = watch(
         call,
@@ -243,24 +245,24 @@ def _filters(filters: Iterable[WatchFilter | str]) -> list[WatchCreateRequest.Fi
     try:
         return [_FILTERS[WatchFilter(each)] for each in filters]
     except (TypeError, ValueError) as error:
-        problem = f"filters: a list of noput, nodelete or both is needed: {error}"
+        problem = f"filters must be a list of 'noput', 'nodelete' or both: {error}"
         raise InvalidArgument(problem) from None
 
 
 class Reading:
-    """How far a consumer has read a watch: it may stop in the middle of a revision."""
+    """A consumer's read position in a watch, which may be in the middle of a revision."""
 
     def __init__(self, key_prefix: KeyPrefix | None = None) -> None:
-        """``key_prefix``: what to remove from the events' keys."""
+        """Create a position. ``key_prefix`` is the namespace prefix to strip from event keys."""
         self._key_prefix = key_prefix
         self.revision = 0
-        """Everything up to here has been read; a new watch continues after it."""
+        """The last revision that was read completely. A new watch can continue after it."""
         self._current: deque[WatchEvent] = deque()
-        """The events of the current revision that have not been read."""
+        """The unread events of the current revision."""
         self._current_revision = 0
 
     def begin(self, batch: RawBatch) -> None:
-        """Continue with the next revision."""
+        """Start reading the next revision."""
         if self._key_prefix is not None:
             for event in batch.events:
                 self._key_prefix.strip(event.kv)
@@ -272,7 +274,7 @@ class Reading:
             self._finish()
 
     def next_event(self) -> WatchEvent | None:
-        """Return the next event of the current revision; None: it has no more."""
+        """Return the next event of the current revision, or None if it is exhausted."""
         if not self._current:
             return None
         event = self._current.popleft()
@@ -281,18 +283,18 @@ class Reading:
         return event
 
     def take_back(self, events: Iterable[WatchEvent]) -> None:
-        """Return these events again later, given latest first: the caller did not receive them."""
+        """Push back events that never reached the caller. ``events`` must be newest first."""
         for event in events:
             self._current.appendleft(event)
             self._current_revision = event.revision
             self.revision = min(self.revision, event.revision - 1)
 
     def rest(self) -> WatchBatch | None:
-        """Return the unread events of the current revision; None: there are none."""
+        """Return the unread events of the current revision, or None if there are none."""
         return self._batch() if self._current else None
 
     def batch(self, batch: RawBatch) -> WatchBatch:
-        """Return a whole revision."""
+        """Consume a whole revision and return it."""
         self.begin(batch)
         return self._batch()
 
@@ -307,5 +309,5 @@ class Reading:
 
 
 def wait_error() -> WaitTimedOut:
-    """Return the error for a wait without an event."""
-    return WaitTimedOut("no event of the watch in time; the watch goes on")
+    """Return the error for a wait that timed out before an event arrived."""
+    return WaitTimedOut("no event within the timeout (the watch is still open)")

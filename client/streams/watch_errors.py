@@ -23,11 +23,11 @@ from ..runtime.flow import CallFailed
 from .watcher import Watcher
 
 _STATUS_PREFIX: Final = re.compile(r"rpc error: code = \w+ desc = ")
-"""Authorization failures come as the text of a whole gRPC status (etcd's watch.go)."""
+"""Authorization failures arrive as the text of a complete gRPC status (etcd's watch.go)."""
 
 
 def refusal(response: WatchResponse) -> CallError:
-    """Return the error that a response with ``canceled`` stands for."""
+    """Convert a response that has ``canceled`` set into an exception."""
     if response.compact_revision:
         compacted = Compacted(
             table.COMPACTED.text, code=table.COMPACTED.code, rpc=WATCH_WATCH.path, attempts=1
@@ -43,7 +43,7 @@ def refusal(response: WatchResponse) -> CallError:
 
 
 def interrupted(watcher: Watcher, cause: Exception | None) -> WatchInterrupted:
-    """Return the error of a watch that was not served for its ``max_outage``."""
+    """Return the error for a watch whose outage exceeded ``max_outage``."""
     error = WatchInterrupted(
         f"no member served this watch for {watcher.max_outage_seconds} s",
         next_revision=watcher.next_revision,
@@ -53,13 +53,13 @@ def interrupted(watcher: Watcher, cause: Exception | None) -> WatchInterrupted:
 
 
 def is_other_cluster(watcher: Watcher, header: ResponseHeader) -> bool:
-    """Return whether a response comes from another cluster than the watch was created on."""
+    """Return whether a response comes from a different cluster than the watch was created on."""
     known = watcher.cluster_id
     return bool(known and header.cluster_id and known != header.cluster_id)
 
 
 def history_lost(watcher: Watcher, known_revision: int, header: ResponseHeader) -> HistoryLost:
-    """Return the error of a watch whose cluster is older than it was, or another one."""
+    """Return the error for a watch whose cluster was rolled back or replaced."""
     return HistoryLost(
         known_revision=known_revision,
         revision=header.revision,

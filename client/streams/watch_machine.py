@@ -1,26 +1,27 @@
-"""Many watches on one stream, resumed after any disconnect. No I/O.
+"""The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
-watcher.py has the rules for resuming without a gap, stream.py those of the stream.
+See watcher.py for the rules that prevent gaps, and stream.py for the stream's lifecycle.
 
-Creations are serialised: the next one is sent when the last one has been answered, and the server
-chooses the ids. Choosing them here would save round trips, but a refused creation is answered with
-id -1 whatever id was requested, and etcd's grpc-proxy ignores requested ids: with several creations
-in flight, the client could not match responses to requests.
+Create requests are serialized, and the server assigns the watch IDs. Client-assigned IDs would save
+round trips, but etcd reports a rejected creation with ID -1 regardless of the requested ID, and its
+grpc-proxy ignores requested IDs. With several creations in flight, the client could not match
+responses to requests.
 
-A watch whose buffer is full is *paused*: it is cancelled on the server, and created again at its
-position when half of the buffer has been taken. So a slow or forgotten consumer costs a bounded
-amount of memory here and nothing on the server, and does not delay the other watches on the stream,
-as it would if the pump stopped reading. It loses nothing, unless the history that it still needs is
-compacted meanwhile: then it gets :class:`~.errors.Compacted`, after what was buffered.
+A watch whose buffer is full is *paused*: it is canceled on the server, and re-created at its
+position once half of the buffer has been consumed. A slow or abandoned consumer therefore uses
+bounded memory on the client and none on the server. It also does not delay the stream's other
+watches, as it would if the pump stopped reading. No events are lost unless the remaining history is
+compacted during the pause. The watch then raises :class:`~.errors.Compacted` after its buffered
+events.
 
-A stream keeps the token that it was opened with, while tokens expire. A watch that is refused for
-an old token is created on another stream, with a new token. etcd 3.5 does not report this: it
-answers "permission denied". Then the same keys are read, since calls renew their tokens: the watch
-ends only if the read is refused too.
+A stream keeps the token that it was opened with, but tokens expire. A watch that is rejected for an
+expired token is created on a new stream with a new token. etcd 3.5 reports an expired token as
+"permission denied". To tell the two apart, the client reads the same keys with a unary call, which
+refreshes its token. The watch ends only if that read is also denied.
 
-Where a function of the program's returns the tokens, something else renews them, and may be late.
-So a watch that was created once waits for the next one, as it does for a member that is down. A new
-watch ends with the refusal, as a call does.
+If an application callback supplies the tokens, they are refreshed externally and may arrive late. A
+watch that has been created before waits for the next token, as it would wait out a member outage. A
+new watch fails with the rejection, like a unary call.
 """
 
 from __future__ import annotations
@@ -63,7 +64,7 @@ from .watch_errors import history_lost, interrupted, is_other_cluster, refusal
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
 CREATE_PATIENCE_SECONDS: Final = 5.0
-"""A member that does not answer a creation for so long hangs: the stream moves to another."""
+"""The stream fails over if a member takes longer than this to respond to a create request."""
 FATAL: Final = (NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
 """Stream errors that end all watches, after any retries for tokens or oversized responses."""
 MAX_OVERSIZED_RETRIES: Final = 3
@@ -75,7 +76,7 @@ _NEVER: Final = float("inf")
 
 
 class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
-    """All watches of a client that share one stream."""
+    """The state of all watches that share one stream."""
 
     def __init__(
         self,
@@ -89,33 +90,32 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._has_password = has_password
         """Whether the client can get new tokens."""
         self._awaits_tokens = awaits_tokens
-        """Whether something else renews them, so that another may come at any time."""
+        """Whether tokens are refreshed externally, so that a new one may arrive at any time."""
         self._denied: dict[Watcher, tuple[CallError, int]] = {}
-        """Watches that were denied, perhaps for an old token, while their keys are read; with the
-        error, and the number of the stream."""
+        """Denied watches whose permission check is in flight, with the error and stream number."""
         self._opened = 0
-        """The number of the latest stream."""
-        self._refusals = TokenRejections()
-        """Of whole streams, for their token."""
+        """The sequence number of the latest stream."""
+        self._token_rejections = TokenRejections()
+        """Streams that were rejected as a whole for their token."""
         self._oversized = 0
         """The number of consecutive streams that ended with an oversized response."""
         self._resumed_at = _NEVER
-        """When the current stream first had no watch left to create."""
+        """The time at which the current stream first had no watch left to create."""
         self._queue: deque[Watcher] = deque()
         self._creating: Watcher | None = None
-        """The watch whose creation is not answered yet; its user may have ended it meanwhile."""
+        """The watch whose create request is in flight. The application may have closed it since."""
         self._created_by = 0.0
-        """When the stream is given up if the creation is still not answered."""
+        """The time at which to abandon the stream if the create request is still in flight."""
         self._live: dict[int, Watcher] = {}
         self._paused: set[Watcher] = set()
         self._cancelled: set[int] = set()
-        """Ids that were cancelled on the server, and whose events may still arrive."""
+        """IDs that were canceled on the server, but whose events may still arrive."""
         self._progress = ProgressRequests()
         self._history = HistoryCheck()
         self._outage_check_at = _NEVER
-        """Invariant: no later than the end of any ``max_outage`` of a watch that is not served."""
+        """Invariant: no later than the earliest ``max_outage`` deadline of any unserved watch."""
 
-    # What the users of watches ask for
+    # Requests from watches
 
     def add(self, watcher: Watcher, now: float) -> Actions[WatchRequest]:
         """Start a watch."""
@@ -127,7 +127,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return self._settle(now)
 
     def remove(self, watcher: Watcher, now: float) -> Actions[WatchRequest]:
-        """End a watch that its user no longer needs."""
+        """End a watch that the application has closed."""
         self._end(watcher, None)
         watcher.discard()
         return self._settle(now)
@@ -143,17 +143,17 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return batch, self._settle(now)
 
     def ask_progress(self, watcher: Watcher, now: float) -> Actions[WatchRequest]:
-        """Request progress for a watch; it arrives as a revision without events."""
+        """Request progress for a watch. It arrives as a batch without events."""
         if watcher.state is WatcherState.ENDED:
             return ()
         self._progress.add(watcher)
         self._request_progress(now)
         return self._settle(now)
 
-    # Results of what the machine asked for
+    # Results of the machine's actions
 
     def revision_read(self, header: ResponseHeader | None, now: float) -> Actions[WatchRequest]:
-        """End the watches whose history was lost; None: the read failed."""
+        """End the watches whose history was lost. ``header`` is None if the read failed."""
         lost = self._history.compare(header, now)
         if header is not None:
             for watcher, known_revision in lost:
@@ -164,17 +164,17 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def permission_checked(
         self, subject: object, error: Exception | None, now: float
     ) -> Actions[WatchRequest]:
-        """End a denied watch, or create it again with another token if its keys may be read."""
+        """End a denied watch, or re-create it with a new token if its keys are readable."""
         for watcher in [each for each in self._denied if each is subject]:
             denial, stream = self._denied.pop(watcher)
             if isinstance(error, PermissionDenied):
                 self._end(watcher, denial)
             elif isinstance(error, FATAL) and not self._outlasts(watcher, error):
                 self._end(watcher, error)
-            elif error is None and not watcher.refusals.add(now):
+            elif error is None and not watcher.token_rejections.add(now):
                 self._end(watcher, denial)
             else:
-                if stream == self._opened:  # else there is another stream already
+                if stream == self._opened:  # otherwise the stream has already been replaced
                     self._reopen(CancelStream(token_refused=error is None), None, now)
                 self._enqueue(watcher, now)
         return self._settle(now)
@@ -186,7 +186,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._request_progress(now)
         return self._settle(now)
 
-    # Hooks of the stream
+    # StreamMachine hooks
 
     def _wanted(self) -> bool:
         return bool(self._queue or self._creating or self._live or self._denied)
@@ -228,7 +228,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._oversized = 0
         self._resumed_at = _NEVER
         if self._has_password and is_about_token(error):
-            is_final = not self._refusals.add(now)
+            is_final = not self._token_rejections.add(now)
         elif isinstance(error, ReplyTooLarge) and any(w.request.fragment for w in self._queue):
             self._oversized += 1
             is_final = self._oversized > MAX_OVERSIZED_RETRIES
@@ -265,7 +265,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         earliest = min(times, default=_NEVER)
         return None if earliest == _NEVER else earliest
 
-    # What the server sends
+    # Responses from the server
 
     def _on_created(self, response: WatchResponse, now: float) -> None:
         watcher, self._creating = self._creating, None
@@ -286,7 +286,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._create_next(now)
 
     def _on_accepted(self, watcher: Watcher, response: WatchResponse) -> None:
-        self._refusals.clear()
+        self._token_rejections.clear()
         is_behind = response.header.revision < watcher.known_revision
         watcher.accept(response.watch_id, response.header)
         self._live[response.watch_id] = watcher
@@ -303,12 +303,12 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._on_refused(watcher, refusal(response), now)
 
     def _on_refused(self, watcher: Watcher, error: CallError, now: float) -> None:
-        """End a watch that the server refuses, unless another token may help."""
+        """End a watch that the server rejected, unless a new token may help."""
         watcher.state = WatcherState.CREATING
         if not self._has_password:
             self._end(watcher, error)
         elif is_about_token(error) and (
-            self._outlasts(watcher, error) or watcher.refusals.add(now)
+            self._outlasts(watcher, error) or watcher.token_rejections.add(now)
         ):
             self._reopen(CancelStream(token_refused=True), None, now)
             self.last_error = error
@@ -325,10 +325,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return self._awaits_tokens and watcher.created and isinstance(error, Unauthenticated)
 
     def _recreate_silenced(self, watch_id: int, now: float) -> None:
-        """Create the watch again that shares its id with a refused creation.
+        """Re-create the watch that shares its ID with a rejected create request.
 
-        etcd 3.5 answers a watch without permission with id 0, not -1, and from then on sends no
-        events of the watch that has that id.
+        etcd 3.5 rejects an unauthorized watch with ID 0 instead of -1, and then stops sending
+        events for the existing watch with that ID.
         """
         if watcher := self._live.get(watch_id):
             self._recreate(watcher, now)
@@ -351,7 +351,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if watcher.is_full:
             self._pause(watcher)
 
-    # What is sent to the server
+    # Requests to the server
 
     def _enqueue(self, watcher: Watcher, now: float) -> None:
         watcher.state = WatcherState.QUEUED
@@ -391,7 +391,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._cancel_on_server(watcher.watch_id)
 
     def _recreate(self, watcher: Watcher, now: float) -> None:
-        """Cancel a live watch on the server, and create it again at its position."""
+        """Cancel a live watch on the server, and re-create it at its position."""
         self._cancel_live(watcher)
         watcher.interrupt()
         self._mark_down(watcher, now)
@@ -410,7 +410,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     # Internals
 
     def _end(self, watcher: Watcher, error: Exception | None) -> None:
-        """End a watch, on the server too: at once, or when its creation is answered."""
+        """End a watch, and cancel it on the server now or when its create response arrives."""
         if watcher.state is WatcherState.QUEUED:
             self._queue.remove(watcher)
         self._cancel_live(watcher)
@@ -422,7 +422,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._do(Notify(watcher))
 
     def _mark_down(self, watcher: Watcher, now: float) -> None:
-        """Record since when the server does not serve a watch."""
+        """Record the start of a watch's outage."""
         watcher.down_since = now
         self._outage_check_at = min(self._outage_check_at, _outage_ends(watcher))
 
@@ -432,7 +432,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._outage_check_at = min(map(_outage_ends, self._not_served()), default=_NEVER)
 
     def _not_served(self) -> list[Watcher]:
-        """Return the watches that the server should serve, and does not at the moment."""
+        """Return the watches that should be live but currently are not."""
         creating = self._creating
         pending = [creating] if creating and creating.state is WatcherState.CREATING else []
         return [*pending, *self._queue, *self._denied]

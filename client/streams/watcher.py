@@ -1,17 +1,17 @@
-"""The state of one watch: its position in the history, and the revisions not read yet. No I/O.
+"""The state of one watch: its position in the history and its unread revisions. No I/O.
 
-These rules keep a watch complete over any number of streams:
+These rules keep a watch free of gaps and duplicates across any number of streams:
 
-* The position moves by whole revisions. Events of a revision that may be incomplete (a fragment of
-  a larger response) are held back until an event of a later revision or the last fragment arrives.
-  If the stream breaks first, they are dropped, and the next stream sends them again.
-* The position comes from the delivered events themselves. A response's header has the server's
-  *current* revision, which is far ahead while a watcher catches up: resuming from it skips events
-  (a mistake of several clients). The header counts only where it is exact: in the created response
-  (start_revision 0: nothing between the creation and the first event may be lost) and in progress
-  notifications that come in order with the events (progress.py).
-* The position never moves back, and an event from before it is dropped: it was delivered already
-  (etcd issue 20221).
+* The position advances by whole revisions. In a fragmented response, the last revision may be
+  incomplete, so its events are held back until a later revision or the final fragment arrives. If
+  the stream breaks first, they are dropped and the next stream sends them again.
+* The position comes from the delivered events. A response header carries the server's *current*
+  revision, which is far ahead while a watcher catches up. Resuming from it skips events, a bug in
+  several other clients. The header is used only where it is exact: in ordered progress
+  notifications (progress.py), and in the created response. The latter matters with start_revision
+  0, so that nothing between the creation and the first event is lost.
+* The position never moves backward. An event from before the position has already been delivered,
+  and is dropped (etcd issue 20221).
 """
 
 from __future__ import annotations
@@ -30,34 +30,34 @@ NO_ID: Final = -1
 
 
 class WatcherState(Enum):
-    """What the server does for a watcher."""
+    """The lifecycle state of a watcher."""
 
     NEW = auto()
     """Not added yet."""
     QUEUED = auto()
-    """To be created on the stream, after those before it."""
+    """Waiting for its turn to be created on the stream."""
     CREATING = auto()
-    """The creation was sent and not answered yet."""
+    """The create request is in flight."""
     LIVE = auto()
-    """The server sends its events."""
+    """The server is sending its events."""
     PAUSED = auto()
-    """Its buffer is full: cancelled on the server, to be created again when there is room."""
+    """Canceled on the server because its buffer is full. It is re-created when there is room."""
     ENDED = auto()
 
 
 @dataclass(frozen=True, slots=True)
 class RawBatch:
-    """One revision as it was received: all of its events that the watch asked for."""
+    """All events of one revision that match the watch, as received from the server."""
 
     revision: int
     events: tuple[Event, ...]
-    """Empty: progress; everything up to the revision has been delivered."""
+    """Empty for a progress notification: everything up to the revision has been delivered."""
     header: ResponseHeader | None = field(default=None, compare=False, repr=False)
-    """Which member has sent it, and that member's revision."""
+    """The response header, which identifies the sending member and its revision."""
 
 
 class Watcher:
-    """One watch. Invariant: all events below ``next_revision`` are queued or taken, no others."""
+    """One watch. Invariant: exactly the events below ``next_revision`` are queued or consumed."""
 
     __slots__ = (
         "_buffered",
@@ -75,11 +75,11 @@ class Watcher:
         "known_revision",
         "max_outage_seconds",
         "next_revision",
-        "refusals",
         "request",
         "requests_before",
         "state",
         "tells_resumption",
+        "token_rejections",
         "watch_id",
     )
 
@@ -98,30 +98,30 @@ class Watcher:
         self.state = WatcherState.NEW
         self.watch_id = NO_ID
         self.next_revision = request.start_revision
-        """Where the next creation starts. 0: from now on, until the first creation sets it."""
+        """The next create request's start revision. 0 means "now" until the first creation."""
         self.known_revision = known_revision
-        """A revision that the cluster has certainly reached; a lower one later means lost data."""
+        """A revision that the cluster is known to have reached. Falling below it is data loss."""
         self.tells_resumption = tells_resumption
-        """Whether its user is told, by progress, when another stream serves it."""
+        """Whether to queue a progress notification each time the watch resumes."""
         self.cluster_id = 0
         self.header: ResponseHeader | None = None
-        """That of the last message without events; a message lives as long as its header."""
+        """The header of the last response without events. A header keeps its response in memory."""
         self.attempts = 0
         """The number of create requests that the server may have executed."""
         self.created = False
-        """Whether the server ever created it."""
+        """Whether the server has created the watch at least once."""
         self.created_revision = 0
         """The member's revision when it last created the watch."""
         self.requests_before = 0
-        """How many requests for progress had been sent on that stream by then."""
+        """The number of progress requests sent on the stream before the last create request."""
         self.down_since = 0.0
-        self.refusals = TokenRejections()
-        """Of its creation, for the stream's token. So may be a denial, if the keys may be read."""
+        self.token_rejections = TokenRejections()
+        """Create requests rejected for the stream's token, including denials of readable keys."""
         self.error: Exception | None = None
-        """Why it ended; None: its user ended it."""
+        """The error that ended the watch, or None if the application closed it."""
         self._queue: deque[RawBatch] = deque()
         self._incomplete: list[Event] = []
-        """Events at or above ``next_revision`` whose revision may have more to come."""
+        """Events at or above ``next_revision`` whose revision may still be incomplete."""
         self._buffered = 0
         self._prev_kv_retry_revision = 0
         """The position at which events were last requested again for their ``prev_kv``."""
@@ -136,21 +136,21 @@ class Watcher:
         return request
 
     def accept(self, watch_id: int, header: ResponseHeader) -> None:
-        """Record that the server created it; the first time sets its position."""
+        """Record that the server created the watch. The first creation sets its position."""
         if self.created and self.tells_resumption:
             self._queue.append(RawBatch(self.next_revision - 1, (), header))
         self.watch_id = watch_id
         self.state = WatcherState.LIVE
         self.created = True
         self.created_revision = header.revision
-        self.refusals.clear()
+        self.token_rejections.clear()
         self.cluster_id = self.cluster_id or header.cluster_id
         self.header = header
         if self.next_revision == 0:
             self.next_revision = header.revision + 1
         self.known_revision = max(self.known_revision, header.revision)
 
-    # What the server sends
+    # Responses from the server
 
     def retries_for_prev_kv(self, events: Sequence[Event]) -> bool:
         """Return whether to drop these events and request them again, to get their ``prev_kv``.
@@ -175,10 +175,10 @@ class Watcher:
     def append(
         self, events: Iterable[Event], header: ResponseHeader | None = None, *, complete: bool
     ) -> bool:
-        """Queue whole revisions; return whether there is something new to take.
+        """Queue complete revisions, and return whether any were added.
 
-        A message is queued whole, even beyond the limit of the buffer: it is in memory already, and
-        would only have to be sent again.
+        A whole message is queued even if it exceeds the buffer limit. It is already in memory, and
+        dropping it would only make the server send it again.
         """
         floor = self.next_revision
         self._incomplete.extend(event for event in events if event.kv.mod_revision >= floor)
@@ -190,7 +190,7 @@ class Watcher:
         return start > 0
 
     def progressed(self, revision: int) -> None:
-        """Record that everything up to ``revision`` was sent; only the latest progress is kept."""
+        """Record that everything up to ``revision`` was sent. Consecutive notifications merge."""
         self.next_revision = max(self.next_revision, revision + 1)
         self.known_revision = max(self.known_revision, revision)
         if self._queue and not self._queue[-1].events:
@@ -198,18 +198,18 @@ class Watcher:
         self._queue.append(RawBatch(revision, (), self.header))
 
     def interrupt(self) -> None:
-        """Record that the server no longer serves it; incomplete revisions are dropped."""
+        """Record that the server stopped serving the watch, and drop incomplete revisions."""
         self.watch_id = NO_ID
         self._incomplete.clear()
 
     def end(self, error: Exception | None) -> None:
-        """End it; what is queued can still be taken."""
+        """End the watch. Queued revisions can still be consumed."""
         if self.state is not WatcherState.ENDED:
             self.state = WatcherState.ENDED
             self.error = error
             self.interrupt()
 
-    # Its user
+    # Consumer side
 
     def take(self) -> RawBatch | None:
         """Remove and return the oldest queued revision, if there is one."""
@@ -220,7 +220,7 @@ class Watcher:
         return batch
 
     def discard(self) -> None:
-        """Drop what is queued: it will not be taken any more."""
+        """Drop the queued revisions."""
         self._queue.clear()
         self._buffered = 0
 
@@ -231,7 +231,7 @@ class Watcher:
 
     @property
     def has_room(self) -> bool:
-        """Whether enough was taken to resume it after it was full."""
+        """Whether the buffer has drained enough to resume a paused watch."""
         return self._buffered <= self.buffer_events // 2
 
     def __repr__(self) -> str:
@@ -242,7 +242,7 @@ class Watcher:
     # Internals
 
     def _complete_until(self) -> int:
-        """Count the events of all revisions but the last, which may have more to come."""
+        """Count the events of all revisions except the last, which may be incomplete."""
         until = len(self._incomplete)
         last_revision = self._incomplete[-1].kv.mod_revision if self._incomplete else 0
         while until and self._incomplete[until - 1].kv.mod_revision == last_revision:
@@ -250,7 +250,7 @@ class Watcher:
         return until
 
     def _queue_revision(self, start: int, header: ResponseHeader | None) -> int:
-        """Queue the revision that begins at index ``start``; return the index of the next one."""
+        """Queue the revision that starts at index ``start``, and return the index of the next."""
         events, end = self._incomplete, start + 1
         revision = events[start].kv.mod_revision
         while end < len(events) and events[end].kv.mod_revision == revision:

@@ -27,7 +27,7 @@ ROOT = {"username": "root", "password": "root's"}
 
 @pytest.fixture(scope="module", params=["etcd", "ours"])
 def make(request: pytest.FixtureRequest) -> str:
-    """Whose server asks for the password."""
+    """The server implementation that requires the password."""
     return str(request.param)
 
 

@@ -45,7 +45,7 @@ pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
 SILENT_SECONDS = 2.0
-"""How long a watch that is stuck must stay silent."""
+"""The time for which a stuck watch must stay silent."""
 HUNG_AND_PINGED = replace(HUNG, name="hung, with pings")
 PINGS = {"keepalive_time": 5.0, "keepalive_timeout": 1.0}
 
@@ -62,7 +62,7 @@ WATCHES: dict[Fault, tuple[bool, bool, bool, bool]] = {
     # "no leader" ends the stream, and the policy decides where it goes
     CUT_OFF: (STAYS, STAYS, MOVES, MOVES),
 }
-"""Whether a watch, alone on its client, gets events while the fault lasts."""
+"""True if a watch, alone on its client, gets events while the fault lasts."""
 
 LEASES: dict[Fault, tuple[bool, bool, bool, bool]] = {
     #         multi  single round  aware
@@ -72,7 +72,7 @@ LEASES: dict[Fault, tuple[bool, bool, bool, bool]] = {
     BLACK_HOLE: (STAYS, STAYS, MOVES, MOVES),
     CUT_OFF: (STAYS, STAYS, MOVES, MOVES),
 }
-"""Whether renewals move to another member in time."""
+"""True if renewals move to another member in time."""
 
 
 def cells(table: dict[Fault, tuple[bool, bool, bool, bool]]) -> list[Any]:
@@ -225,7 +225,7 @@ SNAPSHOTS: dict[Fault, tuple[bool, bool, bool, bool]] = {
     HUNG: (STAYS, STAYS, MOVES, MOVES),
     BLACK_HOLE: (STAYS, STAYS, MOVES, MOVES),
 }
-"""Whether a snapshot that has not begun moves to another member."""
+"""True if a snapshot that has not begun moves to another member."""
 
 
 @pytest.mark.parametrize(("fault", "policy", "moves", "face"), cells(SNAPSHOTS), indirect=["face"])
@@ -247,7 +247,7 @@ def test_a_snapshot_that_has_not_begun(
     client.close()
 
 
-# This test comes last, because its data stays in the cluster and enlarges every later snapshot
+# This test runs last, because its data stays in the cluster and enlarges every later snapshot
 
 
 @pytest.fixture

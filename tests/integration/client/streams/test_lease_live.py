@@ -203,8 +203,8 @@ def test_a_lease_without_a_server_raises(connect: Connect) -> None:
         client.leases.keep_alive_once(1)
 
 
-def test_opening_may_be_repeated_after_a_failure(etcd: Any) -> None:
-    """A program that starts before etcd has to."""
+def test_opening_can_be_retried_after_a_failure(etcd: Any) -> None:
+    """An application that starts before etcd depends on this."""
     granted = etcd.leases.grant(60)
     new = etcd.lease(ttl=60, id=granted.id)
     for _ in range(2):

@@ -1,4 +1,4 @@
-"""Leases on versions of etcd without a binary here: a fake server has their rule."""
+"""Leases on etcd versions that have no test binary. A fake server emulates their behavior."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Progress of watches of users that may not read the status of members: some tell only root."""
+"""Watch progress for users who may not call Status, which some etcd versions restrict to root."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.support.secured.etcds import ALICE, Secured, secured, wait_until
 from tests.support.secured.newer_status import guarded_status
 from tests.support.tcp_server import TcpServer
 
-pytestmark = [pytest.mark.process, since("3.6")]  # older ones do not answer in order
+pytestmark = [pytest.mark.process, since("3.6")]  # older versions respond out of order
 
 Connect = Callable[..., Any]
 SOON = 20.0
@@ -44,14 +44,14 @@ def etcd() -> Iterator[Secured]:
 
 @pytest.fixture
 def port(etcd: Secured) -> Iterator[Port]:
-    """A port of an etcd that tells only root its status."""
+    """The port of an etcd that restricts Status to root."""
     with guarded_status(etcd.endpoints[0], for_root_alone=True) as (front, _):
         port = Port(pages=etcd.endpoints[0], calls=front)
         yield port
         port.close()
 
 
-def test_the_version_is_read_from_its_page(etcd: Secured, port: Port, connect: Connect) -> None:
+def test_the_version_is_read_over_http(etcd: Secured, port: Port, connect: Connect) -> None:
     alice = connect([port.endpoint], **ALICE)
     with pytest.raises(PermissionDenied):
         alice.maintenance.status(port.endpoint)
@@ -66,7 +66,7 @@ def test_the_version_is_read_from_its_page(etcd: Secured, port: Port, connect: C
     assert port.pages_read == 1
 
 
-def test_so_does_a_mirror_that_measures_its_lag(
+def test_a_mirror_that_measures_its_lag_reads_the_version_over_http(
     etcd: Secured, port: Port, connect: Connect
 ) -> None:
     with LocalMember() as there:

@@ -34,7 +34,7 @@ NEVER = 600.0
 
 
 def program_of_the_page(name: str) -> str:
-    """Return a program from the page."""
+    """Return an example program from the docs page."""
     block = re.search(rf"^```python\n# {name}\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
     assert block is not None
     return block[1]
@@ -42,7 +42,7 @@ def program_of_the_page(name: str) -> str:
 
 @contextmanager
 def at_work(example: str, endpoint: str) -> Iterator[subprocess.Popen[str]]:
-    """Run a program of the page; the block begins when it works, and ends after it."""
+    """Run an example program. Enter the block once it is working, and stop it afterward."""
     settings = {"ETCD_PINWHEEL_ENDPOINTS": endpoint, "ETCD_PINWHEEL_TIMEOUT": str(NEVER)}
     with subprocess.Popen(
         [sys.executable, "-W", "error", "-c", program_of_the_page(example)],
@@ -77,8 +77,8 @@ def test_sigterm_releases_everything_at_once(
 
 @pytest.mark.process
 @each_example
-def test_sigterm_ends_a_program_whose_etcd_does_not_answer(example: str, proxy: FaultProxy) -> None:
-    """Although its calls may take ten minutes."""
+def test_sigterm_ends_a_program_whose_etcd_is_unresponsive(example: str, proxy: FaultProxy) -> None:
+    """The program exits even though its calls have a ten-minute timeout."""
     with at_work(example, proxy.endpoint) as service:
         proxy.stall()
         service.send_signal(signal.SIGTERM)
@@ -136,7 +136,7 @@ def test_closing_releases_what_other_threads_hold(server: LocalMember, direct: C
 
 @pytest.mark.process
 def test_a_lost_lease_is_forgotten(server: LocalMember, direct: Client) -> None:
-    """A program may run for years, and make a new lease whenever one is lost."""
+    """An application may run for years, and grant a new lease whenever one is lost."""
     with Client(server.endpoint) as client:
         lease = client.lease(ttl=60).open()
         direct.leases.revoke(lease.id)
@@ -148,7 +148,7 @@ def test_a_lost_lease_is_forgotten(server: LocalMember, direct: Client) -> None:
 
 
 @pytest.mark.process
-def test_closing_does_not_wait_for_an_etcd_that_does_not_answer(
+def test_closing_does_not_wait_for_an_unresponsive_etcd(
     proxy: FaultProxy, connect: Callable[..., Any]
 ) -> None:
     client = connect([proxy.endpoint], timeout=NEVER)
@@ -237,7 +237,7 @@ print(lock.lost.reason.value)
 
 @pytest.mark.process
 def test_a_signal_handler_may_close_the_client(server: LocalMember, direct: Client) -> None:
-    """The program continues without its lock."""
+    """The application continues without its lock."""
     program = [sys.executable, "-W", "error", "-c", CLOSES_IN_ITS_HANDLER, server.endpoint]
     with subprocess.Popen(program, stdout=subprocess.PIPE, text=True) as service:
         assert service.stdout is not None

@@ -1,4 +1,4 @@
-"""Streams that the server refuses as a whole for their token.
+"""Streams that the server rejects as a whole because of their token.
 
 etcd 3.5 does not check the token of a keep-alive stream; later versions do.
 """
@@ -121,7 +121,7 @@ def test_a_watch_is_opened_with_another_token(connect: Connect, face: str, polic
         assert tokens_tried(guard) == ["t1", "t2"]
 
 
-def test_a_watch_whose_tokens_are_all_refused_ends(connect: Connect, face: str) -> None:
+def test_a_watch_whose_tokens_are_all_rejected_ends(connect: Connect, face: str) -> None:
     guard = Guard(good_from=10**9)
     with serving(guard) as endpoint:
         alice = connect([endpoint], **ALICE)
@@ -129,7 +129,7 @@ def test_a_watch_whose_tokens_are_all_refused_ends(connect: Connect, face: str) 
         with refused, alice.watch("a", timeout=SOON):
             raise AssertionError("let in")
         assert guard.carried[0] == "t1"
-        assert 2 <= guard.given < 30  # one more is certain; then the pauses grow from 20 ms
+        assert 2 <= guard.given < 30  # at least one retry; backoff grows from 20 ms
 
 
 def test_a_watch_ends_when_the_password_was_changed(connect: Connect) -> None:
@@ -149,7 +149,7 @@ def test_a_keep_alive_with_a_wrong_password_ends_at_once(connect: Connect) -> No
             alice.leases.keep_alive_once(5, timeout=SOON)
 
 
-def test_a_keep_alive_whose_tokens_are_all_refused_retries_with_pauses(
+def test_a_keep_alive_whose_tokens_are_all_rejected_retries_with_backoff(
     connect: Connect, face: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     last_attempt_by = time.monotonic() + 1.0
@@ -168,7 +168,7 @@ def test_a_keep_alive_whose_tokens_are_all_refused_retries_with_pauses(
         with pytest.raises(NotSent) as caught:
             alice.leases.keep_alive_once(5, timeout=3.0)
         assert isinstance(caught.value.__cause__, Unauthenticated)
-        assert guard.given <= len(guard.carried) < 30  # the pauses grow from 20 ms
+        assert guard.given <= len(guard.carried) < 30  # backoff grows from 20 ms
 
 
 async def test_a_write_in_flight_does_not_hide_the_status() -> None:

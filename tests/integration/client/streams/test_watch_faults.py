@@ -1,4 +1,4 @@
-"""How watches survive faults, and how they end.
+"""Fault tolerance and termination of watches.
 
 Tests that cite an issue check a problem that other clients had with watches:
 python-etcd3's unless another repository is named.
@@ -139,7 +139,7 @@ def test_a_drained_stream_moves_to_another_endpoint(
         assert len(places) == 2
 
 
-def test_an_outage_may_last_for_ever_or_up_to_max_outage(
+def test_an_outage_may_last_forever_or_up_to_max_outage(
     proxy: FaultProxy, connect: Connect, direct: Client
 ) -> None:
     """etcd#8980: no way to learn that no member serves the watch."""
@@ -220,8 +220,8 @@ def test_a_wiped_data_directory_raises_history_lost(
     assert caught.value.known_revision > caught.value.revision
 
 
-def test_a_range_that_is_empty_is_refused(etcd: Any) -> None:
-    """The creation is answered as created and canceled at once (#1227: it hung for ever)."""
+def test_an_empty_range_is_rejected(etcd: Any) -> None:
+    """The response has both created and canceled set (#1227: the client hung forever)."""
     with pytest.raises(WatchCanceled, match="watcher range is empty"):
         etcd.watch("w", "a").open()
     with etcd.watch("w") as watch:
@@ -255,7 +255,6 @@ def test_a_server_that_is_not_etcd_raises(connect: Connect) -> None:
 
 NAN, INF = float("nan"), float("inf")
 A_REVISION = "a whole number from 0 to 9223372036854775807"
-A_LIST = "a list of noput, nodelete or both"
 A_COUNT = "a whole number from 1 on"
 A_TIME = "a positive number of seconds"
 
@@ -264,7 +263,6 @@ A_TIME = "a positive number of seconds"
     ("field", "values", "needed"),
     [
         ("start_revision", [-1, 2**63, 2**70, None, 1.5, 1.0, "x", True], A_REVISION),
-        ("filters", [None, 1, "noput", ["nothing"], [["noput"]]], A_LIST),
         ("buffer_events", [0, -1, None, "x", NAN, INF, 1.5, True], A_COUNT),
         ("max_outage", [0, -1, "x", NAN, True, [], 1j], A_TIME),
         ("timeout", [0, "x", NAN, True], A_TIME),
@@ -304,6 +302,12 @@ def test_a_wrong_option_raises_at_once(
 def test_the_limits_of_options_are_accepted(direct: Client, field: str, value: Any) -> None:
     with direct.watch(**{"key": "w", field: value}) as watch:
         assert watch.established
+
+
+def test_invalid_filters_are_rejected(etcd: Any) -> None:
+    for filters in (None, 1, "noput", ["nothing"], [["noput"]]):
+        with pytest.raises(InvalidArgument, match=r"^filters must be a list of 'noput'"):
+            etcd.watch("w", filters=filters)
 
 
 def test_wrong_use_raises_at_once(etcd: Any) -> None:

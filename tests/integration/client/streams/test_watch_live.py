@@ -1,4 +1,4 @@
-"""What watches deliver, and what they cost: both clients on both servers.
+"""Watch delivery and resource use, for both clients on both servers.
 
 Tests that cite an issue check a problem that other clients had with watches:
 python-etcd3's unless another repository is named.
@@ -49,10 +49,10 @@ def written(client: Client, numbers: range, key: str = "w") -> list[bytes]:
     return [str(number).encode() for number in numbers]
 
 
-# What a watch delivers
+# Delivery
 
 
-def test_events_say_what_happened(etcd: Any) -> None:
+def test_events_describe_the_change(etcd: Any) -> None:
     with etcd.watch("w/", prefix=True, prev_kv=True) as watch:
         created = etcd.put("w/a", "1").revision
         etcd.put("w/a", "2")
@@ -91,7 +91,7 @@ def test_stopping_in_mid_revision_loses_nothing(etcd: Any) -> None:
         assert watch.revision == revision
 
 
-def test_filters_leave_out_what_they_say(etcd: Any) -> None:
+def test_filters_exclude_event_types(etcd: Any) -> None:
     with (
         etcd.watch("w", filters=["noput"]) as deletions,
         etcd.watch("w", filters=["nodelete"]) as puts,
@@ -114,7 +114,9 @@ def test_the_past_is_delivered_from_its_revision_on(etcd: Any) -> None:
 
 
 @pytest.mark.parametrize("limit_bytes", [2**31 - 1, 4_000_000])
-def test_large_answers_come_whole(server: LocalMember, connect: Connect, limit_bytes: int) -> None:
+def test_large_responses_are_reassembled(
+    server: LocalMember, connect: Connect, limit_bytes: int
+) -> None:
     """#1228: a response larger than grpc's limit; the server sends it in fragments."""
     etcd = connect([server.endpoint], max_receive_bytes=limit_bytes)
     big = b"x" * 1_000_000
@@ -207,7 +209,7 @@ def test_the_clients_timeout_does_not_cut_a_watch(
 
 
 def answers_at_once(make: str) -> bool:
-    """Whether a request for progress is answered at once, as by etcd 3.5.1, whatever is to come."""
+    """Return whether the server responds to progress requests immediately, like etcd 3.5.1."""
     return make == "etcd" and not answers_in_order(CURRENT.version)
 
 
@@ -251,7 +253,7 @@ def test_progress_never_overtakes_events(etcd: Any, direct: Client) -> None:
 
 
 def test_progress_comes_once_no_watch_waits_for_its_start(etcd: Any, make: str) -> None:
-    """The bundled server and later etcds answer at the start revision."""
+    """The bundled server and newer etcd versions respond at the start revision."""
     revision = etcd.put("other", "1").revision
     with etcd.watch("w") as watch, etcd.watch("w", start_revision=revision + 2):
         watch.request_progress()
@@ -315,7 +317,7 @@ def test_nothing_is_left_behind(server: LocalMember, face: str, connect: Connect
 
 @pytest.mark.parametrize("waiting", ["for _ in watch: pass", "watch.next_event()"])
 def test_ctrl_c_interrupts_a_blocking_watch(server: LocalMember, waiting: str) -> None:
-    """#47, #437: Ctrl-C did not."""
+    """#47, #437: Ctrl-C did not interrupt a watch."""
     script = f"""
         import sys, threading
         from etcd_pinwheel import Client

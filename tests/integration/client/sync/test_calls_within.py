@@ -1,4 +1,4 @@
-"""Calls that Python makes in the middle of the client's own work, on the same thread."""
+"""Re-entrant calls, which Python makes on a thread that is already inside the client."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def client(server: LocalMember) -> Iterator[Client]:
 
 
 class Interrupting:
-    """Runs some code after each of so many lines of the client's, as garbage collection might."""
+    """A tracer that runs code every few lines of the client, as garbage collection might."""
 
     def __init__(self, code: Callable[[], object], *, every: int) -> None:
         self._code = code
@@ -55,7 +55,7 @@ class Interrupting:
         return self
 
     def during(self, work: Callable[[], object]) -> None:
-        """Do some work on another thread, where no signal handler has a say."""
+        """Run the work on another thread, out of reach of signal handlers."""
         failed: list[BaseException] = []
 
         def traced() -> None:
@@ -70,7 +70,7 @@ class Interrupting:
         thread = threading.Thread(target=traced, daemon=True)
         thread.start()
         thread.join(SOON)
-        assert not thread.is_alive(), "it waits for itself"
+        assert not thread.is_alive(), "the thread is deadlocked"
         if failed:
             raise failed[0]
 
@@ -115,7 +115,7 @@ def test_nested_calls_never_share_connections() -> None:
         depths.append(depth)
         reentrancy.call_reentrantly(nest)
 
-    with pytest.raises(InvalidArgument, match="do it on another thread"):
+    with pytest.raises(InvalidArgument, match="make the call from another thread"):
         reentrancy.call_reentrantly(nest)
     assert depths == [1, 2, 3]
 
@@ -134,7 +134,7 @@ def test_a_call_avoids_connections_that_another_thread_has_suspended() -> None:
     assert depths == [1, 3]
 
 
-def test_namespaces_keep_their_prefix_there(client: Client) -> None:
+def test_reentrant_calls_keep_their_namespace_prefix(client: Client) -> None:
     inner = client.namespace("inner/")
     Interrupting(lambda: inner.put("within", "y"), every=50).during(lambda: inner.get("outer"))
     assert [each.key for each in client.get_prefix("inner/")] == [b"inner/within"]
@@ -153,7 +153,7 @@ def test_a_watch_can_be_closed_anywhere(client: Client) -> None:
         assert watch.next_event(timeout=SOON) is None
 
 
-def test_what_is_open_refuses_and_says_why(client: Client) -> None:
+def test_open_objects_reject_reentrant_calls(client: Client) -> None:
     said: list[str] = []
     with client.lock("door", ttl=60) as lock:
 
@@ -167,7 +167,7 @@ def test_what_is_open_refuses_and_says_why(client: Client) -> None:
 
         Interrupting(release, every=40).during(lambda: client.put("outer", "x"))
         assert said
-        assert all("do it on another thread" in text for text in said)
+        assert all("make the call from another thread" in text for text in said)
         assert not lock.lost.is_set()
 
 
@@ -198,7 +198,7 @@ def test_leases_and_locks_can_be_left_anywhere(client: Client, kind: str) -> Non
 
 
 class ToEtcd(logging.Handler):
-    """Stores records in etcd."""
+    """A log handler that stores records in etcd."""
 
     def __init__(self, client: Client) -> None:
         super().__init__()
@@ -212,7 +212,7 @@ class ToEtcd(logging.Handler):
 
 
 def test_a_logging_handler_stores_the_clients_own_records(server: LocalMember) -> None:
-    """It holds its lock while it waits for the connection that is just being reported."""
+    """The handler holds its lock while it waits for the connection that is being logged."""
     log = logging.getLogger()
     before = log.level
     client = Client([server.endpoint], timeout=SOON)
@@ -306,7 +306,7 @@ AT_EXIT = """
 
 
 def run(program: str, *arguments: str) -> str:
-    """Run a program that must end, and not complain."""
+    """Run a program that must exit without errors."""
     done = subprocess.run(
         [sys.executable, "-c", textwrap.dedent(program), *arguments],
         capture_output=True,

@@ -52,7 +52,7 @@ RESULTS = """
 
 @pytest.mark.process
 def test_no_result_is_lost_on_the_way_to_its_caller() -> None:
-    """Wherever a signal comes. It was lost at one signal of 15 when Python ran handlers there."""
+    """The result must reach the caller no matter when the signal arrives."""
     seed = random.randrange(2**32)
     print("seed", seed)
     program = [sys.executable, "-c", textwrap.dedent(RESULTS), str(seed)]
@@ -60,7 +60,7 @@ def test_no_result_is_lost_on_the_way_to_its_caller() -> None:
     assert done.stdout == "True True\n", done.stderr
 
 
-# In programs
+# In subprocesses
 
 FORK = """
     import os, signal, sys, threading
@@ -116,7 +116,7 @@ EXITS = """
 @pytest.mark.process
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
 def test_a_program_ends_at_once(own_server: LocalMember, name: str) -> None:
-    """In one of three programs like this, grpc's lock stayed taken and closing never ended."""
+    """An interrupt must not leave grpc's lock held, which would make closing hang."""
     seed = random.randrange(2**32)
     print("seed", seed)
     pauses = random.Random(seed)
@@ -126,7 +126,7 @@ def test_a_program_ends_at_once(own_server: LocalMember, name: str) -> None:
             try:
                 assert calling.stdout is not None
                 assert calling.stdout.readline() == "calling\n"
-                time.sleep(pauses.uniform(0.1, 0.3))  # to strike anywhere in a call
+                time.sleep(pauses.uniform(0.1, 0.3))  # interrupt at a random point in a call
                 calling.send_signal(signal.Signals[name])
                 assert calling.wait(SOON) == 7
             finally:
@@ -178,7 +178,7 @@ def test_time_limits_lose_no_event_and_hold_up_no_other_thread(server: LocalMemb
 
 
 @pytest.mark.process
-def test_a_leader_that_nobody_has_received_is_told_again(
+def test_an_undelivered_leader_is_reported_again(
     server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     on_alarm(reach_limit)

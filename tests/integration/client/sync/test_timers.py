@@ -30,7 +30,7 @@ def test_no_timer_is_set_after_the_end() -> None:
 
 
 @pytest.mark.process
-def test_a_watch_outlasts_a_time_without_threads(
+def test_a_watch_survives_thread_exhaustion(
     own_server: LocalMember, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its stream breaks, and the threads that would open the next one cannot be started."""

@@ -1,4 +1,4 @@
-"""uWSGI, which imports a program once, forks it in C, and runs threads only if it is told to."""
+"""Running under uWSGI, which forks in C after import and disables threads by default."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ def serving(program: str, server: LocalMember, folder: Path, *options: str) -> I
 
 
 @pytest.mark.process
-def test_workers_get_their_own_answers(server: LocalMember, tmp_path: Path) -> None:
+def test_workers_get_their_own_responses(server: LocalMember, tmp_path: Path) -> None:
     with (
         serving(PAGES, server, tmp_path, "--processes=4") as address,
         ThreadPoolExecutor(16) as browsers,

@@ -1,4 +1,4 @@
-"""Which clock leases are counted down by, on each platform."""
+"""The choice of lease clock on each platform."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.support.plugins.skips import not_applicable
 
 
 def platform_clocks(*names: str) -> Any:
-    """Stands for ``time`` where there are these clocks."""
+    """Return a fake ``time`` module that has these clocks."""
     return SimpleNamespace(
         monotonic=lambda: "monotonic", clock_gettime=lambda name: name, **{n: n for n in names}
     )
@@ -43,13 +43,13 @@ def test_the_clock_counts_sleep_where_there_is_one(
 
 
 @not_applicable(sys.platform != "linux", "of Linux")
-def test_it_is_the_clock_of_linux_that_counts_sleep() -> None:
+def test_linux_uses_the_boottime_clock() -> None:
     before = time.clock_gettime(time.CLOCK_BOOTTIME)
     assert before <= clock_that_counts_sleep() <= time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 @pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_all_that_counts_leases_down_goes_by_it(face: type[Client | AsyncClient]) -> None:
+def test_all_lease_timers_use_the_sleep_aware_clock(face: type[Client | AsyncClient]) -> None:
     streams = face()._core
     _, pump = streams.for_leases()
     assert pump._clock is clock_that_counts_sleep
@@ -65,7 +65,7 @@ def test_all_that_counts_leases_down_goes_by_it(face: type[Client | AsyncClient]
         (lease.keep_alive, LeaseTimeToLiveResponse(ID=1, TTL=10, grantedTTL=10)),
     ],
 )
-def test_a_lease_counts_from_when_it_was_asked_for_by_that_clock(make: Any, answer: Any) -> None:
+def test_a_lease_deadline_starts_at_the_request(make: Any, answer: Any) -> None:
     scene = Scene("round_robin", A)
     before = clock_that_counts_sleep()
     _, renewal = scene.play(make(scene.call, 1)(), lambda _: answer)

@@ -1,4 +1,4 @@
-"""Signal handlers that interrupt the main thread: one call ends, and no lock stays taken."""
+"""A signal handler that interrupts the main thread aborts one call and leaves no lock held."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ interrupt = partial(signal.raise_signal, signal.SIGINT)
 
 @pytest.fixture
 def only_ctrl_c() -> Iterator[None]:
-    """A program that has said nothing about signals; pytest-timeout has, about SIGALRM."""
+    """Simulate an application without signal handlers. pytest-timeout sets one for SIGALRM."""
     before = [signal.signal(signal.SIGINT, signal.default_int_handler)]
     before.append(signal.signal(signal.SIGALRM, signal.SIG_DFL))
     yield
@@ -38,7 +38,7 @@ def only_ctrl_c() -> Iterator[None]:
     signal.signal(signal.SIGALRM, before[1])
 
 
-# Where there is only Python's own Ctrl-C
+# With only Python's default SIGINT handler
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
@@ -55,13 +55,13 @@ def test_ctrl_c_ends_a_wait_at_once() -> None:
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
-def test_ctrl_c_outside_of_a_wait_comes_when_nothing_is_half_done() -> None:
+def test_ctrl_c_outside_a_wait_is_deferred() -> None:
     told: list[str] = []
 
     def work() -> str:
         interrupt()
         told.append("done")
-        return "an answer"
+        return "result"
 
     def program() -> None:
         told.append(shielded(work)())
@@ -69,11 +69,11 @@ def test_ctrl_c_outside_of_a_wait_comes_when_nothing_is_half_done() -> None:
 
     with pytest.raises(KeyboardInterrupt):
         program()
-    assert told == ["done", "an answer"]
+    assert told == ["done", "result"]
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
-def test_ctrl_c_that_was_put_off_ends_the_next_wait() -> None:
+def test_deferred_ctrl_c_ends_the_next_wait() -> None:
     def work() -> None:
         interrupt()
         sleep(SOON)
@@ -85,8 +85,8 @@ def test_ctrl_c_that_was_put_off_ends_the_next_wait() -> None:
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
-def test_ctrl_c_does_not_strike_where_a_lock_changes_hands() -> None:
-    """The lock of grpc's conditions, say, that a call takes while it waits for its answer."""
+def test_ctrl_c_is_deferred_during_lock_operations() -> None:
+    """For example, a call takes the lock of a grpc condition while waiting for its response."""
     told: list[str] = []
     given_back = {"__enter__": interrupt, "__exit__": lambda *error: told.append("given back")}
     methods = dict.fromkeys(("acquire", "release", "locked"), interrupt)
@@ -103,7 +103,7 @@ def test_ctrl_c_does_not_strike_where_a_lock_changes_hands() -> None:
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
-def test_one_shield_within_another_is_one() -> None:
+def test_shields_can_be_nested() -> None:
     def work() -> None:
         call(shielded(interrupt))
         assert signal.getsignal(signal.SIGINT) is not signal.default_int_handler
@@ -123,7 +123,7 @@ def test_other_threads_keep_the_handler_as_it_is() -> None:
     assert found == [signal.default_int_handler]
 
 
-# Where the program has handlers of its own
+# With application signal handlers
 
 SPAN: ContextVar[str] = ContextVar("span")
 
@@ -140,7 +140,7 @@ def test_another_thread_does_the_work_in_the_same_context(on_alarm: Any) -> None
         shielded(lambda: 1 / 0)()
 
 
-def test_a_handler_that_raises_ends_the_wait_and_has_it_cleaned_up(on_alarm: Any) -> None:
+def test_a_raising_handler_aborts_the_wait_and_runs_cleanup(on_alarm: Any) -> None:
     on_alarm(reach_limit)
     told: list[str] = []
 
@@ -180,7 +180,7 @@ def test_a_handler_that_raises_does_not_wait_for_what_cannot_be_ended(on_alarm: 
     assert told.wait(SOON)
 
 
-def test_a_second_signal_does_not_wait_for_the_cleaning_up_after_the_first(on_alarm: Any) -> None:
+def test_a_second_signal_does_not_wait_for_cleanup(on_alarm: Any) -> None:
     on_alarm(reach_limit)
     main, at_last = threading.get_ident(), threading.Event()
 
@@ -198,8 +198,8 @@ def test_a_second_signal_does_not_wait_for_the_cleaning_up_after_the_first(on_al
     at_last.set()
 
 
-def test_a_handler_may_ask_for_something_itself(on_alarm: Any) -> None:
-    """Though the lock that it needs is taken by what it has interrupted."""
+def test_a_handler_can_call_shielded_code(on_alarm: Any) -> None:
+    """This works even though the interrupted code holds the lock that the handler needs."""
     lock, news, answers = threading.Lock(), Event(), []
 
     def answer() -> None:
@@ -220,7 +220,7 @@ def test_a_handler_may_ask_for_something_itself(on_alarm: Any) -> None:
     assert answers == ["from the handler"]
 
 
-def test_what_nobody_has_received_is_taken_back(on_alarm: Any) -> None:
+def test_an_undelivered_result_is_rolled_back(on_alarm: Any) -> None:
     on_alarm(reach_limit)
 
     waiting = [1, 2]
@@ -238,7 +238,7 @@ def test_what_nobody_has_received_is_taken_back(on_alarm: Any) -> None:
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
-def test_what_ctrl_c_keeps_from_its_caller_is_taken_back(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_result_lost_to_ctrl_c_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
     waiting, set_handler = [1, 2], signal.signal
 
     class Queue:
@@ -275,7 +275,7 @@ def test_a_generator_runs_shielded(on_alarm: Any) -> None:
     assert list(generator) == []
 
 
-def test_a_generator_goes_on_behind_no_item_that_is_missing(on_alarm: Any) -> None:
+def test_a_generator_closes_after_losing_an_item(on_alarm: Any) -> None:
     on_alarm(reach_limit)
 
     def steps() -> Iterator[int]:
@@ -291,10 +291,10 @@ def test_a_generator_goes_on_behind_no_item_that_is_missing(on_alarm: Any) -> No
     assert list(generator) == []
 
 
-def test_without_a_thread_the_main_one_does_it(
+def test_the_main_thread_does_the_work_if_no_thread_can_start(
     on_alarm: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As in a function that atexit calls, from Python 3.12 on."""
+    """This happens in atexit handlers since Python 3.12."""
     on_alarm(reach_limit)
 
     def no_thread(*_: Any) -> NoReturn:
@@ -321,10 +321,10 @@ def test_no_thread_is_left(on_alarm: Any) -> None:
     assert set(threading.enumerate()) <= before
 
 
-# What waits
+# Synchronization primitives
 
 
-def test_all_who_wait_for_a_condition_are_told() -> None:
+def test_notify_all_wakes_every_waiter() -> None:
     lock, told = threading.Lock(), threading.Semaphore(0)
     changed = Condition(lock)
     waiting: list[int] = []

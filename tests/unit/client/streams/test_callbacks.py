@@ -117,7 +117,7 @@ async def test_a_callback_that_raises_affects_no_other_lease_in_asyncio() -> Non
 
 
 def test_a_callback_that_exits_ends_no_thread(reported: list[object]) -> None:
-    """It would end a thread that other leases need, and not the program."""
+    """SystemExit would end a thread that other leases need, not the application."""
     machine = Machine(Random(1))
     pump = ThreadsPump(machine, SimpleNamespace(set=lambda *_: None))  # type: ignore[arg-type]
     outcome: list[tuple[list[object], Renewal]] = []

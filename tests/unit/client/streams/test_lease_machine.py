@@ -25,7 +25,7 @@ from etcd_pinwheel.protos.etcdserverpb import LeaseKeepAliveResponse
 
 
 class Script:
-    """Stands for the pump: keeps the time, and the machine's actions."""
+    """A fake pump that tracks the time and records the machine's actions."""
 
     def __init__(self) -> None:
         self.machine = KeepAliveMachine(Random(1), linger_seconds=30.0)
@@ -60,7 +60,7 @@ class Script:
         self.do(self.machine.received(message, self.now))
 
     def until(self, end: float, *, opens: bool = True) -> None:
-        """Pass the time, timer by timer; streams open at once, or fail."""
+        """Advance the time, timer by timer. Streams open immediately or fail."""
         while self.alarm is not None and self.alarm <= end:
             assert self.alarm >= self.now, "a timer in the past is a busy loop"
             self.now, self.alarm = self.alarm, None
@@ -78,7 +78,7 @@ def script() -> Script:
 
 
 def test_a_lease_is_renewed_after_a_third_of_its_time(script: Script) -> None:
-    """#1353, #2409: how do I keep a lease alive? By having it."""
+    """#1353, #2409: an open lease is renewed automatically."""
     renewal = script.keep(1, 9)
     script.answer(1, 9)
     script.sent.clear()
@@ -86,7 +86,7 @@ def test_a_lease_is_renewed_after_a_third_of_its_time(script: Script) -> None:
     assert script.sent == [(103.0, 1)]
     script.now = 103.5
     script.answer(1, 9)
-    assert renewal.deadline == 112.0, "counted from the request, not from the answer"
+    assert renewal.deadline == 112.0, "counted from the request, not from the response"
     script.until(106.0)
     assert script.sent == [(103.0, 1), (106.0, 1)]
     assert renewal.loss is None
@@ -131,7 +131,7 @@ def test_an_unanswered_renewal_ends_the_stream_in_time(script: Script) -> None:
 
 
 def test_a_lease_is_lost_exactly_at_its_deadline(script: Script) -> None:
-    """microsoft/etcd3#57: when is it lost? When the last answered renewal runs out."""
+    """microsoft/etcd3#57: a lease is lost when its last acknowledged renewal expires."""
     renewal = script.keep(1, 12)
     script.answer(1, 12)
     script.until(104.0)
@@ -153,8 +153,8 @@ def test_the_first_deadline_counts_from_the_request(script: Script) -> None:
     assert renewal.deadline == 107.0
 
 
-def test_an_answer_belongs_to_the_oldest_request(script: Script) -> None:
-    """Two requests and one answer: the deadline counts from the first request."""
+def test_a_response_belongs_to_the_oldest_request(script: Script) -> None:
+    """With two requests and one response, the deadline counts from the first request."""
     renewal = script.keep(1, 10)
     script.now = 101.0
     script.add(Renewal(1, None, once=True))
@@ -192,8 +192,8 @@ def test_a_single_renewal_uses_the_shared_stream(script: Script) -> None:
     assert gone.loss is LossReason.EXPIRED
 
 
-def test_a_single_renewal_that_was_answered_is_over(script: Script) -> None:
-    """Neither its answer nor another renewal becomes due."""
+def test_an_acknowledged_single_renewal_is_complete(script: Script) -> None:
+    """No response timeout and no further renewal is scheduled."""
     kept = script.keep(1, 9)
     script.answer(1, 9)
     script.add(Renewal(5, None, once=True))
@@ -239,7 +239,7 @@ def deny(script: Script, *denied: int, seconds: float) -> None:
 
 
 def test_only_the_lease_that_may_not_be_renewed_is_lost(script: Script) -> None:
-    """etcd answers in order, and ends the stream at the first renewal that is not permitted."""
+    """etcd responds in order, and ends the stream at the first denied renewal."""
     renewals = [script.keep(lease_id, 9) for lease_id in (1, 2, 3)]
     for lease_id in (1, 2, 3):
         script.answer(lease_id, 9)
@@ -296,7 +296,7 @@ def test_removed_and_closed_leases_have_their_reason(script: Script) -> None:
 
 
 def test_deadlines_are_checked_every_second(script: Script) -> None:
-    """Timers stand still while a computer sleeps, so one for the deadline would be late."""
+    """Timers stop during system sleep, so a timer set for the deadline would fire late."""
     renewal = script.keep(1, 3600)
     script.answer(1, 3600)
     script.until(110.0)

@@ -1,4 +1,4 @@
-"""A client releases what it holds when its block is left, and when the client is closed."""
+"""A client releases its resources when a block exits and when the client is closed."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcd_pinwheel.protos.errors import Code
 
 
 class Thing:
-    """Something held, whose release takes this long or fails."""
+    """A resource whose release is slow or fails."""
 
     def __init__(self, clock: list[float], seconds: float = 0.0, *, fails: bool = False) -> None:
         self._clock, self._seconds, self._fails = clock, seconds, fails
@@ -45,7 +45,7 @@ def test_all_releases_share_one_timeout() -> None:
 
 def test_the_backlog_does_one_thing_at_a_time() -> None:
     workers: list[int] = []
-    backlog: Backlog[int] = Backlog(lambda: workers.append(1), most_seconds=5.0)
+    backlog: Backlog[int] = Backlog(lambda: workers.append(1), max_seconds=5.0)
     assert backlog.patience_seconds == RELEASE_SECONDS
     for number in range(3):
         backlog.add(number)
@@ -56,7 +56,7 @@ def test_the_backlog_does_one_thing_at_a_time() -> None:
     backlog.add(3)
     assert workers == [1, 1]
     assert list(backlog.tasks()) == [3]
-    assert Backlog(print, most_seconds=0.1).patience_seconds == 0.1
+    assert Backlog(print, max_seconds=0.1).patience_seconds == 0.1
 
 
 def test_the_backlog_drops_what_it_cannot_do() -> None:
@@ -65,7 +65,7 @@ def test_the_backlog_drops_what_it_cannot_do() -> None:
             raise RuntimeError("can't start new thread")
 
     has_threads = False
-    backlog: Backlog[int] = Backlog(begin, most_seconds=5.0)
+    backlog: Backlog[int] = Backlog(begin, max_seconds=5.0)
     with pytest.raises(RuntimeError):
         backlog.add(1)
     has_threads = True

@@ -1,4 +1,4 @@
-"""The error of a request on a stream that was not answered in time."""
+"""The error raised when a request on a stream times out."""
 
 from __future__ import annotations
 
@@ -86,8 +86,8 @@ def test_a_sent_request_stays_sent_after_its_stream_broke(ask: Any) -> None:
         NOT_WRITTEN,
     ],
 )
-def test_a_stream_that_was_refused_has_done_nothing(ask: Any, refusal: Exception) -> None:
-    """grpc.aio reports the last one if the refusal arrives just before the first message."""
+def test_a_rejected_stream_applied_nothing(ask: Any, refusal: Exception) -> None:
+    """grpc.aio reports the last error if the rejection arrives just before the first message."""
     machine, asked = ask()
     machine.opened(0.0)
     machine.broke(refusal, 0.0)
@@ -144,7 +144,7 @@ def test_a_failed_write_does_not_make_earlier_creations_unsent() -> None:
 
 
 @pytest.mark.parametrize("ask", QUESTIONS)
-def test_requests_of_an_earlier_stream_may_have_been_carried_out(ask: Any) -> None:
+def test_requests_of_an_earlier_stream_may_have_been_applied(ask: Any) -> None:
     machine, asked = ask()
     machine.opened(0.0)
     machine.broke(RESET, 0.0)

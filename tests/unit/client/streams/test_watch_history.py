@@ -1,4 +1,4 @@
-"""A watch that resumes on a member that lags: was history lost? No I/O."""
+"""Detection of lost history when a watch resumes on a lagging member. No I/O."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
 
 class Script:
-    """Stands for the pump and a member."""
+    """A fake pump and member."""
 
     def __init__(self) -> None:
         self.machine = WatchMachine(Random(1))
         self.now = 100.0
         self.reads = 0
-        """How many reads of the revision were asked for."""
+        """The number of revision reads requested."""
         self.next_id = 0
 
     def do(self, actions: Sequence[Any]) -> None:

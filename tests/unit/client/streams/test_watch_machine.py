@@ -59,7 +59,7 @@ def response(watch_id: int = 0, revision: int = 0, *revisions: int, **more: Any)
 
 
 class Script:
-    """Stands for the pump: keeps the time, and the machine's actions."""
+    """A fake pump that tracks the time and records the machine's actions."""
 
     def __init__(self) -> None:
         self.machine = WatchMachine(Random(1), linger_seconds=5.0)
@@ -101,7 +101,7 @@ class Script:
         self.do(self.machine.broke(error, self.now))
 
     def reopen(self) -> None:
-        """Pass the time until the next attempt, and open the stream."""
+        """Advance the time to the next attempt, and open the stream."""
         assert self.alarm is not None
         self.now = self.alarm
         actions = self.do(self.machine.woken(self.now))
@@ -139,7 +139,7 @@ def script() -> Script:
 # Creation
 
 
-def test_creations_are_serialised_so_that_each_gets_its_own_id(script: Script) -> None:
+def test_creations_are_serialized_so_that_each_gets_its_own_id(script: Script) -> None:
     """microsoft/etcd3#30, #33: concurrent creations took each other's ids."""
     first, second = script.watch(), script.watch()
     assert script.creations() == [0]
@@ -160,7 +160,7 @@ def test_the_created_header_sets_the_start(script: Script) -> None:
     assert script.creations() == [11]
 
 
-def test_a_creation_refused_ends_only_its_own_watch(script: Script) -> None:
+def test_a_rejected_creation_ends_only_its_own_watch(script: Script) -> None:
     """#1227: created and canceled at once; the reason may be the text of a whole gRPC status."""
     denied, other = script.watch(), script.watch()
     reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
@@ -171,7 +171,7 @@ def test_a_creation_refused_ends_only_its_own_watch(script: Script) -> None:
     script.created(watch_id=0)
     assert other.state is WatcherState.LIVE
     script.do(script.machine.close(ClientClosed("closed")))
-    assert isinstance(other.error, ClientClosed), "not the other one's refusal, as in clientv3"
+    assert isinstance(other.error, ClientClosed), "not the other watch's rejection, as in clientv3"
 
 
 @pytest.mark.parametrize(
@@ -192,7 +192,7 @@ def test_reasons_become_typed_errors(script: Script, reason: str, kind: type[Exc
     assert type(watcher.error) is kind
 
 
-def test_a_watch_ended_during_its_creation_is_cancelled_when_that_is_answered(
+def test_a_watch_ended_during_its_creation_is_canceled_after_the_response(
     script: Script,
 ) -> None:
     watcher = script.watch()
@@ -300,7 +300,7 @@ def test_a_progress_request_survives_a_reconnection(script: Script) -> None:
 
 
 def test_an_idle_watch_does_not_keep_its_last_events(script: Script) -> None:
-    """A header is a part of its message, and keeps all of that in memory: maybe megabytes."""
+    """A header keeps its whole message in memory, which can be megabytes."""
     watcher = script.watch()
     script.created(revision=10)
     script.hear(response(0, 15, 12, 15))
@@ -320,7 +320,7 @@ def test_only_the_latest_unread_progress_is_kept(script: Script) -> None:
     assert script.taken(watcher) == [-49]
 
 
-# Ends
+# Termination
 
 
 def test_compaction_is_reported_after_the_buffered_events(script: Script) -> None:
@@ -363,7 +363,7 @@ def test_a_lagging_member_is_not_mistaken_for_a_wiped_one(script: Script) -> Non
     script.now = script.alarm
     script.seen.clear()
     script.do(script.machine.woken(script.now))
-    assert ReadRevision() in script.seen, "the read failed, and is repeated"
+    assert ReadRevision() in script.seen, "the failed read is retried"
     script.do(script.machine.revision_read(ResponseHeader(revision=50), script.now))
     assert watcher.state is WatcherState.LIVE
     script.hear(response(0, 51, 51))
@@ -614,8 +614,8 @@ def test_an_unused_stream_is_cancelled_after_a_while(script: Script) -> None:
     )
 
 
-def test_pauses_grow_and_start_over_after_a_good_stream(script: Script) -> None:
-    """#258, #152: a reconnect loop without pauses. A stream that breaks at once is no good one."""
+def test_backoff_grows_and_resets_after_a_healthy_stream(script: Script) -> None:
+    """#258, #152: a reconnect loop without backoff. A short-lived stream does not reset it."""
     script.watch()
     pauses = []
     for _ in range(12):

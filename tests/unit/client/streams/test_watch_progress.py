@@ -1,6 +1,6 @@
-"""When a watch machine requests progress. No I/O.
+"""Progress requests of the watch machine. No I/O.
 
-A server answers only when every watch of the stream has caught up, and drops earlier requests.
+A server responds only when every watch on the stream has caught up, and drops earlier requests.
 """
 
 from __future__ import annotations
@@ -27,16 +27,16 @@ from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
 
 class Script:
-    """Stands for the pump, and for a member that creates watches and drops all else."""
+    """A fake pump, and a member that creates watches but drops all other requests."""
 
     def __init__(self) -> None:
         self.machine = WatchMachine(Random(1))
         self.now = 100.0
         self.alarm: float | None = None
         self.asked: list[float] = []
-        """When progress was asked for."""
+        """The times at which progress was requested."""
         self.serves = True
-        """Whether streams can be opened, and creations are answered."""
+        """Whether streams can be opened and create requests get a response."""
         self.next_id = 0
         self.version: str | None = "3.5.8"
 
@@ -79,7 +79,7 @@ class Script:
         self.hear(watcher.watch_id, revisions[-1], events=events)
 
     def pass_time(self, seconds: float) -> None:
-        """Pass the time, timer by timer."""
+        """Advance the time, timer by timer."""
         end = self.now + seconds
         while self.alarm is not None and self.alarm <= end:
             assert self.alarm >= self.now, "a timer in the past is a busy loop"
@@ -110,8 +110,8 @@ def script() -> Script:
     return Script()
 
 
-def test_a_request_is_repeated_until_it_is_answered(script: Script) -> None:
-    """The server does not answer while a watch of the stream is behind."""
+def test_a_request_is_retried_until_it_gets_a_response(script: Script) -> None:
+    """The server does not respond while any watch on the stream is lagging."""
     watcher = script.watch()
     script.ask(watcher)
     began = script.now
@@ -196,7 +196,7 @@ def test_new_watches_do_not_repeat_the_request_early(script: Script) -> None:
 
 
 def test_a_paused_watch_requests_progress_when_it_resumes(script: Script) -> None:
-    """While it is paused, the answer would cover events that it has not got."""
+    """While the watch is paused, the response would cover events that it has not received."""
     full = script.watch(buffer_events=2)
     script.ask(full)
     script.events(full, 11, 12)
@@ -211,7 +211,7 @@ def test_a_paused_watch_requests_progress_when_it_resumes(script: Script) -> Non
     assert script.progress(full) == [12]
 
 
-def test_an_answer_that_may_overtake_events_counts_for_no_more_than_they_do(script: Script) -> None:
+def test_an_unordered_response_is_capped_at_the_position(script: Script) -> None:
     """etcd#15220: before 3.4.25 and 3.5.8 it is the store's revision, ahead of queued events."""
     script.version = "3.5.1"
     watcher = script.watch()
@@ -225,7 +225,7 @@ def test_an_answer_that_may_overtake_events_counts_for_no_more_than_they_do(scri
     assert watcher.next_revision == 40
 
 
-def test_an_answer_in_order_moves_the_position(script: Script) -> None:
+def test_an_ordered_response_moves_the_position(script: Script) -> None:
     watcher = script.watch()
     script.ask(watcher)
     script.answer(40)
@@ -233,7 +233,7 @@ def test_an_answer_in_order_moves_the_position(script: Script) -> None:
     assert watcher.next_revision == 41
 
 
-def test_an_answer_to_an_earlier_request_does_not_cover_a_new_watch(script: Script) -> None:
+def test_a_response_to_an_earlier_request_does_not_cover_a_new_watch(script: Script) -> None:
     """etcd sends from two queues: the events from 5 to 10 are still to come here."""
     asking = script.watch()
     script.ask(asking)
@@ -268,7 +268,7 @@ def test_an_answer_to_an_earlier_request_does_not_cover_a_new_watch(script: Scri
         (None, False),
     ],
 )
-def test_which_versions_answer_in_order(version: str | None, proves: bool) -> None:
+def test_which_versions_respond_in_order(version: str | None, proves: bool) -> None:
     assert answers_in_order(version) is proves
 
 
@@ -280,7 +280,7 @@ def test_the_version_is_read_once_for_each_stream(script: Script) -> None:
     asked += [each.stream for each in actions if isinstance(each, ReadVersion)]
     assert machine.ask_progress(watcher, script.now) == []
     script.do(machine.version_read(asked[0] - 1, "3.5.1", script.now))
-    assert script.count() == 0, "the answer was for an earlier stream"
+    assert script.count() == 0, "the response was for an earlier stream"
     script.do(machine.version_read(asked[0], None, script.now))
     assert script.count() == 1
     script.answer(40)

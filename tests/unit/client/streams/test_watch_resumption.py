@@ -57,7 +57,7 @@ class FakeEtcd:
     random: Random
     revision: int = 1
     applied: int = 1
-    """How much of it the member has. Invariant: compacted <= applied <= revision."""
+    """The revision that the member has applied. Invariant: compacted <= applied <= revision."""
     compacted: int = 0
     history: list[Change] = field(default_factory=list)
     watchers: dict[int, ServerWatcher] | None = None
@@ -105,7 +105,7 @@ class FakeEtcd:
         self.wire.append(WatchResponse(header=self.header(), watch_id=watch_id, created=True))
 
     def serve(self) -> None:
-        """SendMessage the next response to a random watcher."""
+        """Send the next response to a random watcher."""
         if not self.watchers:
             return
         watch_id, watcher = self.random.choice(sorted(self.watchers.items()))
@@ -144,13 +144,13 @@ class FakeEtcd:
 
 @dataclass(eq=False)
 class Client:
-    """The user of a watch: what it requested and what it got."""
+    """The consumer of a watch, with its request and the events it received."""
 
     watcher: Watcher
     key: bytes
     every_key: bool
     start: int
-    """The first revision it is to get; 0 until the creation says what "from now on" is."""
+    """The first expected revision. 0 until the created response resolves "from now on"."""
     got: list[RawBatch] = field(default_factory=list)
 
     def changes(self) -> list[Change]:
@@ -166,12 +166,12 @@ class Resumption(RuleBasedStateMachine):
         self.alarm: float | None = None
         self.opening = False
         self.read_from: int | None = None
-        """The revision when the read that is under way was asked for; None: there is none."""
+        """The revision at which the read in flight was requested, or None if there is none."""
         self.etcd = FakeEtcd(Random(seed))
         self.machine = WatchMachine(Random(seed))
         self.everyone: list[Client] = []
         self.largest = 1
-        """How many events the largest message had."""
+        """The number of events in the largest message."""
 
     # The server and the connection
 
@@ -225,7 +225,7 @@ class Resumption(RuleBasedStateMachine):
 
     @rule(works=st.booleans(), share=st.floats(0, 1))
     def answer_read(self, works: bool, share: float = 0.0) -> None:
-        """Answer the read with any revision since it was requested."""
+        """Complete the read with any revision since it was requested."""
         if self.read_from is None:
             return
         gained = round(share * (self.etcd.revision - self.read_from))
@@ -282,7 +282,7 @@ class Resumption(RuleBasedStateMachine):
         if client in self.everyone:
             self.everyone.remove(client)
 
-    # What must hold
+    # Invariants
 
     @invariant()
     def buffers_are_bounded(self) -> None:

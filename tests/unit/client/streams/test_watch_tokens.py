@@ -1,4 +1,4 @@
-"""Watches whose stream's token is refused. No I/O, no clock."""
+"""Watches whose stream's token is rejected. No I/O, no clock."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def event(revision: int) -> Event:
 
 
 class Script:
-    """Stands for the pump of a client with a password."""
+    """A fake pump for a client with a password."""
 
     def __init__(self, *, has_password: bool = True, awaits_tokens: bool = False) -> None:
         self.machine = WatchMachine(
@@ -95,7 +95,7 @@ class Script:
         self.do(self.machine.broke(why, self.now))
 
     def reopen(self) -> None:
-        """Pass the time until the next stream is opened."""
+        """Advance the time until the next stream is opened."""
         assert self.machine.phase is Phase.WAITING
         assert self.alarm is not None
         assert self.alarm <= self.now + 2.0
@@ -120,7 +120,7 @@ def the_check(actions: Sequence[Any]) -> CheckPermission:
 
 
 @pytest.mark.parametrize("reason", [OLD_TOKEN, OLD_STORE, NO_TOKEN])
-def test_a_watch_refused_for_its_token_is_created_with_another(script: Script, reason: str) -> None:
+def test_a_watch_with_a_rejected_token_is_created_with_another(script: Script, reason: str) -> None:
     watcher = script.watch()
     assert RENEWED in script.refuse(reason)
     script.reopen()
@@ -146,7 +146,7 @@ def test_other_watches_on_the_stream_resume_without_loss(script: Script) -> None
     )
 
 
-def test_a_stream_refused_for_its_token_ends_no_watch(script: Script) -> None:
+def test_a_stream_with_a_rejected_token_ends_no_watch(script: Script) -> None:
     """The pump opens the next stream with another token."""
     watchers = [script.watch(), script.watch()]
     script.lose(error(table.INVALID_AUTH_TOKEN))
@@ -156,7 +156,7 @@ def test_a_stream_refused_for_its_token_ends_no_watch(script: Script) -> None:
     assert {watcher.state for watcher in watchers} == {WatcherState.LIVE}
 
 
-def test_a_watch_whose_tokens_are_refused_ends_in_the_end(script: Script) -> None:
+def test_a_watch_whose_tokens_are_rejected_eventually_ends(script: Script) -> None:
     other = script.watch(b"other")
     script.admit()
     watcher = script.watch()
@@ -172,7 +172,7 @@ def test_a_watch_whose_tokens_are_refused_ends_in_the_end(script: Script) -> Non
     assert other.state is WatcherState.LIVE
 
 
-def test_watches_whose_streams_are_refused_end_in_the_end(script: Script) -> None:
+def test_watches_whose_streams_are_rejected_eventually_end(script: Script) -> None:
     watcher = script.watch()
     ends_at = script.now + PATIENCE_SECONDS
     while script.now < ends_at:
@@ -210,7 +210,7 @@ def test_a_wrong_password_ends_all_watches(script: Script, row: Refusal) -> None
     assert [watcher.error for watcher in watchers] == [wrong, wrong]
 
 
-def test_without_a_password_a_refused_token_ends_the_watch() -> None:
+def test_without_a_password_a_rejected_token_ends_the_watch() -> None:
     script = Script(has_password=False)
     watcher, other = script.watch(), script.watch()
     assert RENEWED not in script.refuse(NO_TOKEN)
@@ -219,13 +219,13 @@ def test_without_a_password_a_refused_token_ends_the_watch() -> None:
     assert isinstance(other.error, Unauthenticated)
 
 
-# Tokens that something else renews
+# Externally refreshed tokens
 
 NO_OTHER = Unauthenticated("there is no other token", code=Code.UNAUTHENTICATED)
 
 
-def test_a_watch_waits_for_a_token_that_something_else_renews() -> None:
-    """However long that takes, and with pauses."""
+def test_a_watch_waits_for_an_external_token() -> None:
+    """The watch retries indefinitely, with backoff."""
     script = Script(awaits_tokens=True)
     watcher = script.watch()
     script.admit()
@@ -246,8 +246,8 @@ def test_a_watch_waits_for_a_token_that_something_else_renews() -> None:
     assert (watcher.state, watcher.next_revision) == (WatcherState.LIVE, 13)
 
 
-def test_a_new_watch_does_not_wait_for_such_a_token() -> None:
-    """Nor does a call."""
+def test_a_new_watch_does_not_wait_for_an_external_token() -> None:
+    """This matches the behavior of unary calls."""
     script = Script(awaits_tokens=True)
     old = script.watch(b"old")
     script.admit()
@@ -263,7 +263,7 @@ def test_a_new_watch_does_not_wait_for_such_a_token() -> None:
     assert old.state is WatcherState.LIVE
 
 
-def test_an_outage_for_want_of_such_a_token_may_be_limited() -> None:
+def test_max_outage_limits_the_wait_for_an_external_token() -> None:
     script = Script(awaits_tokens=True)
     watcher = script.watch(max_outage_seconds=3.0)
     script.admit()
@@ -277,7 +277,7 @@ def test_an_outage_for_want_of_such_a_token_may_be_limited() -> None:
     assert isinstance(watcher.error.__cause__, Unauthenticated)
 
 
-def test_a_denied_watch_waits_for_such_a_token_too() -> None:
+def test_a_denied_watch_also_waits_for_an_external_token() -> None:
     """etcd 3.5 says "permission denied", and the read that checks it finds no other token."""
     script = Script(awaits_tokens=True)
     watcher = script.watch()
@@ -293,7 +293,7 @@ def test_a_denied_watch_waits_for_such_a_token_too() -> None:
     assert watcher.state is WatcherState.LIVE
 
 
-def test_a_watch_that_may_not_be_read_ends_whoever_renews_the_token() -> None:
+def test_an_unauthorized_watch_ends_even_with_external_tokens() -> None:
     script = Script(awaits_tokens=True)
     watcher = script.watch()
     script.admit()
@@ -307,7 +307,7 @@ def test_a_watch_that_may_not_be_read_ends_whoever_renews_the_token() -> None:
 
 
 def test_a_denied_watch_whose_keys_may_be_read_had_an_old_token(script: Script) -> None:
-    """etcd#12385: a new watch on an old stream is refused although calls get new tokens."""
+    """etcd#12385: a new watch on an old stream is rejected although calls get new tokens."""
     live = script.watch(b"live")
     script.admit()
     watcher = script.watch(b"k")
@@ -354,8 +354,8 @@ def test_a_watch_is_created_again_after_a_failed_read(script: Script) -> None:
     assert watcher.state is WatcherState.LIVE
 
 
-def test_a_watch_that_is_denied_again_and_again_ends_in_the_end(script: Script) -> None:
-    """Its member may not know the new token yet, either."""
+def test_a_repeatedly_denied_watch_eventually_ends(script: Script) -> None:
+    """The new token may not have replicated to the watch's member yet."""
     watcher = script.watch()
     ends_at = script.now + PATIENCE_SECONDS
     while script.now < ends_at:
@@ -423,7 +423,7 @@ def test_without_a_password_a_denial_ends_the_watch() -> None:
 
 @pytest.mark.parametrize("has_password", [True, False])
 def test_a_watch_silenced_by_a_denial_is_created_again(has_password: bool) -> None:
-    """etcd 3.5 answers a denial with id 0, and then sends no events of the watch with that id."""
+    """etcd 3.5 denies a watch with ID 0, then stops sending events for the watch with that ID."""
     script = Script(has_password=has_password)
     live, other = script.watch(b"live"), script.watch(b"other")
     script.admit(0)
