@@ -45,12 +45,12 @@ class KeyWatch:
         self._pump.unsubscribe(self._watcher)
 
     def _notified(self) -> None:
-        has_news = False
+        has_changes = False
         while self._take() is not None:
-            has_news = True
+            has_changes = True
         if self._is_over:
             return
-        if has_news:
+        if has_changes:
             self._on_change()
         elif self._watcher.state is WatcherState.ENDED:
             self._is_over = True

@@ -29,16 +29,16 @@ def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
         ValueError: Called outside the main thread.
     """
     loop = asyncio.get_running_loop()
-    earlier = signal.getsignal(number)
+    previous = signal.getsignal(number)
     closing: set[asyncio.Task[None]] = set()
 
     async def end() -> None:
         try:
             await close()
         finally:  # run it outside this task, which would report SystemExit as its own failure
-            if callable(earlier):
-                loop.call_soon(earlier, number, None)
-            elif earlier != signal.SIG_IGN:
+            if callable(previous):
+                loop.call_soon(previous, number, None)
+            elif previous != signal.SIG_IGN:
                 loop.call_soon(sys.exit, 128 + number)
 
     def begin() -> None:

@@ -17,7 +17,7 @@ from functools import partial
 from types import ModuleType
 
 
-def sleepless_clock(platform: str, time: ModuleType) -> Callable[[], float]:
+def sleep_aware_clock(platform: str, time: ModuleType) -> Callable[[], float]:
     """Return a monotonic clock that includes suspended time, or else :func:`steady_clock`.
 
     - Linux: CLOCK_BOOTTIME is CLOCK_MONOTONIC plus the time suspended (clock_gettime(2)).
@@ -44,5 +44,5 @@ def steady_clock(time: ModuleType) -> Callable[[], float]:
 monotonic = steady_clock(time)
 """Seconds since an arbitrary point."""
 
-clock_that_counts_sleep = sleepless_clock(sys.platform, time)
+clock_that_counts_sleep = sleep_aware_clock(sys.platform, time)
 """Seconds since an arbitrary point, including sleep. Not comparable with ``time.monotonic``."""

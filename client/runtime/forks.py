@@ -14,7 +14,7 @@ from collections.abc import Callable
 from os import getpid
 from typing import Any, Final, TypeVar
 
-Adapt = TypeVar("Adapt", bound=Callable[[], None])
+Hook = TypeVar("Hook", bound=Callable[[], None])
 
 _WIPE_ON_FORK: Final = 18
 """MADV_WIPEONFORK from madvise(2), available since Linux 4.14. Python has no constant for it."""
@@ -28,15 +28,15 @@ class _Process:
 
 
 _process: Final = _Process()
-_adapting: Final[list[Callable[[], None]]] = []
+_hooks: Final[list[Callable[[], None]]] = []
 _locks: Final[dict[int, threading.RLock]] = {}
 """One lock per PID, because the parent's lock may be held by a thread that no longer exists."""
 
 
-def in_child(adapt: Adapt) -> Adapt:
+def in_child(hook: Hook) -> Hook:
     """Register a hook to run once in each forked child. Hooks run in registration order."""
-    _adapting.append(adapt)
-    return adapt
+    _hooks.append(hook)
+    return hook
 
 
 def _page() -> Any:
@@ -55,10 +55,10 @@ def notice() -> None:
     Call this before using any client state that may have been inherited from the parent.
     """
     if not (_mark[0] if _mark else getpid() == _process.pid):
-        _adapt()
+        _run_hooks()
 
 
-def _adapt() -> None:
+def _run_hooks() -> None:
     pid = getpid()
     with _locks.setdefault(pid, threading.RLock()):
         # A child in a new PID namespace can have the same PID as its parent
@@ -66,8 +66,8 @@ def _adapt() -> None:
             return
         _process.is_adapting = True
         try:
-            for adapt in _adapting:
-                adapt()
+            for hook in _hooks:
+                hook()
         finally:
             _process.is_adapting = False
         _process.pid = pid
@@ -81,4 +81,4 @@ if _mark:
     _mark[0] = 1
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_adapt)
+    os.register_at_fork(after_in_child=_run_hooks)

@@ -14,10 +14,10 @@ _NEW_LOCK: Final = _thread.allocate_lock
 
 def has_eventlet() -> bool:
     """Return whether eventlet has patched ``thread`` or ``select``."""
-    return any(_of_eventlet())
+    return any(_eventlet_patches())
 
 
-def _of_eventlet() -> tuple[bool, bool]:
+def _eventlet_patches() -> tuple[bool, bool]:
     """Return whether eventlet has patched ``thread``, and whether it has patched ``select``."""
     patcher: Any = sys.modules.get("eventlet.patcher")
     if patcher is None:
@@ -35,7 +35,7 @@ def check_threads() -> None:
 
     This happens if monkey patching was partial, or was applied after the client was imported.
     """
-    if has_eventlet() and not all(_of_eventlet()):
+    if has_eventlet() and not all(_eventlet_patches()):
         raise InvalidArgument("eventlet.monkey_patch() has to replace both thread and select")
     if _thread.allocate_lock is not _NEW_LOCK and (has_eventlet() or _has_gevent()):
         how = "eventlet.monkey_patch()" if has_eventlet() else "gevent.monkey.patch_all()"

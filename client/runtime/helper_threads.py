@@ -26,12 +26,12 @@ class Interrupted(BaseException):
     """Raised in a job's wait after a signal handler has raised in the main thread."""
 
 
-class _Here(threading.local):
+class _ThreadState(threading.local):
     job: Job | None = None
     """The job that this thread is running."""
 
 
-here: Final = _Here()
+here: Final = _ThreadState()
 
 
 def _nothing() -> None:
@@ -45,11 +45,11 @@ class Job:
     """
 
     def __init__(self, work: Callable[[], Any], *, cancels_calls: bool = False) -> None:
-        self.over: Final = locked()
+        self.done: Final = locked()
         """Released when the job is done."""
         self.result: Any = None
         self.error: BaseException | None = None
-        self.left = False
+        self.abandoned = False
         """Whether the result is no longer needed, so that the job must abort at its next wait."""
         self.cancels_calls: Final = cancels_calls
         """Whether an interrupt also cancels an RPC that has a timeout, instead of awaiting it."""
@@ -58,7 +58,7 @@ class Job:
         self._lock = allocate_lock()
         self._begun = False
         self._ended = threading.Event()
-        self._was_told = False
+        self._was_interrupted = False
         self._end_wait: Callable[[], object] | None = _nothing
 
     def run(self) -> None:
@@ -82,7 +82,7 @@ class Job:
         **kwargs: P.kwargs,
     ) -> T:
         """Block interruptibly inside the job. See :func:`.interrupts.wait`."""
-        if self._was_told:  # this wait is part of the cleanup
+        if self._was_interrupted:  # this wait is part of the cleanup
             return function(*args, **kwargs)
         self._end_wait = end
         try:
@@ -95,13 +95,13 @@ class Job:
             self._end_wait = _nothing
 
     def _check(self) -> None:
-        if self.left:
-            self._was_told = True
+        if self.abandoned:
+            self._was_interrupted = True
             raise Interrupted
 
     def interrupt(self) -> bool:
         """Abort the current or next wait. Return False if the current wait cannot be aborted."""
-        self.left = True
+        self.abandoned = True
         end_wait = self._end_wait
         if end_wait is None:
             return False
@@ -130,7 +130,7 @@ class Job:
             return begins
 
 
-class Helpers:
+class HelperPool:
     """A thread pool that always keeps a spare thread, so that a new job never has to wait.
 
     Raises:
@@ -147,7 +147,7 @@ class Helpers:
         """Submit a job to the pool."""
         self._jobs.put(job)
 
-    def dismiss(self) -> None:
+    def shutdown(self) -> None:
         """Stop and join the idle threads. Busy threads exit after their job, and are not joined."""
         self._jobs.put(None)
         for thread in list(self._idle):
@@ -182,7 +182,7 @@ class Helpers:
             job.run()
             with self._lock:
                 self._idle.add(me)
-            job.over.release()
+            job.done.release()
             del job
         self._jobs.put(None)  # pass the stop sentinel to the next thread
 

@@ -30,13 +30,13 @@ from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
 from ..errors import InvalidArgument
 from . import forks, reentrancy
-from .helper_threads import Helpers, Job, here
+from .helper_threads import HelperPool, Job, here
 from .threads import ClientThread
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-AGAIN_SECONDS: Final = 0.01
+REDELIVERY_SECONDS: Final = 0.01
 """The delay before a deferred interrupt is delivered again."""
 
 SIGNAL_POLL_SECONDS: Final = 0.2
@@ -74,10 +74,10 @@ class _State:
     """Signal-related state of the main thread."""
 
     main = _main_thread()
-    harmless: tuple[Any, ...] = ()
+    safe_handlers: tuple[Any, ...] = ()
     """The most recent handlers for other signals, cached if none belonged to the application."""
-    helpers: Helpers | None = None
-    put_off: Final[list[None]] = []
+    helpers: HelperPool | None = None
+    deferred: Final[list[None]] = []
     """Holds one item while an interrupt is deferred. The thread that pops it delivers it."""
     jobs = 0
     """The number of jobs in progress. A signal handler can start a job during another job."""
@@ -123,7 +123,7 @@ def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], 
     return shield
 
 
-def _refuse(_: object) -> NoReturn:
+def _reject(_: object) -> NoReturn:
     raise InvalidArgument(reentrancy.ENDING if sys.is_finalizing() else reentrancy.BUSY)
 
 
@@ -135,7 +135,7 @@ def _do_later(work: Callable[[], None]) -> Any:
 def _shield(
     work: Callable[[], T],
     undo: Callable[[Any], object] | None,
-    if_busy: Callable[[Callable[[], T]], T] = _refuse,
+    if_busy: Callable[[Callable[[], T]], T] = _reject,
 ) -> T:
     """Run ``work`` so that it can be interrupted only while it waits.
 
@@ -152,16 +152,16 @@ def _shield(
     if at_interrupt is _interrupt:  # nested in another shielded function
         return reentrancy.work(work)
     others = tuple(map(_handler_of, _OTHERS))
-    if others != _state.harmless:
+    if others != _state.safe_handlers:
         if any(map(callable, others)):
-            return _elsewhere(work, undo)
-        _state.harmless = others
+            return _run_on_helper(work, undo)
+        _state.safe_handlers = others
     if at_interrupt is not _DEFAULT:
-        return _elsewhere(work, undo) if callable(at_interrupt) else reentrancy.work(work)
-    return _put_off_interrupts(work, undo)
+        return _run_on_helper(work, undo) if callable(at_interrupt) else reentrancy.work(work)
+    return _defer_interrupts(work, undo)
 
 
-def _put_off_interrupts(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
+def _defer_interrupts(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
     """Run ``work`` on this thread. Ctrl-C interrupts its waits, and is deferred elsewhere."""
     results: list[T] = []
     try:
@@ -172,7 +172,7 @@ def _put_off_interrupts(work: Callable[[], T], undo: Callable[[Any], object] | N
             _set_handler(_SIGINT, _DEFAULT)
     except KeyboardInterrupt:
         if undo is not None and results:
-            _put_off_interrupts(partial(undo, results[0]), None)
+            _defer_interrupts(partial(undo, results[0]), None)
         raise
     return results[0]
 
@@ -208,7 +208,7 @@ def wait(
     if job is not None:
         return job.wait(end, function, *args, **kwargs)
     result = function(*args, **kwargs)
-    if _state.put_off and get_ident() == _state.main and _takes_interrupt():
+    if _state.deferred and get_ident() == _state.main and _claim_interrupt():
         raise KeyboardInterrupt
     return result
 
@@ -218,24 +218,24 @@ def rest() -> None:
     if get_ident() == _state.main and not _state.jobs:
         helpers, _state.helpers = _state.helpers, None
         if helpers is not None:
-            helpers.dismiss()
+            helpers.shutdown()
 
 
 @reentrancy.reentrancy_safe
-def _elsewhere(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
+def _run_on_helper(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
     """Run ``work`` on a helper thread. If a signal handler raises, abort the work and re-raise."""
     job = Job(work)
     _state.jobs += 1
     try:
-        helpers = None if sys.is_finalizing() else _state.helpers or _engage_helpers()
+        helpers = None if sys.is_finalizing() else _state.helpers or _start_helpers()
         if helpers is None:
             return reentrancy.work(work)
         helpers.take(job)
-        while not job.over.acquire(timeout=SIGNAL_POLL_SECONDS):
+        while not job.done.acquire(timeout=SIGNAL_POLL_SECONDS):
             pass
     except BaseException:
-        job.left = True
-        _elsewhere(partial(job.end, undo), None)
+        job.abandoned = True
+        _run_on_helper(partial(job.end, undo), None)
         raise
     finally:
         _state.jobs -= 1
@@ -249,10 +249,10 @@ def _elsewhere(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T
     return result
 
 
-def _engage_helpers() -> Helpers | None:
+def _start_helpers() -> HelperPool | None:
     """Start the helper threads. Return None if threads cannot start, as at interpreter shutdown."""
     with suppress(RuntimeError):
-        _state.helpers = Helpers()
+        _state.helpers = HelperPool()
     return _state.helpers
 
 
@@ -260,14 +260,14 @@ def _interrupt(number: int, frame: FrameType | None) -> None:
     """Raise KeyboardInterrupt like the default handler, but defer it at an unsafe point."""
     if is_waiting(frame):
         raise KeyboardInterrupt
-    if not _state.put_off:
-        _state.put_off.append(None)
-        start_new_thread(_interrupt_again, ())
+    if not _state.deferred:
+        _state.deferred.append(None)
+        start_new_thread(_redeliver_interrupt, ())
 
 
-def _takes_interrupt() -> bool:
+def _claim_interrupt() -> bool:
     try:
-        _state.put_off.pop()
+        _state.deferred.pop()
     except IndexError:
         return False
     return True
@@ -291,17 +291,17 @@ def is_locking(frame: FrameType) -> bool:
     return code.co_name in _LOCKING and code.co_filename == _THREADING
 
 
-def _interrupt_again() -> None:
+def _redeliver_interrupt() -> None:
     """Resend a deferred SIGINT, unless a wait has returned and raised it in the meantime."""
-    time.sleep(AGAIN_SECONDS)
-    if _takes_interrupt() and _state.main is not None:
+    time.sleep(REDELIVERY_SECONDS)
+    if _claim_interrupt() and _state.main is not None:
         signal.pthread_kill(_state.main, signal.SIGINT)
 
 
 @forks.in_child
 def _in_forked_child() -> None:
     """Reset the state after a fork. The forking thread is the child's main thread."""
-    _state.put_off.clear()
+    _state.deferred.clear()
     _state.main = _main_thread()
     _state.helpers = None
     _state.jobs = 0

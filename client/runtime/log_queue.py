@@ -15,23 +15,23 @@ class Reports:
     """A queue that any thread can add to, and that one thread at a time flushes."""
 
     def __init__(self) -> None:
-        self._untold: deque[Report] = deque()
-        self._telling = threading.Lock()
+        self._pending: deque[Report] = deque()
+        self._flushing = threading.Lock()
 
     def add(self, reports: Iterable[Report]) -> None:
         """Queue reports for later delivery."""
-        self._untold.extend(reports)
+        self._pending.extend(reports)
 
     def tell(self) -> None:
         """Deliver the queued reports, unless another thread is already doing so."""
-        while self._untold and self._telling.acquire(blocking=False):
+        while self._pending and self._flushing.acquire(blocking=False):
             try:
-                while self._untold:
-                    self._untold.popleft()()
+                while self._pending:
+                    self._pending.popleft()()
             finally:
-                self._telling.release()
+                self._flushing.release()
 
     @property
-    def is_telling(self) -> bool:
+    def is_flushing(self) -> bool:
         """Whether a flush is in progress, which will also deliver reports that are added now."""
-        return self._telling.locked()
+        return self._flushing.locked()

@@ -30,7 +30,7 @@ from .log_queue import Report, Reports
 T = TypeVar("T")
 Code = TypeVar("Code", bound=Callable[..., Any])
 
-DEEPEST: Final = 3
+MAX_DEPTH: Final = 3
 """The number of extra connection sets, which limits how deeply calls can nest."""
 
 BUSY: Final = (
@@ -49,7 +49,7 @@ threads: Final[dict[int, int]] = {}
 
 _PACKAGE: Final = __name__.partition(".")[0]
 _OWN: Final = tuple(f"{_PACKAGE}.{name}" for name in ("client", "balancers", "http2", "protos"))
-_PASSED_OVER: Final = frozenset({"contextlib", "functools"})
+_TRANSPARENT_MODULES: Final = frozenset({"contextlib", "functools"})
 """Modules through which the client calls itself."""
 _entries: Final[set[CodeType]] = set()
 _reentrancy_safe: Final[set[CodeType]] = set()
@@ -61,12 +61,12 @@ postponed: Final[dict[int, list[Report]]] = {}
 """The reports that each thread defers until it holds no lock."""
 
 
-class _Here(threading.local):
+class _ThreadState(threading.local):
     depth = 0
     """The depth at which this thread's next call starts."""
 
 
-_here: Final = _Here()
+_here: Final = _ThreadState()
 
 
 def entry(function: Code) -> Code:
@@ -96,7 +96,7 @@ def work(function: Callable[[], T]) -> T:
             flush_deferred_logs()
 
 
-def present_depth() -> int:
+def current_depth() -> int:
     """Return the nesting depth of the current thread."""
     return threads.get(get_ident(), _here.depth)
 
@@ -119,16 +119,16 @@ def is_interrupted(frame: FrameType | None) -> bool:
 
     The result is meaningful only for a thread that is inside the client.
     """
-    is_programs = False
+    is_application = False
     while frame is not None:
         name = frame.f_globals.get("__name__") or ""
         if name.startswith(_OWN):
             if frame.f_code in _reentrancy_safe:
                 return False
             if frame.f_code in _entries:
-                return is_programs
-        elif name not in _PASSED_OVER:
-            is_programs = True
+                return is_application
+        elif name not in _TRANSPARENT_MODULES:
+            is_application = True
         frame = frame.f_back
     return False
 
@@ -174,7 +174,7 @@ def _free_depth(interrupted: int) -> int:
         return interrupted + 1
     base = LAST if interrupted > LAST else 0
     suspended = _suspended.copy().values()
-    for depth in range(base + 1, base + DEEPEST + 1):
+    for depth in range(base + 1, base + MAX_DEPTH + 1):
         if depth not in suspended:
             return depth
     raise InvalidArgument(BUSY)
@@ -191,7 +191,7 @@ def defer_log(report: Report) -> None:
         report()
     elif me in _serving:
         _reports.add((report,))
-        if not _reports.is_telling:
+        if not _reports.is_flushing:
             name = "etcd-pinwheel reports"
             with suppress(RuntimeError):  # no thread available; the next report flushes this one
                 threading.Thread(target=_reports.tell, name=name, daemon=True).start()

@@ -16,15 +16,15 @@ def close_on_signal(close: Callable[[], None], number: int) -> None:
     Raises:
         ValueError: Called outside the main thread.
     """
-    earlier = signal.getsignal(number)
+    previous = signal.getsignal(number)
 
     def received(_: int, frame: FrameType | None) -> None:
         try:
             close()
         finally:
-            if callable(earlier):
-                earlier(number, frame)
-            elif earlier != signal.SIG_IGN:
+            if callable(previous):
+                previous(number, frame)
+            elif previous != signal.SIG_IGN:
                 raise SystemExit(128 + number)
 
     signal.signal(number, received)

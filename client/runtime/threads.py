@@ -20,7 +20,7 @@ class ClientThread(threading.Thread):
     def __init__(self, work: Callable[[], None], name: str = "") -> None:
         """Create the thread. ``name`` describes its purpose and is added to the thread name."""
         full_name = f"etcd-pinwheel {name}".rstrip()
-        served = partial(reentrancy.serve, work, reentrancy.present_depth())
+        served = partial(reentrancy.serve, work, reentrancy.current_depth())
         super().__init__(target=served, name=full_name, daemon=True)
 
     def start(self) -> None:

@@ -42,7 +42,7 @@ class HistoryCheck:
         self._behind.clear()
         self.retry_at = None
 
-    def begins_read(self) -> bool:
+    def try_start_read(self) -> bool:
         """Start a read if a check is pending and no read is in flight. Return whether it did."""
         if not self._behind or self._comparing is not None:
             return False

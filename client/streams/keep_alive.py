@@ -36,9 +36,9 @@ from ..errors import PermissionDenied, TimedOut, Unauthenticated
 from .stream import Actions, Notify, Phase, StreamMachine
 
 _NEVER: Final = float("inf")
-MIN_PATIENCE_SECONDS: Final = 0.5
-MAX_PATIENCE_SECONDS: Final = 30.0
-UNKNOWN_TTL_PATIENCE_SECONDS: Final = 2.0
+MIN_RESPONSE_SECONDS: Final = 0.5
+MAX_RESPONSE_SECONDS: Final = 30.0
+UNKNOWN_TTL_RESPONSE_SECONDS: Final = 2.0
 CHECK_SECONDS: Final = 1.0
 """The interval between deadline checks, which bounds how late a loss is noticed after sleep."""
 
@@ -86,10 +86,10 @@ class Renewal:
     """The TTL in the last response."""
     attempts: int = 0
     """The number of requests that the server may have applied, with or without a response."""
-    attempts_here: int = 0
+    stream_attempts: int = 0
     """The number of those requests that were sent on the current stream."""
     added_at: float = 0.0
-    answer_by: float = _NEVER
+    response_deadline: float = _NEVER
     """The time at which to abandon the stream. Infinite while no response is outstanding."""
 
     @classmethod
@@ -100,37 +100,37 @@ class Renewal:
     @property
     def due(self) -> float:
         """The next time at which the machine must act on this renewal."""
-        return min(self.deadline, self.next_send, self.answer_by)
+        return min(self.deadline, self.next_send, self.response_deadline)
 
     @property
     def response_timeout_seconds(self) -> float:
         """The time to wait for a response before abandoning the stream."""
         if self.ttl_seconds is None:
-            return UNKNOWN_TTL_PATIENCE_SECONDS
-        return min(max(self.ttl_seconds / 6, MIN_PATIENCE_SECONDS), MAX_PATIENCE_SECONDS)
+            return UNKNOWN_TTL_RESPONSE_SECONDS
+        return min(max(self.ttl_seconds / 6, MIN_RESPONSE_SECONDS), MAX_RESPONSE_SECONDS)
 
     def sent(self, now: float) -> None:
         self.attempts += 1
-        self.attempts_here += 1
+        self.stream_attempts += 1
         self.next_send = _NEVER
-        self.answer_by = min(self.answer_by, now + self.response_timeout_seconds)
+        self.response_deadline = min(self.response_deadline, now + self.response_timeout_seconds)
 
-    def answered(self, ttl_seconds: int, sent_at: float) -> None:
+    def record_response(self, ttl_seconds: int, sent_at: float) -> None:
         self.ttl_seconds = self.renewed_ttl_seconds = ttl_seconds
         known = self.deadline if self.deadline != _NEVER else 0.0
         self.deadline = max(known, sent_at + ttl_seconds)
         self.next_send = sent_at + ttl_seconds / 3
-        self.answer_by = _NEVER
+        self.response_deadline = _NEVER
 
-    def interrupted(self, *, carried_out: bool) -> None:
+    def interrupted(self, *, maybe_applied: bool) -> None:
         """Record that the stream was lost. The next stream starts by renewing every lease.
 
-        ``carried_out`` is whether the server may have applied the unacknowledged requests.
+        ``maybe_applied`` is whether the server may have applied the unacknowledged requests.
         """
-        if not carried_out:
-            self.attempts -= self.attempts_here
-        self.attempts_here = 0
-        self.next_send = self.answer_by = _NEVER
+        if not maybe_applied:
+            self.attempts -= self.stream_attempts
+        self.stream_attempts = 0
+        self.next_send = self.response_deadline = _NEVER
 
 
 @dataclass(slots=True)
@@ -193,7 +193,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     def broke(self, error: Exception | None, now: float) -> Actions[LeaseKeepAliveRequest]:
         """Handle a stream that ended. A denied renewal is no stream failure, so reset backoff."""
         if isinstance(error, PermissionDenied):
-            self._pauses.reset()
+            self._backoff.reset()
         return super().broke(error, now)
 
     # StreamMachine hooks
@@ -231,10 +231,10 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         if isinstance(error, PermissionDenied) and self._unanswered:
             self._deny(min(self._unanswered, key=lambda each: self._unanswered[each][0]), error)
         self._unanswered.clear()
-        carried_out = not nothing_came_of(error, self._requests)
+        maybe_applied = not nothing_came_of(error, self._requests)
         for renewals in self._renewals.values():
             for renewal in renewals:
-                renewal.interrupted(carried_out=carried_out)
+                renewal.interrupted(maybe_applied=maybe_applied)
                 if renewal.lease_id in self._denied:
                     renewal.next_send = now + renewal.response_timeout_seconds
                 self._plan(renewal)
@@ -271,13 +271,13 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 renewal.cause = denial or self.last_error
                 self._end(renewal, LossReason.DENIED if denial else LossReason.UNANSWERED)
                 continue
-            is_unanswered = is_unanswered or renewal.answer_by <= now
+            is_unanswered = is_unanswered or renewal.response_deadline <= now
             if renewal.next_send <= now and self.phase is Phase.OPEN:
                 self._renew(renewal.lease_id, now)
             else:
                 self._plan(renewal)
         if is_unanswered:
-            self._give_up_on_stream(_unanswered(), now)
+            self._abandon_stream(_unanswered(), now)
 
     def _on_close(self, error: Exception) -> None:
         for renewals in list(self._renewals.values()):
@@ -303,7 +303,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     def _prolong(self, renewal: Renewal, ttl_seconds: int, sent_at: float) -> None:
         if sent_at < renewal.added_at and renewal.once:
             return
-        renewal.answered(ttl_seconds, sent_at)
+        renewal.record_response(ttl_seconds, sent_at)
         if renewal.once:
             self._end(renewal, None)
         else:

@@ -19,7 +19,7 @@ from ...protos.etcdserverpb import WatchProgressRequest, WatchRequest
 from .stream import ReadVersion, SendMessage
 from .watcher import Watcher, WatcherState
 
-PROGRESS_PATIENCE_SECONDS: Final = 0.5
+PROGRESS_RETRY_SECONDS: Final = 0.5
 """The retry interval. A server drops progress requests while any watch on the stream is lagging."""
 
 _VERSION: Final = re.compile(r"(\d+)\.(\d+)\.(\d+)(-alpha)?")
@@ -44,13 +44,13 @@ class ProgressRequests:
     def __init__(self) -> None:
         self._watchers: set[Watcher] = set()
         """The watches that are waiting for progress."""
-        self.start_over()
+        self.reset()
 
-    def start_over(self) -> None:
+    def reset(self) -> None:
         """Reset the per-stream state after a new stream opens."""
         self.sent = 0
         """The number of requests sent on this stream."""
-        self._answers = 0
+        self._responses = 0
         self._in_order: bool | None = None
         """Whether responses on this stream are ordered with the events. None if not yet known."""
         self._is_reading_version = False
@@ -87,7 +87,7 @@ class ProgressRequests:
             return ReadVersion(stream)
         if self._retry_at is not None and self._retry_at > now:
             return None
-        self._retry_at = now + PROGRESS_PATIENCE_SECONDS
+        self._retry_at = now + PROGRESS_RETRY_SECONDS
         self.sent += 1
         return SendMessage(WatchRequest(progress_request=WatchProgressRequest()))
 
@@ -96,10 +96,10 @@ class ProgressRequests:
         self._is_reading_version = False
         self._in_order = answers_in_order(version)
 
-    def answered(self, revision: int) -> list[Watcher]:
+    def record_response(self, revision: int) -> list[Watcher]:
         """Record a progress response, and return the watches that it satisfies."""
         self._retry_at = None
-        self._answers += 1
+        self._responses += 1
         done: list[Watcher] = []
         for watcher in [each for each in self._watchers if each.state is WatcherState.LIVE]:
             if self._in_order and not self._covers(watcher, revision):
@@ -116,4 +116,4 @@ class ProgressRequests:
         The server handles requests in order but drops some, so the nth response belongs to the nth
         request or a later one.
         """
-        return revision > watcher.created_revision or self._answers > watcher.requests_before
+        return revision > watcher.created_revision or self._responses > watcher.requests_before

@@ -138,7 +138,7 @@ class StreamMachine(Generic[Q, R]):
         self.closed_by: Exception | None = None
         """The error that the machine was closed with."""
         self._linger_seconds = linger_seconds
-        self._pauses = BackoffSequence(random)
+        self._backoff = BackoffSequence(random)
         self._actions: list[Action[Q]] = []
         self._requests = 0
         """The number of messages sent on the latest stream."""
@@ -243,7 +243,7 @@ class StreamMachine(Generic[Q, R]):
         if self._served_since is None:
             self._served_since = now
 
-    def _give_up_on_stream(self, error: Exception, now: float) -> None:
+    def _abandon_stream(self, error: Exception, now: float) -> None:
         """Cancel an unresponsive stream so that it reopens on another endpoint."""
         self._reopen(CancelStream(unanswered=True), error, now)
 
@@ -283,11 +283,11 @@ class StreamMachine(Generic[Q, R]):
 
     def _lose(self, error: Exception | None, now: float) -> None:
         if self._served_since is not None and now - self._served_since >= STABLE_SECONDS:
-            self._pauses.reset()
+            self._backoff.reset()
         self._served_since = self._idle_since = None
         self.last_error = error
         self.phase = Phase.WAITING
-        self._reopen_at = now + self._pauses.next_seconds()
+        self._reopen_at = now + self._backoff.next_seconds()
         self._on_loss(error, now)
 
     def _set_timer(self) -> None:

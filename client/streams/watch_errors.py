@@ -26,7 +26,7 @@ _STATUS_PREFIX: Final = re.compile(r"rpc error: code = \w+ desc = ")
 """Authorization failures arrive as the text of a complete gRPC status (etcd's watch.go)."""
 
 
-def refusal(response: WatchResponse) -> CallError:
+def cancellation_error(response: WatchResponse) -> CallError:
     """Convert a response that has ``canceled`` set into an exception."""
     if response.compact_revision:
         compacted = Compacted(
@@ -35,11 +35,11 @@ def refusal(response: WatchResponse) -> CallError:
         compacted.compact_revision = response.compact_revision
         return compacted
     text = _STATUS_PREFIX.sub("", response.cancel_reason, count=1) or table.WATCH_CANCELED.text
-    trouble = classify(CallFailed(Code.UNKNOWN, text), time_left=True)
-    kind = error_class(trouble)
+    attempt_error = classify(CallFailed(Code.UNKNOWN, text), time_left=True)
+    kind = error_class(attempt_error)
     if kind in (Refused, OutcomeUnknown):
         kind = WatchCanceled
-    return kind(text, code=trouble.code, rpc=WATCH_WATCH.path, attempts=1)
+    return kind(text, code=attempt_error.code, rpc=WATCH_WATCH.path, attempts=1)
 
 
 def interrupted(watcher: Watcher, cause: Exception | None) -> WatchInterrupted:

@@ -60,10 +60,10 @@ from .stream import (
     SendMessage,
     StreamMachine,
 )
-from .watch_errors import history_lost, interrupted, is_other_cluster, refusal
+from .watch_errors import cancellation_error, history_lost, interrupted, is_other_cluster
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
-CREATE_PATIENCE_SECONDS: Final = 5.0
+CREATE_TIMEOUT_SECONDS: Final = 5.0
 """The stream fails over if a member takes longer than this to respond to a create request."""
 FATAL: Final = (NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
 """Stream errors that end all watches, after any retries for tokens or oversized responses."""
@@ -104,7 +104,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._queue: deque[Watcher] = deque()
         self._creating: Watcher | None = None
         """The watch whose create request is in flight. The application may have closed it since."""
-        self._created_by = 0.0
+        self._create_deadline = 0.0
         """The time at which to abandon the stream if the create request is still in flight."""
         self._live: dict[int, Watcher] = {}
         self._paused: set[Watcher] = set()
@@ -169,7 +169,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             denial, stream = self._denied.pop(watcher)
             if isinstance(error, PermissionDenied):
                 self._end(watcher, denial)
-            elif isinstance(error, FATAL) and not self._outlasts(watcher, error):
+            elif isinstance(error, FATAL) and not self._survives(watcher, error):
                 self._end(watcher, error)
             elif error is None and not watcher.token_rejections.add(now):
                 self._end(watcher, denial)
@@ -193,7 +193,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_open(self, now: float) -> None:
         self._opened += 1
-        self._progress.start_over()
+        self._progress.reset()
         self._create_next(now)
 
     def _on_message(self, message: WatchResponse, now: float) -> None:
@@ -236,14 +236,14 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             is_final = isinstance(error, FATAL)
         if is_final:
             self._oversized = 0
-            for watcher in [each for each in self._queue if not self._outlasts(each, error)]:
+            for watcher in [each for each in self._queue if not self._survives(each, error)]:
                 self._end(watcher, error)
 
     def _on_time(self, now: float) -> None:
         if self._outage_check_at <= now:
             self._end_outages(now)
-        if self._creating and self.phase is Phase.OPEN and self._created_by <= now:
-            self._give_up_on_stream(_unanswered(), now)
+        if self._creating and self.phase is Phase.OPEN and self._create_deadline <= now:
+            self._abandon_stream(_unanswered(), now)
         if self._history.retry_at is not None and self._history.retry_at <= now:
             self._history.retry_at = None
             self._check_history()
@@ -257,7 +257,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _next_time(self) -> float | None:
         times = [self._outage_check_at]
         if self._creating and self.phase is Phase.OPEN:
-            times.append(self._created_by)
+            times.append(self._create_deadline)
         if self._history.retry_at is not None:
             times.append(self._history.retry_at)
         if (retry_at := self._progress.retry_at) is not None:
@@ -276,7 +276,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             if not response.canceled:
                 self._cancel_on_server(response.watch_id)
         elif response.canceled:
-            self._on_refused(watcher, refusal(response), now)
+            self._on_rejected(watcher, cancellation_error(response), now)
         elif is_other_cluster(watcher, response.header):
             self._cancel_on_server(response.watch_id)
             self._end(watcher, history_lost(watcher, watcher.known_revision, response.header))
@@ -300,15 +300,15 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if watcher := self._live.pop(response.watch_id, None):
             watcher.interrupt()
             self._mark_down(watcher, now)
-            self._on_refused(watcher, refusal(response), now)
+            self._on_rejected(watcher, cancellation_error(response), now)
 
-    def _on_refused(self, watcher: Watcher, error: CallError, now: float) -> None:
+    def _on_rejected(self, watcher: Watcher, error: CallError, now: float) -> None:
         """End a watch that the server rejected, unless a new token may help."""
         watcher.state = WatcherState.CREATING
         if not self._has_password:
             self._end(watcher, error)
         elif is_about_token(error) and (
-            self._outlasts(watcher, error) or watcher.token_rejections.add(now)
+            self._survives(watcher, error) or watcher.token_rejections.add(now)
         ):
             self._reopen(CancelStream(token_refused=True), None, now)
             self.last_error = error
@@ -320,7 +320,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         else:
             self._end(watcher, error)
 
-    def _outlasts(self, watcher: Watcher, error: Exception | None) -> bool:
+    def _survives(self, watcher: Watcher, error: Exception | None) -> bool:
         """Return whether a watch survives an error because a new token may arrive."""
         return self._awaits_tokens and watcher.created and isinstance(error, Unauthenticated)
 
@@ -334,7 +334,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._recreate(watcher, now)
 
     def _on_requested_progress(self, response: WatchResponse, now: float) -> None:
-        for watcher in self._progress.answered(response.header.revision):
+        for watcher in self._progress.record_response(response.header.revision):
             self._do(Notify(watcher))
         self._request_progress(now)
 
@@ -370,7 +370,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         watcher.state = WatcherState.CREATING
         watcher.attempts += 1
         watcher.requests_before = self._progress.sent
-        self._created_by = now + CREATE_PATIENCE_SECONDS
+        self._create_deadline = now + CREATE_TIMEOUT_SECONDS
         self._send(WatchRequest(create_request=watcher.creation()))
 
     def _request_progress(self, now: float) -> None:
@@ -404,7 +404,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._paused.add(watcher)
 
     def _check_history(self) -> None:
-        if self._history.begins_read():
+        if self._history.try_start_read():
             self._do(ReadRevision())
 
     # Internals
@@ -439,7 +439,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
 
 def _unanswered() -> TimedOut:
-    text = f"watch not created within {CREATE_PATIENCE_SECONDS} s"
+    text = f"watch not created within {CREATE_TIMEOUT_SECONDS} s"
     return TimedOut(text, code=Code.DEADLINE_EXCEEDED, rpc=WATCH_WATCH.path, attempts=1)
 
 

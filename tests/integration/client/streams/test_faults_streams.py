@@ -162,20 +162,20 @@ def test_a_watch(fault: Fault, policy: str, moves: bool, stage: Stage, connect: 
     warm(client, policy)
     with client.watch("counting/", prefix=True) as watch:
         numbers = Counting(watch)
-        struck = serving(stage, client, fault)
-        with stage.writer() as all_of_them, stage.writer(struck) as others:
+        faulted = serving(stage, client, fault)
+        with stage.writer() as all_of_them, stage.writer(faulted) as others:
             numbers.write(all_of_them, 3)
             numbers.all_arrive()
-            fault.strike(stage, struck)
-            settle(stage.cluster, without=struck)
+            fault.strike(stage, faulted)
+            settle(stage.cluster, without=faulted)
             numbers.write(others, 5)
             if moves:
                 numbers.all_arrive()
-                assert stream_of(client) != stage.url_of(struck)
+                assert stream_of(client) != stage.url_of(faulted)
             else:
                 numbers.none_arrives()
-                assert stream_of(client) in ("", stage.url_of(struck))
-            fault.undo(stage, struck)
+                assert stream_of(client) in ("", stage.url_of(faulted))
+            fault.undo(stage, faulted)
             settle(stage.cluster)
             numbers.write(all_of_them, 5)
             numbers.all_arrive()
@@ -187,18 +187,18 @@ def test_a_lease(fault: Fault, policy: str, moves: bool, stage: Stage, connect: 
     client = connect(stage.endpoints, **settings_of(policy))
     warm(client, policy)
     with client.lease(ttl=9 if moves else 3) as lease:
-        struck = serving(stage, client, fault)
-        fault.strike(stage, struck)
+        faulted = serving(stage, client, fault)
+        fault.strike(stage, faulted)
         if moves:
-            with stage.writer(struck) as others:
+            with stage.writer(faulted) as others:
                 eventually(lambda: is_renewed(others, lease), "renewed elsewhere")
             # An election also resets the time to live, possibly before the stream has moved
-            eventually(lambda: stream_of(client) != stage.url_of(struck), "the stream has moved")
+            eventually(lambda: stream_of(client) != stage.url_of(faulted), "the stream has moved")
             assert not lease.lost.is_set()
         else:
             assert lease.lost.wait(SOON)
             assert lease.lost.reason is LossReason.UNANSWERED
-        fault.undo(stage, struck)
+        fault.undo(stage, faulted)
         settle(stage.cluster)
         if moves:
             client.put("leased", "v", lease=lease.id, retry="at_least_once", timeout=SOON)
@@ -234,8 +234,8 @@ def test_a_snapshot_that_has_not_begun(
 ) -> None:
     client = connect(stage.endpoints, **settings_of(policy, timeout=12.0 if moves else 3.0))
     warm(client, policy)
-    struck = stage.member_at(pin_of(client)) if policy in PINNED else stage.cluster[0]
-    fault.strike(stage, struck)
+    faulted = stage.member_at(pin_of(client)) if policy in PINNED else stage.cluster[0]
+    fault.strike(stage, faulted)
     for number in range(3):  # one for each member, with policies that rotate
         if moves:
             client.maintenance.snapshot(tmp_path / f"{number}.db")

@@ -80,26 +80,26 @@ def test_calls_about_leases(etcd: Any) -> None:
 
 def test_a_lease_that_is_gone_is_lost_with_its_reason(etcd: Any) -> None:
     with etcd.lease(ttl=TTL) as lease:
-        told: list[LossReason] = []
-        lease.lost.add_callback(told.append)
+        observed: list[LossReason] = []
+        lease.lost.add_callback(observed.append)
         etcd.leases.revoke(lease.id)
         assert lease.lost.wait(SOON)
         with pytest.raises(LeaseLost) as caught:
             lease.lost.check()
         assert caught.value.reason == "expired"
-        assert wait_until(lambda: bool(told), SOON)  # callbacks run after waiters are woken
-        assert told == [LossReason.EXPIRED]
-        lease.lost.add_callback(told.append)
-        assert told == [LossReason.EXPIRED] * 2
+        assert wait_until(lambda: bool(observed), SOON)  # callbacks run after waiters are woken
+        assert observed == [LossReason.EXPIRED]
+        lease.lost.add_callback(observed.append)
+        assert observed == [LossReason.EXPIRED] * 2
 
 
 def test_revoking_calls_no_callback(etcd: Any) -> None:
-    told: list[LossReason] = []
+    observed: list[LossReason] = []
     with etcd.lease(ttl=TTL) as lease:
-        lease.lost.add_callback(told.append)
+        lease.lost.add_callback(observed.append)
     assert lease.lost.reason is LossReason.REVOKED
-    lease.lost.add_callback(told.append)
-    assert told == []
+    lease.lost.add_callback(observed.append)
+    assert observed == []
 
 
 def test_a_lease_is_lost_before_it_expires_on_the_server(

@@ -230,10 +230,10 @@ def test_progress_comes_once_all_watches_have_caught_up(etcd: Any, direct: Clien
     others = [put(f"other/{number}", "x") for number in range(100)]
     changes = [direct.txn().then(put("w", str(number)), *others) for number in range(200)]
     revisions = [change.commit().revision for change in changes]
-    with etcd.watch("x") as beside, etcd.watch("w", start_revision=revisions[0]) as behind:
-        beside.request_progress()
+    with etcd.watch("x") as other, etcd.watch("w", start_revision=revisions[0]) as behind:
+        other.request_progress()
         behind.request_progress()
-        assert beside.next_batch(SOON).revision == revisions[-1]
+        assert other.next_batch(SOON).revision == revisions[-1]
         batches = [behind.next_batch(SOON) for _ in range(len(revisions) + 1)]
     assert [batch.revision for batch in batches if batch.events] == revisions
     assert sum(batch.is_progress for batch in batches) == 1
@@ -391,11 +391,11 @@ async def test_iterating_batches_in_asyncio(server: LocalMember) -> None:
 def test_a_watch_on_another_stream_holds_up_no_progress(etcd: Any) -> None:
     revision = etcd.put("other", "x").revision
     with (
-        etcd.watch("x") as beside,
+        etcd.watch("x") as other,
         etcd.watch("w", start_revision=revision + 2, stream="later") as later,
     ):
-        beside.request_progress()
-        assert beside.next_batch(SOON).is_progress
+        other.request_progress()
+        assert other.next_batch(SOON).is_progress
         assert sum(view.streams for view in etcd.endpoints.values()) == 2
         etcd.put("w", "early")
         etcd.put("w", "due")

@@ -101,11 +101,11 @@ def test_background_threads_do_not_count_as_nesting(client: Client) -> None:
     def finalizer() -> None:
         client.put("finalized", "x")
 
-    for depth in range(reentrancy.DEEPEST + 1):
+    for depth in range(reentrancy.MAX_DEPTH + 1):
         reentrancy.serve(finalizer, depth)
     stored = client.get("finalized")
     assert stored is not None
-    assert stored.version == reentrancy.DEEPEST + 1
+    assert stored.version == reentrancy.MAX_DEPTH + 1
 
 
 def test_nested_calls_never_share_connections() -> None:
@@ -154,7 +154,7 @@ def test_a_watch_can_be_closed_anywhere(client: Client) -> None:
 
 
 def test_open_objects_reject_reentrant_calls(client: Client) -> None:
-    said: list[str] = []
+    messages: list[str] = []
     with client.lock("door", ttl=60) as lock:
 
         def release() -> None:
@@ -163,11 +163,11 @@ def test_open_objects_reject_reentrant_calls(client: Client) -> None:
             try:
                 lock.release()
             except InvalidArgument as error:
-                said.append(str(error))
+                messages.append(str(error))
 
         Interrupting(release, every=40).during(lambda: client.put("outer", "x"))
-        assert said
-        assert all("make the call from another thread" in text for text in said)
+        assert messages
+        assert all("make the call from another thread" in text for text in messages)
         assert not lock.lost.is_set()
 
 
@@ -193,8 +193,8 @@ def test_leases_and_locks_can_be_left_anywhere(client: Client, kind: str) -> Non
 
         Interrupting(leave, every=20).repeat(lambda: client.put("outer", "x"), times=12)
         assert next(leaving, None) is None
-        told = [watch.next_event(timeout=SOON) for _ in range(24)]
-        assert [each.type for each in told if each].count(EventType.DELETE) == 12
+        observed = [watch.next_event(timeout=SOON) for _ in range(24)]
+        assert [each.type for each in observed if each].count(EventType.DELETE) == 12
 
 
 class ToEtcd(logging.Handler):

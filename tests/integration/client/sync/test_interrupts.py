@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, EventType
-from etcd_pinwheel.client.runtime.helper_threads import Helpers
+from etcd_pinwheel.client.runtime.helper_threads import HelperPool
 from etcd_pinwheel.client.sync.election import LeaderWatch
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
@@ -201,9 +201,9 @@ def test_a_signal_before_anything_is_released_does_not_prevent_that(
     server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     on_alarm(reach_limit)
-    limits, take = [alarm], Helpers.take
+    limits, take = [alarm], HelperPool.take
 
-    def take_later(helpers: Helpers, job: Any) -> None:
+    def take_later(helpers: HelperPool, job: Any) -> None:
         if limits:
             limits.pop()()
         take(helpers, job)
@@ -213,11 +213,11 @@ def test_a_signal_before_anything_is_released_does_not_prevent_that(
         held.open()
         if kind == "lease":
             client.put("door/1", "x", lease=held)
-        monkeypatch.setattr(Helpers, "take", take_later)
+        monkeypatch.setattr(HelperPool, "take", take_later)
         with pytest.raises(TimeLimit):
             held.__exit__(None, None, None)
-        told = [watch.next_event(SOON) for _ in range(2)]
-        assert [each.type for each in told if each] == [EventType.PUT, EventType.DELETE]
+        observed = [watch.next_event(SOON) for _ in range(2)]
+        assert [each.type for each in observed if each] == [EventType.PUT, EventType.DELETE]
 
 
 BEATS = """

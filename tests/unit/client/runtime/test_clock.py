@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client
-from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep, sleepless_clock
+from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep, sleep_aware_clock
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.client.streams.keep_alive import Renewal
 from etcd_pinwheel.client.sync.drivers.streams import SyncCore
@@ -39,7 +39,7 @@ def platform_clocks(*names: str) -> Any:
 def test_the_clock_counts_sleep_where_there_is_one(
     platform: str, clocks: list[str], chosen: str
 ) -> None:
-    assert sleepless_clock(platform, platform_clocks(*clocks))() == chosen
+    assert sleep_aware_clock(platform, platform_clocks(*clocks))() == chosen
 
 
 @not_applicable(sys.platform != "linux", "of Linux")
@@ -50,23 +50,23 @@ def test_linux_uses_the_boottime_clock() -> None:
 
 @pytest.mark.parametrize("face", [Client, AsyncClient])
 def test_all_lease_timers_use_the_sleep_aware_clock(face: type[Client | AsyncClient]) -> None:
-    streams = face()._core
-    _, pump = streams.for_leases()
+    core = face()._core
+    _, pump = core.for_leases()
     assert pump._clock is clock_that_counts_sleep
     assert LeaseLoss(Renewal(1, None), lambda: None)._clock is clock_that_counts_sleep
-    if isinstance(streams, SyncCore):
-        assert streams._timers._clock is clock_that_counts_sleep
+    if isinstance(core, SyncCore):
+        assert core._timers._clock is clock_that_counts_sleep
 
 
 @pytest.mark.parametrize(
-    ("make", "answer"),
+    ("make", "response"),
     [
         (lease.lease, LeaseGrantResponse(ID=1, TTL=10)),
         (lease.keep_alive, LeaseTimeToLiveResponse(ID=1, TTL=10, grantedTTL=10)),
     ],
 )
-def test_a_lease_deadline_starts_at_the_request(make: Any, answer: Any) -> None:
+def test_a_lease_deadline_starts_at_the_request(make: Any, response: Any) -> None:
     scene = Scene("round_robin", A)
     before = clock_that_counts_sleep()
-    _, renewal = scene.play(make(scene.call, 1)(), lambda _: answer)
+    _, renewal = scene.play(make(scene.call, 1)(), lambda _: response)
     assert before + 10 <= renewal.deadline <= clock_that_counts_sleep() + 10

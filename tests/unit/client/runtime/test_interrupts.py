@@ -56,20 +56,20 @@ def test_ctrl_c_ends_a_wait_at_once() -> None:
 
 @pytest.mark.usefixtures("only_ctrl_c")
 def test_ctrl_c_outside_a_wait_is_deferred() -> None:
-    told: list[str] = []
+    observed: list[str] = []
 
     def work() -> str:
         interrupt()
-        told.append("done")
+        observed.append("done")
         return "result"
 
     def program() -> None:
-        told.append(shielded(work)())
+        observed.append(shielded(work)())
         threading.Event().wait(SOON)
 
     with pytest.raises(KeyboardInterrupt):
         program()
-    assert told == ["done", "result"]
+    assert observed == ["done", "result"]
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
@@ -87,19 +87,19 @@ def test_deferred_ctrl_c_ends_the_next_wait() -> None:
 @pytest.mark.usefixtures("only_ctrl_c")
 def test_ctrl_c_is_deferred_during_lock_operations() -> None:
     """For example, a call takes the lock of a grpc condition while waiting for its response."""
-    told: list[str] = []
-    given_back = {"__enter__": interrupt, "__exit__": lambda *error: told.append("given back")}
+    observed: list[str] = []
+    given_back = {"__enter__": interrupt, "__exit__": lambda *error: observed.append("given back")}
     methods = dict.fromkeys(("acquire", "release", "locked"), interrupt)
     lock: Any = SimpleNamespace(**methods, **given_back)
 
     def call() -> None:
         with threading.Condition(lock):
-            told.append("taken")
+            observed.append("taken")
         threading.Event().wait()
 
     with pytest.raises(KeyboardInterrupt):
         shielded(wait)(None, call)
-    assert told == ["taken", "given back"]
+    assert observed == ["taken", "given back"]
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
@@ -142,7 +142,7 @@ def test_another_thread_does_the_work_in_the_same_context(on_alarm: Any) -> None
 
 def test_a_raising_handler_aborts_the_wait_and_runs_cleanup(on_alarm: Any) -> None:
     on_alarm(reach_limit)
-    told: list[str] = []
+    observed: list[str] = []
 
     def work() -> None:
         try:
@@ -150,24 +150,24 @@ def test_a_raising_handler_aborts_the_wait_and_runs_cleanup(on_alarm: Any) -> No
             sleep(SOON)
         except Interrupted:
             sleep(0.001)
-            told.append("cleaned up")
+            observed.append("cleaned up")
             raise
 
     main = threading.get_ident()
     with pytest.raises(TimeLimit):
         shielded(work)()
-    assert told == ["cleaned up"]
+    assert observed == ["cleaned up"]
 
 
 def test_a_handler_that_raises_does_not_wait_for_what_cannot_be_ended(on_alarm: Any) -> None:
     on_alarm(reach_limit)
-    answer, told, main = threading.Event(), threading.Event(), threading.get_ident()
+    answer, observed, main = threading.Event(), threading.Event(), threading.get_ident()
 
     def work() -> None:
         try:
             wait(None, call)
         except Interrupted:
-            told.set()
+            observed.set()
 
     def call() -> None:
         signal.pthread_kill(main, signal.SIGALRM)
@@ -175,9 +175,9 @@ def test_a_handler_that_raises_does_not_wait_for_what_cannot_be_ended(on_alarm: 
 
     with pytest.raises(TimeLimit):
         shielded(work)()
-    assert not told.is_set()
+    assert not observed.is_set()
     answer.set()
-    assert told.wait(SOON)
+    assert observed.wait(SOON)
 
 
 def test_a_second_signal_does_not_wait_for_cleanup(on_alarm: Any) -> None:
@@ -200,12 +200,12 @@ def test_a_second_signal_does_not_wait_for_cleanup(on_alarm: Any) -> None:
 
 def test_a_handler_can_call_shielded_code(on_alarm: Any) -> None:
     """This works even though the interrupted code holds the lock that the handler needs."""
-    lock, news, answers = threading.Lock(), Event(), []
+    lock, changed, answers = threading.Lock(), Event(), []
 
     def answer() -> None:
         with lock:
             answers.append("from the handler")
-        news.set()
+        changed.set()
 
     on_alarm(shielded(answer))
     main = threading.get_ident()
@@ -214,7 +214,7 @@ def test_a_handler_can_call_shielded_code(on_alarm: Any) -> None:
         with lock:
             signal.pthread_kill(main, signal.SIGALRM)
             time.sleep(0.01)  # the handler waits for the lock, most likely
-        return news.wait(SOON)
+        return changed.wait(SOON)
 
     assert shielded(work)()
     assert answers == ["from the handler"]
@@ -259,19 +259,19 @@ def test_a_result_lost_to_ctrl_c_is_rolled_back(monkeypatch: pytest.MonkeyPatch)
 
 def test_a_generator_runs_shielded(on_alarm: Any) -> None:
     on_alarm(reach_limit)
-    told: list[str] = []
+    observed: list[str] = []
 
     def steps() -> Iterator[Any]:
         try:
             yield threading.current_thread() is threading.main_thread()
             yield 2
         finally:
-            told.append("closed")
+            observed.append("closed")
 
     generator = ShieldedGenerator(steps())  # type: ignore[arg-type]
     assert next(generator) is False
     generator.close()
-    assert told == ["closed"]
+    assert observed == ["closed"]
     assert list(generator) == []
 
 
@@ -325,7 +325,7 @@ def test_no_thread_is_left(on_alarm: Any) -> None:
 
 
 def test_notify_all_wakes_every_waiter() -> None:
-    lock, told = threading.Lock(), threading.Semaphore(0)
+    lock, observed = threading.Lock(), threading.Semaphore(0)
     changed = Condition(lock)
     waiting: list[int] = []
 
@@ -333,7 +333,7 @@ def test_notify_all_wakes_every_waiter() -> None:
         with changed:
             waiting.append(1)
             assert changed.wait(SOON)
-        told.release()
+        observed.release()
 
     threads = [threading.Thread(target=listen) for _ in range(3)]
     for thread in threads:
@@ -345,7 +345,7 @@ def test_notify_all_wakes_every_waiter() -> None:
                 break
     for thread in threads:
         thread.join()
-        assert told.acquire(timeout=SOON)
+        assert observed.acquire(timeout=SOON)
     with changed:
         assert not changed.wait(0)
     assert not lock.locked()

@@ -63,7 +63,7 @@ class LoopPump(AsyncPump[Any, Any]):
 def reported(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     """Exceptions that reach threading.excepthook."""
     seen: list[object] = []
-    monkeypatch.setattr(threading, "excepthook", lambda told: seen.append(told.exc_value))
+    monkeypatch.setattr(threading, "excepthook", lambda args: seen.append(args.exc_value))
     return seen
 
 
@@ -84,22 +84,22 @@ def lose_one_of_two(
     signal: Any = LeaseLoss if isinstance(pump, SyncPump) else AsyncLeaseLoss
     one, other = (Renewal.granted(lease_id, 10, 0.0) for lease_id in (1, 2))
     loss = signal(one, lambda: None)
-    told: list[object] = []
+    observed: list[object] = []
     loss.add_callback(callback)
-    loss.add_callback(told.append)
+    loss.add_callback(observed.append)
     pump.subscribe(one, loss.notify)
     for renewal in (one, other):
         pump.update(lambda now, renewal=renewal: machine.add(renewal, 0.0))
     pump.update(lambda now: machine.opened(0.0))
     pump.update(lambda now: machine.received(LeaseKeepAliveResponse(ID=1, TTL=0), 0.0))
-    return told, other
+    return observed, other
 
 
 def test_a_callback_that_raises_affects_no_other_lease(reported: list[object]) -> None:
     machine = Machine(Random(1))
     pump = ThreadsPump(machine, SimpleNamespace(set=lambda *_: None))  # type: ignore[arg-type]
-    told, other = lose_one_of_two(pump, machine, oops)
-    assert told == [LossReason.EXPIRED], "the lease's next callback is called too"
+    observed, other = lose_one_of_two(pump, machine, oops)
+    assert observed == [LossReason.EXPIRED], "the lease's next callback is called too"
     assert other.loss is None
     assert [type(error) for error in reported] == [LookupError]
 
@@ -109,8 +109,8 @@ async def test_a_callback_that_raises_affects_no_other_lease_in_asyncio() -> Non
     asyncio.get_running_loop().set_exception_handler(lambda _, report: reports.append(report))
     machine = Machine(Random(1))
     pump = LoopPump(machine)
-    told, other = lose_one_of_two(pump, machine, oops)
-    assert told == [LossReason.EXPIRED]
+    observed, other = lose_one_of_two(pump, machine, oops)
+    assert observed == [LossReason.EXPIRED]
     assert other.loss is None
     assert [type(report["exception"]) for report in reports] == [LookupError]
     pump.close(ConnectionError("the test is over"))
@@ -124,20 +124,20 @@ def test_a_callback_that_exits_ends_no_thread(reported: list[object]) -> None:
     thread = threading.Thread(target=lambda: outcome.append(lose_one_of_two(pump, machine, leave)))
     thread.start()
     thread.join()
-    [(told, other)] = outcome
-    assert told == [LossReason.EXPIRED]
+    [(observed, other)] = outcome
+    assert observed == [LossReason.EXPIRED]
     assert other.loss is None
     assert [type(error) for error in reported] == [SystemExit]
 
 
 @pytest.mark.parametrize("signal", [ClaimLoss, AsyncClaimLoss])
 def test_all_callbacks_of_a_lost_entry_are_called(signal: Any, reported: list[object]) -> None:
-    told: list[object] = []
+    observed: list[object] = []
     claim = signal(b"k", LeaseLoss(Renewal(1, 10), lambda: None), lambda: None)
     claim.add_callback(oops)
-    claim.add_callback(told.append)
+    claim.add_callback(observed.append)
     claim.end(LossReason.DELETED)
-    assert told == [LossReason.DELETED]
+    assert observed == [LossReason.DELETED]
     assert [type(error) for error in reported] == [LookupError]
 
 

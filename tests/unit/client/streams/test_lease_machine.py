@@ -55,7 +55,7 @@ class Script:
         if OpenStream() in self.do(self.machine.add(renewal, self.now)):
             self.do(self.machine.opened(self.now))
 
-    def answer(self, lease_id: int, ttl_seconds: int) -> None:
+    def respond(self, lease_id: int, ttl_seconds: int) -> None:
         message = LeaseKeepAliveResponse(ID=lease_id, TTL=ttl_seconds)
         self.do(self.machine.received(message, self.now))
 
@@ -80,12 +80,12 @@ def script() -> Script:
 def test_a_lease_is_renewed_after_a_third_of_its_time(script: Script) -> None:
     """#1353, #2409: an open lease is renewed automatically."""
     renewal = script.keep(1, 9)
-    script.answer(1, 9)
+    script.respond(1, 9)
     script.sent.clear()
     script.until(103.0)
     assert script.sent == [(103.0, 1)]
     script.now = 103.5
-    script.answer(1, 9)
+    script.respond(1, 9)
     assert renewal.deadline == 112.0, "counted from the request, not from the response"
     script.until(106.0)
     assert script.sent == [(103.0, 1), (106.0, 1)]
@@ -96,7 +96,7 @@ def test_all_leases_share_one_stream(script: Script) -> None:
     """aetcd#33: a stream for every refresh."""
     for lease_id in range(1, 101):
         script.keep(lease_id, 10)
-        script.answer(lease_id, 10)
+        script.respond(lease_id, 10)
     assert script.seen.count(OpenStream()) == 1
     script.sent.clear()
     script.until(104.0)
@@ -106,7 +106,7 @@ def test_all_leases_share_one_stream(script: Script) -> None:
 def test_a_lease_is_lost_when_the_server_does_not_know_it(script: Script) -> None:
     renewal, other = script.keep(1, 10), script.keep(2, 10)
     script.seen.clear()
-    script.answer(1, 0)
+    script.respond(1, 0)
     assert renewal.loss is LossReason.EXPIRED
     assert Notify(renewal) in script.seen
     assert other.loss is None
@@ -115,7 +115,7 @@ def test_a_lease_is_lost_when_the_server_does_not_know_it(script: Script) -> Non
 def test_an_unanswered_renewal_ends_the_stream_in_time(script: Script) -> None:
     """microsoft/etcd3#110: a half-open connection was detected only after the lease was lost."""
     renewal = script.keep(1, 12)
-    script.answer(1, 12)
+    script.respond(1, 12)
     script.seen.clear()
     script.sent.clear()
     script.until(111.9)
@@ -126,17 +126,17 @@ def test_an_unanswered_renewal_ends_the_stream_in_time(script: Script) -> None:
     assert times[2] == pytest.approx(108.0, abs=0.2)
     assert times[3] == pytest.approx(110.0, abs=0.3)
     assert renewal.loss is None
-    script.answer(1, 12)
+    script.respond(1, 12)
     assert renewal.deadline == pytest.approx(times[3] + 12)
 
 
 def test_a_lease_is_lost_exactly_at_its_deadline(script: Script) -> None:
     """microsoft/etcd3#57: a lease is lost when its last acknowledged renewal expires."""
     renewal = script.keep(1, 12)
-    script.answer(1, 12)
+    script.respond(1, 12)
     script.until(104.0)
     script.now = 105.0
-    script.answer(1, 12)
+    script.respond(1, 12)
     script.do(script.machine.broke(ConnectionError("reset"), script.now))
     script.until(115.99, opens=False)
     assert renewal.loss is None
@@ -160,9 +160,9 @@ def test_a_response_belongs_to_the_oldest_request(script: Script) -> None:
     script.add(Renewal(1, None, once=True))
     assert len(script.sent) == 2
     script.now = 101.2
-    script.answer(1, 10)
+    script.respond(1, 10)
     assert renewal.deadline == 110.0
-    script.answer(1, 10)
+    script.respond(1, 10)
     assert renewal.deadline == 111.0
 
 
@@ -171,9 +171,9 @@ def test_requests_on_a_lost_stream_do_not_count_on_the_next(script: Script) -> N
     script.do(script.machine.broke(None, script.now))
     script.until(101.0)
     renewed_at = script.sent[-1][0]
-    script.answer(1, 10)
+    script.respond(1, 10)
     assert renewal.deadline == pytest.approx(renewed_at + 10)
-    script.answer(1, 10)
+    script.respond(1, 10)
     assert renewal.deadline == pytest.approx(renewed_at + 10), "there was no second request"
 
 
@@ -182,22 +182,22 @@ def test_a_single_renewal_uses_the_shared_stream(script: Script) -> None:
     for _ in range(3):
         once = Renewal(5, None, once=True)
         script.add(once)
-        script.answer(5, 30)
+        script.respond(5, 30)
         assert once.renewed_ttl_seconds == 30
         assert once.loss is None
     assert script.seen.count(OpenStream()) == 1
     gone = Renewal(6, None, once=True)
     script.add(gone)
-    script.answer(6, 0)
+    script.respond(6, 0)
     assert gone.loss is LossReason.EXPIRED
 
 
 def test_an_acknowledged_single_renewal_is_complete(script: Script) -> None:
     """No response timeout and no further renewal is scheduled."""
     kept = script.keep(1, 9)
-    script.answer(1, 9)
+    script.respond(1, 9)
     script.add(Renewal(5, None, once=True))
-    script.answer(5, 5)
+    script.respond(5, 5)
     script.sent.clear()
     script.until(102.9)
     assert script.sent == []
@@ -233,7 +233,7 @@ def deny(script: Script, *denied: int, seconds: float) -> None:
             if lease_id in denied:
                 script.do(script.machine.broke(DENIED, script.now))
                 break
-            script.answer(lease_id, 9)
+            script.respond(lease_id, 9)
         script.sent.clear()
     script.now = end
 
@@ -242,7 +242,7 @@ def test_only_the_lease_that_may_not_be_renewed_is_lost(script: Script) -> None:
     """etcd responds in order, and ends the stream at the first denied renewal."""
     renewals = [script.keep(lease_id, 9) for lease_id in (1, 2, 3)]
     for lease_id in (1, 2, 3):
-        script.answer(lease_id, 9)
+        script.respond(lease_id, 9)
     script.sent.clear()
     deny(script, 2, seconds=60.0)
     assert [renewal.loss for renewal in renewals] == [None, LossReason.DENIED, None]
@@ -253,7 +253,7 @@ def test_many_leases_that_may_not_be_renewed_do_not_end_others(script: Script) -
     """Each ends a stream, and the ones after it wait for the next stream."""
     renewals = [script.keep(lease_id, 9) for lease_id in range(100)]
     for lease_id in range(100):
-        script.answer(lease_id, 9)
+        script.respond(lease_id, 9)
     script.sent.clear()
     deny(script, *range(50), seconds=30.0)
     assert {renewal.loss for renewal in renewals[:50]} == {LossReason.DENIED}
@@ -262,15 +262,15 @@ def test_many_leases_that_may_not_be_renewed_do_not_end_others(script: Script) -
 
 def test_a_permission_that_comes_back_in_time_saves_the_lease(script: Script) -> None:
     renewal = script.keep(2, 9)
-    script.answer(2, 9)
+    script.respond(2, 9)
     script.sent.clear()
     deny(script, 2, seconds=7.0)
     assert renewal.loss is None
     script.until(script.now + 1.5)
     assert script.sent, "it is renewed again"
-    script.answer(2, 9)
+    script.respond(2, 9)
     script.until(script.now + 3)
-    script.answer(2, 9)
+    script.respond(2, 9)
     script.do(script.machine.broke(ConnectionError("reset"), script.now))
     script.until(script.now + 10, opens=False)
     assert renewal.loss is LossReason.UNANSWERED, "the old denial is forgotten"
@@ -279,7 +279,7 @@ def test_a_permission_that_comes_back_in_time_saves_the_lease(script: Script) ->
 def test_reopening_renews_everything_at_once(script: Script) -> None:
     for lease_id in (1, 2, 3):
         script.keep(lease_id, 10)
-        script.answer(lease_id, 10)
+        script.respond(lease_id, 10)
     script.sent.clear()
     script.do(script.machine.broke(ConnectionError("reset"), script.now))
     script.until(100.5)
@@ -298,7 +298,7 @@ def test_removed_and_closed_leases_have_their_reason(script: Script) -> None:
 def test_deadlines_are_checked_every_second(script: Script) -> None:
     """Timers stop during system sleep, so a timer set for the deadline would fire late."""
     renewal = script.keep(1, 3600)
-    script.answer(1, 3600)
+    script.respond(1, 3600)
     script.until(110.0)
     assert script.alarm is not None
     assert script.alarm <= script.now + 1.0
@@ -341,7 +341,7 @@ def test_a_lease_is_lost_here_before_it_expires_on_the_server(
             arrival = random.uniform(script.sent[-1][0], script.now)
             if arrival <= server_expiry:
                 server_expiry = max(server_expiry, arrival + ttl_seconds)
-                script.answer(1, ttl_seconds)
+                script.respond(1, ttl_seconds)
     else:
         return
     assert renewal.deadline <= server_expiry

@@ -35,8 +35,8 @@ NOT_WRITTEN = OutcomeUnknown("Internal error from Core", code=Code.INTERNAL)
 def error_of(machine: StreamMachine[Any, Any], asked: Renewal | Watcher) -> CallError:
     """Return the error after 2.5 seconds of waiting."""
     nobody: Any = None
-    streams = ClientCore[Any](nobody, Scene("round_robin", A).call)
-    return streams.unanswered_error(machine, LEASE_LEASE_KEEP_ALIVE, 2.5, asked.attempts)
+    core = ClientCore[Any](nobody, Scene("round_robin", A).call)
+    return core.unanswered_error(machine, LEASE_LEASE_KEEP_ALIVE, 2.5, asked.attempts)
 
 
 def renewal() -> tuple[KeepAliveMachine, Renewal]:

@@ -30,7 +30,7 @@ from etcd_pinwheel.client.streams.stream import (
     SetTimer,
 )
 from etcd_pinwheel.client.streams.watch_machine import (
-    CREATE_PATIENCE_SECONDS,
+    CREATE_TIMEOUT_SECONDS,
     MAX_OVERSIZED_RETRIES,
     OVERSIZED_RESET_SECONDS,
     WatchMachine,
@@ -205,7 +205,7 @@ def test_a_watch_ended_during_its_creation_is_canceled_after_the_response(
 
 def test_an_unanswered_creation_gives_up_on_the_stream(script: Script) -> None:
     watcher = script.watch()
-    assert script.alarm == script.now + CREATE_PATIENCE_SECONDS
+    assert script.alarm == script.now + CREATE_TIMEOUT_SECONDS
     script.now = script.alarm
     assert CancelStream(unanswered=True) in script.do(script.machine.woken(script.now))
     script.creations()

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.client.errors import ClientClosed
-from etcd_pinwheel.client.streams.progress import PROGRESS_PATIENCE_SECONDS, answers_in_order
+from etcd_pinwheel.client.streams.progress import PROGRESS_RETRY_SECONDS, answers_in_order
 from etcd_pinwheel.client.streams.stream import (
     OpenStream,
     Phase,
@@ -66,7 +66,7 @@ class Script:
     def ask(self, watcher: Watcher) -> None:
         self.do(self.machine.ask_progress(watcher, self.now))
 
-    def answer(self, revision: int) -> None:
+    def respond(self, revision: int) -> None:
         self.hear(-1, revision)
 
     def hear(self, watch_id: int, revision: int, **more: Any) -> None:
@@ -115,9 +115,9 @@ def test_a_request_is_retried_until_it_gets_a_response(script: Script) -> None:
     watcher = script.watch()
     script.ask(watcher)
     began = script.now
-    script.pass_time(3.2 * PROGRESS_PATIENCE_SECONDS)
-    assert script.asked == [began + n * PROGRESS_PATIENCE_SECONDS for n in range(4)]
-    script.answer(40)
+    script.pass_time(3.2 * PROGRESS_RETRY_SECONDS)
+    assert script.asked == [began + n * PROGRESS_RETRY_SECONDS for n in range(4)]
+    script.respond(40)
     assert script.progress(watcher) == [40]
     assert script.alarm is None
     script.count()
@@ -128,9 +128,9 @@ def test_a_request_is_retried_until_it_gets_a_response(script: Script) -> None:
 def test_an_answered_request_is_not_repeated(script: Script) -> None:
     watcher = script.watch()
     script.ask(watcher)
-    script.answer(40)
+    script.respond(40)
     script.ask(watcher)
-    script.answer(41)
+    script.respond(41)
     assert script.alarm is None
     assert script.count() == 2
     assert script.progress(watcher) == [41]
@@ -141,9 +141,9 @@ def test_one_request_serves_all_watches_that_want_progress(script: Script) -> No
     for watcher in watchers[:4]:
         script.ask(watcher)
     assert script.count() == 1
-    script.pass_time(1.5 * PROGRESS_PATIENCE_SECONDS)
+    script.pass_time(1.5 * PROGRESS_RETRY_SECONDS)
     assert script.count() == 1
-    script.answer(40)
+    script.respond(40)
     assert [script.progress(each) for each in watchers] == [[40]] * 4 + [[]]
 
 
@@ -180,7 +180,7 @@ def test_progress_is_requested_at_once_on_a_new_stream(script: Script) -> None:
     watcher = script.watch()
     script.ask(watcher)
     script.do(script.machine.broke(None, script.now))
-    script.pass_time(PROGRESS_PATIENCE_SECONDS / 2)
+    script.pass_time(PROGRESS_RETRY_SECONDS / 2)
     assert watcher.state is WatcherState.LIVE
     assert script.count() == 2
 
@@ -191,7 +191,7 @@ def test_new_watches_do_not_repeat_the_request_early(script: Script) -> None:
     for _ in range(5):
         script.ask(script.watch())
     assert script.count() == 1
-    script.pass_time(PROGRESS_PATIENCE_SECONDS)
+    script.pass_time(PROGRESS_RETRY_SECONDS)
     assert script.count() == 1
 
 
@@ -207,7 +207,7 @@ def test_a_paused_watch_requests_progress_when_it_resumes(script: Script) -> Non
     assert script.progress(full) == []
     assert full.state is WatcherState.LIVE
     assert script.count() == 1
-    script.answer(12)
+    script.respond(12)
     assert script.progress(full) == [12]
 
 
@@ -216,11 +216,11 @@ def test_an_unordered_response_is_capped_at_the_position(script: Script) -> None
     script.version = "3.5.1"
     watcher = script.watch()
     script.ask(watcher)
-    script.answer(40)
+    script.respond(40)
     assert script.progress(watcher) == [10], "the revision of its creation"
     script.events(watcher, 39)
     script.ask(watcher)
-    script.answer(41)
+    script.respond(41)
     assert script.progress(watcher) == [39]
     assert watcher.next_revision == 40
 
@@ -228,7 +228,7 @@ def test_an_unordered_response_is_capped_at_the_position(script: Script) -> None
 def test_an_ordered_response_moves_the_position(script: Script) -> None:
     watcher = script.watch()
     script.ask(watcher)
-    script.answer(40)
+    script.respond(40)
     assert script.progress(watcher) == [40]
     assert watcher.next_revision == 41
 
@@ -240,13 +240,13 @@ def test_a_response_to_an_earlier_request_does_not_cover_a_new_watch(script: Scr
     behind = Watcher(WatchCreateRequest(key=b"k", start_revision=5), buffer_events=1000)
     script.do(script.machine.add(behind, script.now))
     script.ask(behind)
-    script.answer(10)
+    script.respond(10)
     assert script.progress(asking) == [10]
     assert script.progress(behind) == []
     assert behind.next_revision == 5
     assert script.count() == 2, "it is requested again at once"
     script.events(behind, 7)
-    script.answer(10)
+    script.respond(10)
     assert script.progress(behind) == [10]
 
 
@@ -283,5 +283,5 @@ def test_the_version_is_read_once_for_each_stream(script: Script) -> None:
     assert script.count() == 0, "the response was for an earlier stream"
     script.do(machine.version_read(asked[0], None, script.now))
     assert script.count() == 1
-    script.answer(40)
+    script.respond(40)
     assert script.progress(watcher) == [10]

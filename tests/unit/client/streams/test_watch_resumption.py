@@ -120,8 +120,8 @@ class FakeEtcd:
             self._send_events(watch_id, watcher)
 
     def _send_events(self, watch_id: int, watcher: ServerWatcher) -> None:
-        most = self.random.choice([1, 2, 5, 1000])
-        revisions = range(watcher.next_revision, self.applied + 1)[:most]
+        limit = self.random.choice([1, 2, 5, 1000])
+        revisions = range(watcher.next_revision, self.applied + 1)[:limit]
         watcher.next_revision = revisions[-1] + 1
         changes = [c for c in self.history if c[0] in revisions and watcher.wants(c[1])]
         pieces = self._cut_into_fragments(changes)
