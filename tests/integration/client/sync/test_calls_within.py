@@ -326,6 +326,7 @@ def test_a_program_ends_whose_object_closes_the_client(server: LocalMember) -> N
     assert run(CLOSED_BY_ITS_OWNER, server.endpoint) == "the last line\n"
     with Client([server.endpoint]) as client:
         assert client.get("last") is not None
+        assert client.count("job", prefix=True) == 0, "closing must release the lock"
 
 
 def test_a_method_may_be_called_without_a_python_function(server: LocalMember) -> None:
