@@ -1,4 +1,4 @@
-"""How the client sees its endpoints: ``client.endpoints``."""
+"""Per-endpoint state, as exposed by ``client.endpoints``."""
 
 from __future__ import annotations
 
@@ -10,41 +10,61 @@ from ...balancers.api import EndpointStatus, Health
 
 
 class ConnectivityState(Enum):
-    """Where a connection is; grpc's connectivity states, as far as they matter here."""
+    """The state of the connection to an endpoint: a subset of gRPC's connectivity states."""
 
     CLOSED = "closed"
+    """There is no connection, and the client is not trying to establish one."""
     CONNECTING = "connecting"
+    """The client is connecting, or reconnecting after it lost the connection."""
     READY = "ready"
+    """The connection is established."""
     FAILING = "failing"
+    """A connection attempt failed. The state stays ``FAILING`` until an attempt succeeds."""
 
 
 @dataclass(frozen=True, slots=True)
 class EndpointView:
-    """How an endpoint stands, for people and for metrics."""
+    """Snapshot of an endpoint's connectivity, health and counters."""
 
     url: str
+    """The endpoint's URL."""
     state: ConnectivityState
+    """The state of the connection."""
     reason: str
-    """Why it is not connected, when it is not and that is known."""
+    """Why the endpoint is not connected. Empty if it is connected or the reason is unknown."""
     calls: int
+    """The number of calls that have finished on this endpoint, across reconnects."""
     failures: int
+    """The number of those calls that failed."""
     streams: int
-    """Those on a connection that took its leave, and lives on for them alone, included."""
+    """The number of open streams, including those on a draining connection (after GOAWAY)."""
     standing: EndpointStatus
-    """The balancer's opinion."""
+    """The endpoint's status in the balancer."""
     health: Health | None = None
-    """What the last probe found out, if the balancer has asked for any; ``health_aware`` does."""
+    """The result of the last probe, or None if there was none. ``health_aware`` sends probes."""
     transport: str = ""
-    """What carries the calls: ``http2``, the client's own, or ``grpcio``."""
+    """The transport in use: ``http2`` (built in) or ``grpcio``."""
 
     @property
-    def trouble(self) -> str:
-        """Why no call goes there that needs a quorum; empty where one would."""
+    def last_error(self) -> str:
+        """Why the endpoint currently receives no calls that need a quorum.
+
+        This is the connection failure, or the balancer's reason for not using a connected endpoint.
+        Empty while the endpoint is connected and eligible.
+        """
         if self.state is not ConnectivityState.READY:
             return self.reason or f"{self.state.value}, no reason known"
         if not self.standing.eligible:
             return f"connected, but {self.standing.reason or 'not in use'}"
         return ""
+
+    @property
+    def trouble(self) -> str:
+        """Former name of :attr:`last_error`.
+
+        :meta private:
+        """
+        return self.last_error
 
 
 # Former names, which applications and pickles still use
