@@ -1,4 +1,5 @@
-"""One connection to each endpoint, opened and closed as the balancer says.
+"""The channel: one subchannel per endpoint, opened and closed as the balancer directs.
 
-Begin with pool.py; link.py is one connection, probe.py asks a member how it is.
+Start with channel.py. subchannel.py models a single connection, and probe.py checks a member's
+health.
 """

@@ -1,4 +1,4 @@
-"""The queue of what the balancer wants done."""
+"""The queue of pending balancer actions and scheduler tasks."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ Pending: TypeAlias = Action | Task
 
 
 class NoTimer(Exception):
-    """No timer could be set. The next call tries again: the action stays first in the queue."""
+    """A timer could not be set. The action stays at the head of the queue for the next call."""
 
 
 class ActionQueue(deque[Pending]):
-    """Actions, executed in order and one at a time. The pool's lock guards it."""
+    """Actions that run in order, one at a time. Guarded by the channel's lock."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -31,9 +31,10 @@ class ActionQueue(deque[Pending]):
         execute: Callable[[Pending], None],
         due: Callable[[], Iterable[Pending]],
     ) -> None:
-        """Execute everything, without the lock, unless another thread is doing so.
+        """Drain the queue, unless another thread is already draining it.
 
-        ``due`` adds what the time has come for. An action that raises stays first in the queue.
+        Actions run without the lock. When the queue is empty, ``due`` refills it with the tasks
+        that have become due. An action that raises stays at the head of the queue.
         """
         mine = False
         try:
@@ -51,7 +52,7 @@ class ActionQueue(deque[Pending]):
                     action = self[0]
                 execute(action)
                 with lock:
-                    if self and self[0] is action:  # else the client was closed
+                    if self and self[0] is action:  # closing the client clears the queue
                         self.popleft()
         finally:
             if mine:

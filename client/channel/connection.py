@@ -1,8 +1,8 @@
-"""What the client needs of a connection, whichever transport carries it.
+"""The connection interface that every transport implements.
 
-There are two kinds of each: for threads, where ``call`` blocks and streams are iterators, and for
-asyncio, where ``call`` is awaited and streams are asynchronous iterators. Every failure is raised
-as :class:`.CallFailed`.
+Each transport has a blocking and an asyncio implementation. In the first, calls block and streams
+are iterators. In the second, calls are awaited and streams are asynchronous iterators. Both raise
+:class:`.CallFailed` for every failure.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from ..runtime.flow import Metadata
 
 
 class MessageStream(Protocol):
-    """An open stream. Iterating over it yields the replies."""
+    """An open stream. Iterating over it yields the responses."""
 
     def send(self, message: Any) -> None:
-        """Send a request, without waiting."""
+        """Send a request without blocking."""
 
     def cancel(self) -> None:
-        """End the stream, which ends the iteration too. Thread-safe."""
+        """Cancel the stream, which also ends the iteration. Thread-safe."""
 
 
 class Connection(Protocol):
@@ -29,11 +29,11 @@ class Connection(Protocol):
 
     @property
     def is_settled(self) -> bool:
-        """Whether a stream can be opened, or never will be. Unary calls wait for that."""
+        """Whether connecting has succeeded or failed. Unary calls wait for that; streams do not."""
         ...
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-        """Return what sends a request: ``call(request, timeout_seconds, metadata)``."""
+        """Return the callable for a unary RPC: ``call(request, timeout_seconds, metadata)``."""
         ...
 
     def stream(
@@ -44,5 +44,8 @@ class Connection(Protocol):
         *,
         only: Any = None,
     ) -> Any:
-        """Open a :class:`MessageStream`. ``only``: its one request; None: there may be many."""
+        """Open a :class:`MessageStream`.
+
+        ``only`` is the single request of a server-streaming RPC, or None for a bidirectional one.
+        """
         ...

@@ -1,4 +1,4 @@
-"""The endpoints of a client, and how to connect to each."""
+"""A client's endpoints and their connection settings."""
 
 from __future__ import annotations
 
@@ -18,44 +18,47 @@ Setup = TypeVar("Setup")
 
 
 class EndpointSet(Generic[Setup]):
-    """The endpoints of one client, which may change while it is in use.
+    """The endpoints of one client, which can change at run time.
 
-    New endpoints are checked, certificates included, before anything changes.
+    New endpoints and their certificates are validated before any change takes effect.
+
+    Args:
+        config: The client's configuration.
+        prepare: Builds the transport's connection settings for an endpoint.
     """
 
     def __init__(self, config: Config, prepare: Callable[[Config, Endpoint], Setup]) -> None:
-        """``prepare`` makes what the transport needs to connect to an endpoint."""
         self._config = config
         self._prepare = prepare
         self._lock = threading.Lock()
-        """Held while endpoints change, so that changes happen one after the other."""
+        """Serializes endpoint changes."""
         self._channel: Channel | None = None
-        """None before the client is first used."""
+        """None until the client is first used."""
         self.endpoints = config.endpoints
         self._setups = {each: prepare(config, each) for each in config.endpoints}
         self._warned = False
         self._check_password(self.endpoints)
 
     def begin(self, channel: Channel) -> bool:
-        """Start connecting; return False if that was done before. Raises ClientClosed."""
+        """Start connecting, or return False if already started. Raises ClientClosed."""
         with self._lock:
             if self._channel is not None:
                 return False
             if self.endpoints:
                 channel.set_endpoints(self.endpoints)
             else:
-                channel.missing = "no endpoints were found yet"
+                channel.missing = "no endpoints have been discovered yet"
             self._channel = channel
             return True
 
     def read(self, given: EndpointLike | Iterable[EndpointLike]) -> tuple[Endpoint, ...]:
-        """Parse endpoints as users write them. Raises ConfigError; may warn of the password."""
+        """Parse user-supplied endpoints and warn of plaintext credentials. Raises ConfigError."""
         endpoints = parse_endpoints(given, has_tls=self._config.has_tls)
         self._check_password(endpoints)
         return endpoints
 
     def change(self, given: EndpointLike | Iterable[EndpointLike], why: str) -> None:
-        """Replace the endpoints. Raises ConfigError, ClientClosed."""
+        """Replace the endpoints. Raises ConfigError or ClientClosed."""
         endpoints = self.read(given)
         with self._lock:
             if set(endpoints) == set(self.endpoints):
@@ -69,17 +72,17 @@ class EndpointSet(Generic[Setup]):
         events.endpoints_changed(_urls(before), _urls(endpoints), why)
 
     def setup(self, endpoint: Endpoint) -> Setup:
-        """Return how to connect to an endpoint, with its certificates as they are now.
+        """Return an endpoint's connection settings, with freshly loaded certificates.
 
-        While certificate files are being replaced, they may not match each other. Then the last
-        good ones are used, and the next attempt to connect reads the files again. Raises
-        ConfigError when there are no earlier ones.
+        During certificate rotation the files may briefly not match each other. The last valid
+        settings are then reused, and the next connection attempt reloads the files. Raises
+        ConfigError if there are no earlier settings.
         """
-        self._check_password([endpoint])  # discovery asks members before they are endpoints
+        self._check_password([endpoint])  # discovery contacts members before adding them
         last = self._setups.get(endpoint)
         try:
             setup = self._prepare(self._config, endpoint)
-        except (ConfigError, OSError) as error:  # or there are no file descriptors left
+        except (ConfigError, OSError) as error:  # OSError: out of file descriptors
             if last is None:
                 raise
             events.certificates_kept(endpoint.url, str(error))
@@ -89,7 +92,7 @@ class EndpointSet(Generic[Setup]):
         return setup
 
     def _check_password(self, endpoints: Iterable[Endpoint]) -> None:
-        """Warn, once, when the password or the token would be sent unencrypted."""
+        """Warn once if the password or token would be sent in plaintext."""
         secret = "password" if self._config.password is not None else "token"
         if self._warned or getattr(self._config, secret) is None:
             return
@@ -98,7 +101,7 @@ class EndpointSet(Generic[Setup]):
             self._warned = True
 
     def current_config(self) -> Config:
-        """Return the client's settings with the endpoints that it has now."""
+        """Return the client's configuration with its current endpoints."""
         if self._config.discovery_srv is not None:
             return self._config
         return replace(self._config, endpoints=self.endpoints)

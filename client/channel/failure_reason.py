@@ -1,4 +1,4 @@
-"""Says why something has failed, for people."""
+"""Human-readable descriptions of exceptions."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import os
 
 
 def cause(error: BaseException) -> str:
-    """Return an exception's text; of the system's errors, the system's own words."""
+    """Describe an exception, using the operating system's message if it has an errno."""
     number = error.errno if isinstance(error, OSError) else None
-    if number is not None and number > 0:  # asyncio replaces the text of some
+    if number is not None and number > 0:  # asyncio replaces the message of some errors
         return os.strerror(number)
     return str(error) or type(error).__name__

@@ -1,4 +1,4 @@
-"""The warning that a password or a token is sent to a member unencrypted."""
+"""The warning about credentials that are sent in plaintext."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from ..runtime.stacklevel import caller_stacklevel
 
 
 class InsecurePasswordWarning(UserWarning):
-    """A client with a password or a ready token talks to another host without TLS.
+    """The client sends a password or a pre-issued token to a remote host without TLS.
 
-    Where something else encrypts the connection, such as a service mesh, turn it off with
+    If another layer encrypts the connection, such as a service mesh, silence the warning with
     ``warnings.filterwarnings("ignore", category=InsecurePasswordWarning)``.
     """
 
 
 def warn_of_password(urls: Sequence[str], secret: str = "password") -> None:
-    """Warn about these endpoints; the warning shows the line that called the client."""
-    text = f"the {secret} travels unencrypted to {', '.join(urls)}: use https:// or etcds://"
+    """Warn about plaintext endpoints, attributing the warning to the application's calling line."""
+    text = f"the {secret} is sent in plaintext to {', '.join(urls)}: use https:// or etcds://"
     events.password_in_the_open(urls)
     warnings.warn(text, InsecurePasswordWarning, stacklevel=caller_stacklevel())

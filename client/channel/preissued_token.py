@@ -1,4 +1,4 @@
-"""A token that the client was given instead of a name and a password."""
+"""Authentication with a pre-issued token instead of a username and password."""
 
 from __future__ import annotations
 
@@ -14,17 +14,18 @@ from ..errors import NotSent, Unauthenticated
 from .credentials import NEW_SECONDS, PATIENCE_SECONDS, Token, Tokens
 
 _SIMPLE_TOKEN: Final = re.compile(r"[A-Za-z]{16}\.\d+")
-"""The tokens that members have to tell each other. The others, JWTs, can be checked by any."""
+"""Matches etcd's simple tokens, which must replicate to each member. JWTs need no replication."""
 TOLD_SECONDS: Final = 0.5
-"""How long such a token may be news to a member, from its first call on. It is probably older than
-that; then a refusal should not take long."""
+"""The time after its first use in which a simple token may still be replicating. It is probably
+older than that already, so the window is short to let an invalid token fail fast."""
 
 
 class PreissuedToken(Tokens):
-    """A token that the client was given, or a function that returns the present one.
+    """A fixed token, or a function that returns the current token.
 
-    The function is asked again when a server refuses what it returned. The same token is tried
-    once more: a member that restarted has forgotten it, or users changed during the call.
+    The function is called again when a server rejects the token. If it returns the same token, that
+    token is retried once: a restarted member may have forgotten it, or users may have changed
+    during the call.
     """
 
     def __init__(self, given: str | Callable[[], str]) -> None:
@@ -38,9 +39,10 @@ class PreissuedToken(Tokens):
         return f"<{type(self).__name__}>"
 
     def received(self, text: Any, now: float) -> Token:
-        """Use what the source has returned. Raises NotSent, or Unauthenticated: there is no other.
+        """Adopt the value that ``source`` returned. Only the call that is logging in gets here.
 
-        Only one call at a time gets here, the one that logs in.
+        Raises NotSent if the value is not a token, and Unauthenticated if it is the rejected token
+        and has already been retried.
         """
         if not is_token(text):
             problem = f"the function 'token' returned {_kind(text)}; {TOKEN_FORMAT}"
@@ -55,13 +57,13 @@ class PreissuedToken(Tokens):
             self._last, self._repeated_at = Token(metadata, -math.inf), now
         else:
             self._repeated_at = -math.inf  # the next call tries again
-            refusal = f"{table.INVALID_AUTH_TOKEN.text}, and the client has no other one"
+            refusal = f"{table.INVALID_AUTH_TOKEN.text}, and no other token is available"
             raise Unauthenticated(refusal, code=Code.UNAUTHENTICATED)
         return self.use(self._last)
 
 
 def _kind(value: Any) -> str:
-    """Describe what is no token without telling it."""
+    """Describe an invalid token without revealing it."""
     if not isinstance(value, str):
         return f"a value of type {type(value).__name__}"
-    return "a text that cannot be sent" if value.strip() else "an empty text"
+    return "a string with invalid characters" if value.strip() else "an empty string"

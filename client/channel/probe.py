@@ -1,4 +1,4 @@
-"""Asks a member for its health."""
+"""Health probes for a single member."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(
 )
 
 _UNREACHED: Final = frozenset({Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED})
-"""Codes that mean no answer, or not that of a healthy member."""
+"""Status codes that indicate no response, or a response from an unhealthy member."""
 
 _NOTHING_MUCH: Final = RangeRequest(key=b"\0", count_only=True)
 """A read of a key that does not exist."""
@@ -37,13 +37,19 @@ def examine(
     brief: bool = False,
     token: Metadata = (),
 ) -> Flow[Health]:
-    """Ask a member whether it is serving, then for its status, then perhaps for a read.
+    """Probe a member with a health check, a Status request and optionally a linearizable read.
 
-    Each request has ``timeout_seconds``; the first one without an answer ends the probe. A
-    partitioned member says for a while that it is serving and has a leader; only a linearizable
-    read shows that it is cut off. Servers without the health service, and learners, which refuse
-    it, are judged by the other answers. ``brief``: send only the linearizable read. ``token``: the
-    metadata of Status and the read; a refusal of the token, or of the user, is an answer, too.
+    The first request that gets no response ends the probe. Servers without the health service, and
+    learners, which reject it, are judged by the other responses.
+
+    Args:
+        subchannel: The connection to the member.
+        timeout_seconds: The timeout of each request.
+        linearizable: Also send the read. A partitioned member reports for a while that it is
+            serving and has a leader, and only a linearizable read exposes the partition.
+        brief: Send only the linearizable read.
+        token: The metadata for Status and the read. A rejection of the token or the user still
+            counts as a response.
     """
     if brief:
         return (yield from _by_a_read(subchannel, timeout_seconds, token))
@@ -52,7 +58,7 @@ def examine(
         status = yield from _status(subchannel, timeout_seconds, token)
     except CallFailed as failed:
         return Health(serving=False, reason=failed.text, answered=False)
-    not_serving = "" if serving else "says that it is not serving"
+    not_serving = "" if serving else "reports that it is not serving"
     if status is None:
         if not_serving:
             return Health(serving=False, reason=not_serving)
@@ -79,10 +85,10 @@ def examine(
 def _status(
     subchannel: Subchannel, timeout_seconds: float, token: Metadata
 ) -> Flow[StatusResponse | None]:
-    """Ask for the member's status; None: it refuses. Raises CallFailed without an answer.
+    """Return the member's status, or None if it rejects the request.
 
-    With authentication on, etcd answers only known users (3.4.43, 3.5.29, 3.6.10 and
-    3.7.0 on), and some releases only to root.
+    Raises CallFailed if there is no response. With authentication enabled, etcd requires a known
+    user for Status (since 3.4.43, 3.5.29, 3.6.10 and 3.7.0), and some releases require root.
     """
     try:
         reply: StatusResponse = yield Send(
@@ -99,13 +105,13 @@ _CORRUPT_MEMBER: Final = re.compile(r"\bmemberID:(\d+)\s+alarm:CORRUPT\b")
 
 
 def _says_that_it_is_corrupt(status: StatusResponse) -> bool:
-    """Whether the alarm is about this member: every member reports the alarms of all."""
+    """Return whether this member has a CORRUPT alarm. Every member reports all members' alarms."""
     own = str(status.header.member_id)
     return any(own in _CORRUPT_MEMBER.findall(error) for error in status.errors)
 
 
 def _is_serving(subchannel: Subchannel, timeout_seconds: float) -> Flow[bool]:
-    """Ask grpc.health.v1. Raises CallFailed without an answer."""
+    """Query grpc.health.v1. Raises CallFailed if there is no response."""
     try:
         reply: Any = yield Send(
             subchannel, HEALTH_CHECK, HealthCheckRequest(), timeout_seconds, None
@@ -120,9 +126,9 @@ def _is_serving(subchannel: Subchannel, timeout_seconds: float) -> Flow[bool]:
 def _reading_linearizably(
     subchannel: Subchannel, timeout_seconds: float, token: Metadata
 ) -> Flow[str]:
-    """Send a linearizable read; return what went wrong, or an empty text.
+    """Send a linearizable read and return the error message, or an empty string on success.
 
-    A refusal is an answer, too: a missing permission is reported after the quorum has answered.
+    A rejection counts as success, because etcd checks permissions after the quorum has responded.
     """
     try:
         yield Send(subchannel, KV_RANGE, _NOTHING_MUCH, timeout_seconds, token or None)
@@ -132,7 +138,7 @@ def _reading_linearizably(
 
 
 def _by_a_read(subchannel: Subchannel, timeout_seconds: float, token: Metadata) -> Flow[Health]:
-    """Judge a member by one linearizable read; without a leader it refuses that at once."""
+    """Probe a member with one linearizable read, which fails fast if there is no leader."""
     try:
         yield Send(subchannel, KV_RANGE, _NOTHING_MUCH, timeout_seconds, REQUIRE_LEADER + token)
     except CallFailed as failed:
@@ -150,7 +156,7 @@ def _by_a_read(subchannel: Subchannel, timeout_seconds: float, token: Metadata) 
 
 
 def code_meant(failed: CallFailed) -> Code:
-    """Return the code that a failure means; etcd sends some errors with another code."""
+    """Return a failure's canonical status code. etcd sends some errors with a different one."""
     if failed.text == GO_DEADLINE_TEXT:
         return Code.DEADLINE_EXCEEDED
     row = table.BY_TEXT.get(failed.text)

@@ -1,4 +1,4 @@
-"""When the next attempt to connect to an endpoint is due."""
+"""Exponential backoff between connection attempts to an endpoint."""
 
 from __future__ import annotations
 
@@ -9,23 +9,29 @@ from typing import Final
 from ..error_handler.backoff import Backoff
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
-"""The pause after a first failure; each next one is twice as long."""
+"""The delay after the first failure. It doubles with each further failure."""
 
 EAGER_SECONDS: Final = 0.25
-"""How soon after a failed attempt a call that needs the endpoint can start another one. However
-many calls wait, one client connects to a member that is down at most four times a second."""
+"""The minimum delay after a failed attempt when a call is waiting for the endpoint. However many
+calls wait, a client tries a member that is down at most four times per second."""
 
 STEADY_SECONDS: Final = 1.0
-"""A connection that is lost sooner counts as a failed attempt. Otherwise a member that accepts
-connections and drops them would be connected to hundreds of times a second."""
+"""A connection that is lost sooner counts as a failed attempt. Otherwise the client would reconnect
+hundreds of times per second to a member that accepts connections and drops them."""
 
 JITTER: Final = 0.2
-"""By which share a pause is shorter at random, so that the clients of a failed member do not all
-come back to it at the same moment."""
+"""The maximum fraction by which a delay is randomly shortened, so that the clients of a failed
+member do not all reconnect at once."""
 
 
 class ReconnectBackoff:
-    """The attempts to connect to one endpoint, and the pauses between them."""
+    """The reconnect schedule of one endpoint.
+
+    Args:
+        longest_seconds: The maximum delay between attempts.
+        random: The source of jitter.
+        patience_seconds: The time after which an attempt without a result counts as failed.
+    """
 
     __slots__ = (
         "_backoff",
@@ -44,7 +50,6 @@ class ReconnectBackoff:
         *,
         patience_seconds: float = math.inf,
     ) -> None:
-        """``patience_seconds``: after which an attempt without any result has failed."""
         self._backoff = Backoff(
             random or Random(),
             first_seconds=FIRST_BACKOFF_SECONDS,
@@ -54,22 +59,22 @@ class ReconnectBackoff:
         )
         self._patience_seconds = patience_seconds
         self._failures = 0
-        """In a row."""
+        """The number of consecutive failures."""
         self._up_since: float | None = None
         self._ended = -math.inf
         """When the latest attempt failed."""
         self.due: float | None = None
-        """When the next attempt begins; None: one is under way, or has succeeded."""
+        """When the next attempt starts, or None if one is in progress or has succeeded."""
         self.late_at = math.inf
-        """When the attempt under way counts as failed; ``math.inf``: there is none."""
+        """The deadline of the attempt in progress, or ``math.inf`` if there is none."""
 
     def begin(self, now: float) -> None:
-        """Record that an attempt begins."""
+        """Record the start of an attempt."""
         self.due = None
         self.late_at = now + self._patience_seconds
 
     def end(self) -> None:
-        """Make no further attempts."""
+        """Stop reconnecting."""
         self.due = None
         self.late_at = math.inf
 
@@ -92,7 +97,7 @@ class ReconnectBackoff:
         self.due = now + self._backoff.seconds(self._failures)
 
     def renew(self, now: float) -> None:
-        """Have a connection that may be dead replaced at once."""
+        """Schedule the immediate replacement of a connection that may be dead."""
         self._up_since = None
         self.due = now
 

@@ -1,4 +1,4 @@
-"""What the client needs threads or an event loop for.
+"""The interface through which the channel uses threads or an event loop.
 
 :class:`.SyncRuntime` and :class:`.AsyncRuntime` implement it.
 """
@@ -17,7 +17,7 @@ T = TypeVar("T")
 
 
 class SubchannelChanged(Protocol):
-    """Reports what has happened to a link; see :meth:`.Channel.subchannel_changed`."""
+    """Callback for a subchannel's state changes; see :meth:`.Channel.subchannel_changed`."""
 
     def __call__(
         self,
@@ -30,29 +30,31 @@ class SubchannelChanged(Protocol):
 
 
 class Runtime(Protocol):
-    """Does what takes time, or runs in the background. No method blocks for long."""
+    """Performs the channel's I/O, timers and background work. No method blocks for long."""
 
     def begin(self) -> None:
-        """Start connecting, unless that was done before. Raises ClientClosed."""
+        """Start connecting, unless already started. Raises ClientClosed."""
         ...
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Give the link a channel that connects once, and report what happens to it.
+        """Connect a subchannel once, and report its state changes to ``changed``.
 
-        ``changed`` is called with READY when the connection is up; with FAILING, and the reason,
-        when it could not be made; with CLOSED when it was lost. ``serves_on``: it finishes its
-        calls, but takes no new ones. The channel need not reconnect: the pool then opens another
-        link. ``changed`` is weak, so that its connections do not keep a client alive that was
+        The states are READY when the connection is established, FAILING (with a reason) when the
+        attempt failed, and CLOSED when the connection was lost. ``serves_on`` marks a draining
+        connection, which finishes its calls but accepts no new ones. The transport does not need to
+        reconnect, because the channel opens a new subchannel.
+
+        ``changed`` is a weak reference so that connections do not keep a client alive that was
         dropped without being closed.
         """
         ...
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close the link's channel, and end what is on it."""
+        """Close the subchannel's connection, which ends its calls and streams."""
         ...
 
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
-        """Call ``wake`` at that time of the clock, and cancel the earlier timer."""
+        """Call ``wake`` when the clock reaches ``moment``, replacing any earlier timer."""
         ...
 
     def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:

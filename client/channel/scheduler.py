@@ -1,4 +1,4 @@
-"""What connections have to do later, with one timer for all of it."""
+"""Scheduling of reconnects and balancer wake-ups on a single timer."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Reconnect:
 
 @dataclass(frozen=True, slots=True)
 class ScheduleTimer:
-    """Set the timer to this time; it replaces the earlier one."""
+    """Set the timer to ``time``, replacing any earlier timer."""
 
     time: float
 
@@ -29,17 +29,17 @@ Task: TypeAlias = Reconnect | ScheduleTimer
 
 
 class Scheduler:
-    """When to wake the balancer, and when to connect to which endpoint again."""
+    """Tracks when to wake the balancer and when to reconnect each endpoint."""
 
     def __init__(self) -> None:
         self.balancer_wakes_at = math.inf
         self._alarm_at = math.inf
-        """When the timer fires; ``math.inf``: it is not set."""
+        """When the timer fires, or ``math.inf`` if it is not set."""
         self._woken_at = -math.inf
         """The latest time that the timer fired for. It may be slightly ahead of the clock."""
 
     def tasks(self, subchannels: Iterable[Subchannel], now: float) -> Iterator[Task]:
-        """Yield what is due, and the timer for the rest, unless it is set already."""
+        """Yield the due reconnects, then a timer for the next event unless it is already set."""
         now = max(now, self._woken_at)
         alarm_at = self.balancer_wakes_at
         for subchannel in subchannels:
@@ -58,7 +58,7 @@ class Scheduler:
             yield ScheduleTimer(alarm_at)
 
     def wake(self, moment: float) -> bool:
-        """Record that the timer for that time fired; return whether to wake the balancer."""
+        """Record that the timer for ``moment`` fired, and return whether to wake the balancer."""
         self._woken_at = max(self._woken_at, moment)
         if self._alarm_at <= moment:
             self._alarm_at = math.inf
@@ -69,7 +69,7 @@ class Scheduler:
 
 
 def waking(woken: weakref.WeakMethod[Callable[[float], None]], moment: float) -> Callable[[], None]:
-    """Make a timer's callback, which must not keep a dropped client alive."""
+    """Return a timer callback that does not keep a dropped client alive."""
 
     def wake() -> None:
         if (living := woken()) is not None:

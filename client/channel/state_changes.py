@@ -1,4 +1,4 @@
-"""Changes of the endpoints' states, found by comparing, and reported as events."""
+"""Detection and logging of changes in endpoint status."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _UNKNOWN: Final = EndpointStatus(connected=False, eligible=False)
 
 
 class StateChanges:
-    """The state changes of one client: collected under its lock, reported without it."""
+    """One client's status changes, collected under the channel's lock and published outside it."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class StateChanges:
         return self._always_wanted or events.wanted()
 
     def compare(self, standings: Mapping[str, EndpointStatus], cause: str) -> None:
-        """Collect what differs from the last states; ``cause`` is what made the difference."""
+        """Collect the differences from the previous statuses, attributing them to ``cause``."""
         self._reports.add(differences(self._seen, standings, cause, self.changes))
         self._seen = standings
 
@@ -60,7 +60,7 @@ def differences(
     cause: str,
     changes: Changes,
 ) -> Iterator[Report]:
-    """Yield the changes: another pin, endpoints that were ejected or came back."""
+    """Yield a report for a changed pin and for each ejected or restored endpoint."""
     old, new = _pin(before), _pin(after)
     if old != new:
         yield partial(changes.pin, old, new, cause)
@@ -78,12 +78,12 @@ def _pin(standings: Mapping[str, EndpointStatus]) -> str | None:
 
 
 def _is_out(standing: EndpointStatus) -> bool:
-    """Whether the balancer gives it no calls, for another reason than its connection."""
+    """Return whether the balancer excludes the endpoint for a reason other than connectivity."""
     return bool(standing.reason) or standing.ejected_until is not None
 
 
 def cause_of(event: Event) -> str:
-    """Describe an event."""
+    """Describe a balancer event for the log."""
     match event:
         case EndpointsChanged():
             return "the endpoints have changed"
@@ -105,7 +105,7 @@ def said(failure: Failure | None) -> str:
 
 
 def is_news(before: Health | None, health: Health) -> bool:
-    """Whether a probe's result differs from the last one; the first result, from a healthy one."""
+    """Return whether a probe result differs from the previous one, which defaults to healthy."""
     return _told(before or Health(serving=True)) != _told(health)
 
 

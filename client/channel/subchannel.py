@@ -1,4 +1,4 @@
-"""One endpoint's connection, and the calls and streams on it."""
+"""A connection to one endpoint, with its calls and streams."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from .endpoint_view import ConnectivityState, EndpointView
 from .reconnect_backoff import ReconnectBackoff
 
 QUIET_SECONDS: Final = 50.0
-"""How long a connection may carry nothing before the next call gets a new one.
+"""The idle time after which the next call replaces a connection.
 
-NAT gateways, load balancers and firewalls forget idle connections, and may then drop packets on
-them without an answer. etcd's servers allow no pings on a connection without a stream, so only a
-call can find out whether it still works: that costs its whole timeout, and leaves the outcome of a
-write unknown. Such limits are commonly a minute or more; a new connection costs milliseconds."""
+NAT gateways, load balancers and firewalls forget idle connections and may then drop their packets
+silently. etcd allows no pings on a connection without streams, so only a call can detect this. That
+call would use up its whole timeout and, if it is a write, have an unknown outcome. Such idle limits
+are commonly a minute or more, while a new connection costs milliseconds."""
 
 
 CONNECTION_LOST: Final = "the connection was lost"
@@ -31,7 +31,8 @@ CONNECTION_LOST: Final = "the connection was lost"
 class Subchannel:
     """One connection to one endpoint.
 
-    It connects once. When it fails or is lost, its :meth:`successor` takes its place.
+    A subchannel connects only once. If that fails or the connection is lost, its :meth:`successor`
+    replaces it.
     """
 
     __slots__ = (
@@ -57,43 +58,43 @@ class Subchannel:
         self.endpoint = endpoint
         self.url = endpoint.url
         self.handle: Any = None
-        """The transport's :class:`.Connection`; None while there is none."""
+        """The transport's :class:`.Connection`, or None if there is none."""
         self.unopened = ""
-        """Why the transport could not even begin to connect, if it could not."""
+        """Why the transport could not start connecting, or empty."""
         self.watcher: Any = None
-        """What the runtime watches the channel's state with."""
+        """The runtime's task or object that watches the connection's state."""
         self.callables = Callables(self)
-        """What sends the requests of each unary RPC."""
+        """The cached callable of each unary RPC."""
         self.state = ConnectivityState.CLOSED
-        """The endpoint's state: after a failure it stays FAILING until a connection is up."""
+        """The endpoint's state. After a failure it stays FAILING until a connection succeeds."""
         self.reason = ""
         """Why the latest attempt failed, or the last connection was lost."""
         self.quiet_since = math.inf
-        """When the last call or stream on it ended; ``-math.inf``: it replaces one that was idle
-        for too long, and is not up yet."""
+        """When the last call or stream ended. ``-math.inf`` marks the replacement of an idle
+        connection that has not connected yet."""
         self.tally = Tally()
         self.attempts = attempts or ReconnectBackoff()
         self.in_flight = 0
-        """How many picks have not been reported as done."""
+        """The number of picks that have not been reported as done."""
         self.registrations: set[StreamRegistration] = set()
-        """The streams on it, and the calls that go to this endpoint only."""
+        """The open streams, and the calls that target this specific endpoint."""
         self.wanted = False
         """Whether the balancer wants the endpoint connected."""
         self.retired = False
-        """Whether it gets no new calls, and closes when the last one on it has ended."""
+        """Whether the subchannel is draining: it gets no new calls and closes after the last."""
         self.gone = False
-        """Whether its endpoint was removed or changed, so that streams have to move, too."""
+        """Whether the endpoint was removed or changed, so that streams must move too."""
 
     def successor(self) -> Subchannel:
-        """Make the next link to the same endpoint, not connected yet."""
+        """Return the next, unconnected subchannel for the same endpoint."""
         subchannel = Subchannel(self.endpoint, self.attempts)
         subchannel.tally = self.tally
         return subchannel
 
     def enter(self, state: ConnectivityState, reason: str, now: float, quiet_now: float) -> bool:
-        """Note what has become of the connection; return whether that is news to people.
+        """Record a state change, and return whether the visible state or reason has changed.
 
-        ``quiet_now``: what the clock shows that measures how long connections are idle.
+        ``quiet_now`` is the current time on the clock that measures idleness.
         """
         before = self.state, self.reason
         if state is ConnectivityState.READY:
@@ -103,12 +104,12 @@ class Subchannel:
             self.attempts.fail(now)
         if state is not ConnectivityState.CLOSED:
             self.state, self.reason = state, reason
-        elif self.state is not ConnectivityState.FAILING:  # it will be connected to again
+        elif self.state is not ConnectivityState.FAILING:  # the channel will reconnect
             self.state, self.reason = ConnectivityState.CONNECTING, reason or CONNECTION_LOST
         return before != (self.state, self.reason)
 
     def view(self, standing: EndpointStatus, leaving: int, transport: str) -> EndpointView:
-        """Describe the endpoint. ``leaving``: how many streams former connections to it carry."""
+        """Return a snapshot. ``leaving`` counts the endpoint's streams on draining connections."""
         return EndpointView(
             url=self.url,
             state=self.state,
@@ -123,16 +124,16 @@ class Subchannel:
 
     @property
     def has_begun(self) -> bool:
-        """Whether the transport has begun to connect, or could not."""
+        """Whether the transport has started connecting, or failed to start."""
         return self.handle is not None or bool(self.unopened)
 
     @property
     def busy(self) -> bool:
-        """Whether it carries calls or streams."""
+        """Whether the subchannel has calls or streams in flight."""
         return bool(self.in_flight or self.registrations)
 
     def is_fresh(self, now: float) -> bool:
-        """Whether a call may use it: it carries something, or did so recently."""
+        """Return whether the connection is in use or was used recently enough to be trusted."""
         if now - self.quiet_since < QUIET_SECONDS:
             return True
         return self.busy and self.quiet_since != -math.inf
@@ -148,12 +149,12 @@ class Subchannel:
         return handle
 
     def callable(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-        """Return what sends the requests of a unary RPC. Raises CallFailed if it was closed."""
+        """Return the callable for a unary RPC. Raises CallFailed if the connection is closed."""
         return self.callables[rpc]
 
 
 class Tally:
-    """What is known of an endpoint, over all its connections."""
+    """An endpoint's counters and health, which persist across reconnects."""
 
     __slots__ = ("calls", "failures", "health")
 
@@ -161,13 +162,13 @@ class Tally:
         self.calls = 0
         self.failures = 0
         self.health: Health | None = None
-        """The last probe's answer."""
+        """The result of the last probe."""
 
 
 class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
-    """What sends the requests of each unary RPC, made on first use.
+    """The callables of unary RPCs, created on first use.
 
-    Raises CallFailed when the connection has just been closed.
+    A lookup raises CallFailed if the connection has just been closed.
     """
 
     def __init__(self, subchannel: Subchannel) -> None:
@@ -180,7 +181,7 @@ class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
 
 
 class StreamRegistration:
-    """A stream on a link, which is told when it has to move; see Connections.register_stream."""
+    """A stream's registration for drain notifications; see :meth:`.Channel.register_stream`."""
 
     __slots__ = ("_end", "on_drain", "subchannel")
 
@@ -192,7 +193,8 @@ class StreamRegistration:
     ) -> None:
         self.subchannel = subchannel
         self.on_drain = on_drain
-        """Called from any thread, without locks: move elsewhere, or end if the client is closed."""
+        """Asks the stream to move, or to end if the client is closed. It is called from any thread,
+        with no lock held."""
         self._end = end
 
     @property
@@ -200,5 +202,5 @@ class StreamRegistration:
         return self.subchannel.url
 
     def leave(self) -> None:
-        """End the registration, once: the stream has ended."""
+        """Unregister the stream. Call this once, when the stream has ended."""
         self._end(self)

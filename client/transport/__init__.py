@@ -1,1 +1,1 @@
-"""How calls and streams travel: over grpcio, or our own HTTP/2; certificates."""
+"""The transports (grpcio and the built-in HTTP/2 client) and certificate loading."""

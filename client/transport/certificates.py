@@ -1,6 +1,7 @@
-"""Reads and checks PEM files, so that a wrong one is reported before a connection is tried.
+"""Loading and validation of PEM files.
 
-Otherwise every handshake would fail, with a text that names no file.
+Validating before the first connection lets the error name the file. Otherwise every handshake would
+fail with a message that does not.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from ..errors import ConfigError
 
 @dataclass(frozen=True, slots=True)
 class Certificates:
-    """What a handshake needs, as PEM."""
+    """The PEM data for a TLS handshake."""
 
     ca: bytes | None
     cert: bytes | None
@@ -31,17 +32,18 @@ class Certificates:
 
 
 def read_certificates(tls: Tls) -> Certificates:
-    """Read the files as they are now.
+    """Read and validate the current contents of the certificate files.
 
-    Raises ConfigError, which names the setting and the file, when a file cannot be read, is not PEM
-    or holds something else, and when a key is encrypted or belongs to another certificate.
+    Raises:
+        ConfigError: A file is unreadable, is not PEM or has the wrong contents, or the key is
+            encrypted or does not match the certificate. The error names the setting and the file.
     """
     ca, cert, key = _read("ca", tls.ca), _read("cert", tls.cert), _read("key", tls.key)
     if ca is not None:
         _check_certificates(ca)
     if cert is not None and key is not None:
         if not cert.certificates and cert.keys and key.certificates and not key.keys:
-            raise cert.error(f"holds the key, and {key.source} the certificate: swap the two")
+            raise cert.error(f"contains the key and {key.source} the certificate; swap the two")
         _check_certificates(cert)
         _check_key(key, cert)
     return Certificates(
@@ -53,11 +55,11 @@ def read_certificates(tls: Tls) -> Certificates:
 
 @dataclass(frozen=True, slots=True)
 class _Pem:
-    """What one setting holds, block by block."""
+    """The PEM blocks of one setting."""
 
     setting: str
     source: str
-    """The file's name, for errors."""
+    """The file name to show in errors."""
     data: bytes = field(repr=False)
     certificates: tuple[bytes, ...]
     keys: tuple[bytes, ...] = field(repr=False)
@@ -74,53 +76,53 @@ def _read(setting: str, source: PathLike | bytes | None) -> _Pem | None:
     if source is None:
         return None
     data = source if isinstance(source, bytes) else _read_file(setting, source)
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):  # as PowerShell writes text
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):  # written by PowerShell
         data = data.decode("utf-16", "replace").encode()
     certificates: list[bytes] = []
     keys: list[bytes] = []
     for label, body in _BLOCK.findall(data):
-        # Line by line, for OpenSSL finds no block behind a byte-order mark or in indented text
+        # Rebuild the block: OpenSSL does not find one that is indented or follows a byte-order mark
         lines = [b"-----BEGIN %b-----" % label, *body.split(), b"-----END %b-----" % label, b""]
         if label in _CERTIFICATES:
             certificates.append(b"\n".join(lines))
         elif label.endswith(b"PRIVATE KEY"):
             keys.append(b"\n".join(lines))
-    name = "what is given" if isinstance(source, bytes) else os.fspath(source)
+    name = "the bytes value" if isinstance(source, bytes) else os.fspath(source)
     return _Pem(setting, name, data, tuple(certificates), tuple(keys))
 
 
 def _read_file(setting: str, path: PathLike) -> bytes:
     if isinstance(path, str) and "-----BEGIN " in path:  # a key must not appear in an error
-        raise ConfigError(setting, "PEM is to be given as bytes; a str is a path")
+        raise ConfigError(setting, "PEM data must be passed as bytes; a str is treated as a path")
     try:
         return Path(path).read_bytes()
     except OSError as error:
         raise ConfigError(setting, f"cannot read {os.fspath(path)}: {error.strerror}") from error
     except (TypeError, ValueError) as error:
-        raise ConfigError(setting, f"a path or bytes is needed: {error}") from error
+        raise ConfigError(setting, f"must be a path or bytes: {error}") from error
 
 
 def _check_certificates(pem: _Pem) -> None:
     if not pem.certificates:
         raise pem.error(_what_it_is(pem, "certificate"))
     if damaged := _first_damaged(pem.certificates):
-        raise pem.error(f"is damaged: certificate {damaged} in it cannot be decoded")
+        raise pem.error(f"is corrupt: certificate {damaged} cannot be decoded")
 
 
 def _what_it_is(pem: _Pem, wanted: str) -> str:
-    """Describe what there is instead of a certificate or a key."""
+    """Describe what a file contains instead of the expected certificate or key."""
     if not pem.data.strip():
         return "is empty"
     if pem.keys or pem.certificates:
-        return f"holds a {'key' if pem.keys else 'certificate'}, and a {wanted} is needed"
+        return f"must contain a {wanted}; got a {'key' if pem.keys else 'certificate'}"
     if pem.data.startswith(b"\x30"):  # an ASN.1 sequence
-        return "is binary (DER or PKCS #12), and PEM is needed: convert it with openssl"
-    return f"holds no {wanted} in PEM, from -----BEGIN to -----END"
+        return "is binary (DER or PKCS #12); convert it to PEM with openssl"
+    return f"contains no PEM {wanted} (a block from -----BEGIN to -----END)"
 
 
-@lru_cache(maxsize=32)  # a system's list has 150, which takes a while
+@lru_cache(maxsize=32)  # a system CA bundle has about 150 certificates and is slow to check
 def _first_damaged(certificates: tuple[bytes, ...]) -> int:
-    """Return the number of the first certificate that cannot be decoded; 0: there is none."""
+    """Return the 1-based position of the first undecodable certificate, or 0 if there is none."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     for number, certificate in enumerate(certificates, 1):
         text = certificate.decode().replace("TRUSTED ", "")  # the ssl module skips those
@@ -135,26 +137,26 @@ def _check_key(key: _Pem, cert: _Pem) -> None:
     if not key.keys:
         raise key.error(_what_it_is(key, "private key"))
     if b"ENCRYPTED" in key.keys[0]:
-        raise key.error("is encrypted, and no password can be given: decrypt it with openssl")
+        raise key.error("is encrypted, which is not supported; decrypt it with openssl")
     try:
         if _belongs(key.keys[0], cert.certificates[0]):
             return
         others = any(_belongs(key.keys[0], each) for each in cert.certificates[1:])
     except ssl.SSLError as error:
-        raise key.error(f"is damaged: the key in it cannot be decoded ({error})") from error
-    except OSError:  # no place for a temporary file: then only the handshake can tell
+        raise key.error(f"is corrupt: the key cannot be decoded ({error})") from error
+    except OSError:  # no temporary file can be written, so leave the check to the handshake
         return
     if others:
-        raise cert.error("begins with another certificate: that of the key comes first")
-    raise key.error(f"holds the key of another certificate, not of {cert.source}")
+        raise cert.error("must start with the certificate that matches the key; reorder the chain")
+    raise key.error(f"does not match the certificate in {cert.source}")
 
 
 _NOT_THE_SAME: Final = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
-"""OpenSSL's reasons for a key that does not match; the second, when its type differs, too."""
+"""OpenSSL's reasons for a mismatched key. It gives the second when the key type differs too."""
 
 
 def _belongs(key: bytes, certificate: bytes) -> bool:
-    """Whether a key is a certificate's. Raises SSLError when it cannot be decoded."""
+    """Return whether a key matches a certificate. Raises SSLError if it cannot be decoded."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.set_ciphers("ALL:@SECLEVEL=0")  # the server decides how strong a key has to be
     with key_file(certificate + key) as path:
@@ -169,9 +171,9 @@ def _belongs(key: bytes, certificate: bytes) -> bool:
 
 @contextmanager
 def key_file(secret: bytes) -> Iterator[str]:
-    """Yield a path to read a key from: the ssl module takes them only from files.
+    """Yield the path of a temporary file with a key, because ``ssl`` loads keys only from files.
 
-    The file is in memory where the system supports that; else only this user can read it.
+    The file is in memory where the system supports that. Otherwise only this user can read it.
     """
     if hasattr(os, "memfd_create"):
         with open(os.memfd_create("key"), "wb", buffering=0) as file:

@@ -1,4 +1,4 @@
-"""Which transport carries a client's calls."""
+"""Transport selection."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from ..runtime.green_threads import has_eventlet
 
 
 def select_transport(config: Config) -> str:
-    """Return ``http2`` or ``grpcio``: what the settings say, or what ``auto`` means here.
+    """Resolve the ``transport`` setting to ``http2`` or ``grpcio``.
 
-    Raises ConfigError where what the settings need does not work.
+    Raises ConfigError if the configured transport cannot work in this process.
     """
     if has_eventlet():
         if config.transport == "grpcio" or config.grpc_options:
             setting = "transport" if config.transport == "grpcio" else "grpc_options"
             raise ConfigError(
-                setting, "grpcio would stop all of eventlet's green threads: leave it out"
+                setting, "grpcio would block all of eventlet's green threads; remove this setting"
             )
         return "http2"
     has_poll = hasattr(select, "poll")  # not on Windows
     if config.transport == "http2" and not has_poll:
-        raise ConfigError("transport", "on this system only 'grpcio' works")
+        raise ConfigError("transport", "must be 'grpcio' or 'auto' on this platform; got 'http2'")
     if config.transport != "auto":
         return config.transport
     is_traced = config.tracing is False and _is_traced()  # the client's own spans need no grpcio
@@ -33,9 +33,9 @@ def select_transport(config: Config) -> str:
 
 
 def _is_traced() -> bool:
-    """Whether the program observes its gRPC calls, as OpenTelemetry and Sentry do it.
+    """Return whether grpcio is instrumented, for example by OpenTelemetry or Sentry.
 
-    They replace the functions that make grpcio's channels, so they would miss other calls.
+    Instrumentation patches grpcio's channel factories, so it would miss calls on other transports.
     """
     modules: list[Any] = [sys.modules.get("grpc"), sys.modules.get("grpc.aio")]
     makers = [

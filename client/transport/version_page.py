@@ -1,4 +1,4 @@
-"""Reads a member's version from ``GET /version``, which etcd shows to every caller."""
+"""Version lookup through ``GET /version``, which etcd serves without authentication."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ _MOST_BYTES: Final = 16 * 1024
 
 
 def read_version(config: Config, endpoint: Endpoint) -> str:
-    """Return an etcd's version, e.g. ``3.7.4``. It blocks, for a few seconds at most.
+    """Return a member's etcd version, such as ``3.7.4``. Blocks for at most a few seconds.
 
-    Raises OSError, also where the port serves no HTTP (``--listen-client-http-urls``), ValueError,
-    KeyError and ProxyRefused.
+    Raises OSError, ValueError, KeyError or ProxyRefused. OSError includes the case that the port
+    serves no HTTP (``--listen-client-http-urls``).
     """
     setup = connection_setup(config, endpoint)
     with _connected(setup) as connection:
@@ -27,14 +27,14 @@ def read_version(config: Config, endpoint: Endpoint) -> str:
         answer = b""
         while len(answer) < _MOST_BYTES and (part := connection.recv(_MOST_BYTES)):
             answer += part
-    import json  # slow to import, and seldom needed
+    import json  # slow to import and rarely needed
 
     version = json.loads(answer.partition(b"\r\n\r\n")[2])["etcdserver"]
     return str(version)
 
 
 def _connected(setup: ConnectionSetup) -> socket.socket:
-    """Return a socket that is connected, with TLS if the endpoint has it."""
+    """Return a connected socket, wrapped in TLS if the endpoint uses it."""
     if setup.is_unix:
         connection = socket.socket(socket.AF_UNIX)
         connection.settimeout(setup.connect_seconds)

@@ -1,4 +1,4 @@
-"""The transports of the asyncio client: grpc.aio, and our own HTTP/2."""
+"""The transports of the asyncio client: grpc.aio and the built-in HTTP/2 transport."""
 
 from __future__ import annotations
 
@@ -16,31 +16,31 @@ InBackground: TypeAlias = Callable[[Coroutine[Any, Any, None]], asyncio.Task[Non
 
 
 class Transport(Protocol):
-    """What a client's transport does for its runtime."""
+    """The interface between the runtime and a transport."""
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Connect a link; see :meth:`.Runtime.open`."""
+        """Connect a subchannel; see :meth:`.Runtime.open`."""
 
     def discard_all(self) -> None:
-        """Close the sockets in a forked child, where the connections are the parent's."""
+        """Close a forked child's copies of the sockets, leaving the parent's connections intact."""
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close a link's connection in the background."""
+        """Close a subchannel's connection in the background."""
 
     async def close_all(self, subchannels: list[Subchannel]) -> None:
-        """Close these links, and wait until nothing of them is left."""
+        """Close these subchannels and wait until their resources are released."""
 
     async def close_orphans(self, subchannels: list[Subchannel]) -> None:
-        """Close links whose event loop was closed, and with it all that ran there."""
+        """Close subchannels whose event loop is closed and whose tasks no longer run."""
 
 
 def make_transport(
     name: str, config: Config, in_background: InBackground
 ) -> tuple[Transport, EndpointSet[Any]]:
-    """Make a client's transport, and its endpoints with what that needs to connect to them.
+    """Create a client's transport and the matching endpoint set.
 
-    ``in_background`` runs a coroutine in a task of its own. Only the transport that is used is
-    imported: grpcio takes longer to load than the rest of the client.
+    ``in_background`` runs a coroutine in a separate task. Only the selected transport is imported,
+    because grpcio takes longer to load than the rest of the client.
     """
     endpoint_set: EndpointSet[Any]
     if name == "grpcio":

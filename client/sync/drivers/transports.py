@@ -1,4 +1,4 @@
-"""The transports of the blocking client: grpcio, and our own HTTP/2."""
+"""The transports of the blocking client: grpcio and the built-in HTTP/2 transport."""
 
 from __future__ import annotations
 
@@ -16,36 +16,43 @@ InBackground: TypeAlias = Callable[[Callable[[], None]], None]
 
 
 class Transport(Protocol):
-    """What a client's transport does for its runtime."""
+    """The interface between the runtime and a transport."""
 
     def begin(self) -> None:
-        """Prepare for the first connection. Raises InvalidArgument if it cannot work here."""
+        """Prepare for the first connection. Raises InvalidArgument for bad monkey patching."""
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Connect a link; see :meth:`.Runtime.open`."""
+        """Connect a subchannel; see :meth:`.Runtime.open`."""
 
     def discard_all(self) -> None:
-        """Close the sockets in a forked child, where the connections are the parent's."""
+        """Close a forked child's copies of the sockets, leaving the parent's connections intact."""
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close a link's connection in the background."""
+        """Close a subchannel's connection in the background."""
 
     def close_all(self, subchannels: list[Subchannel]) -> None:
-        """Close these links; the caller waits for the background threads."""
+        """Close these subchannels. The caller waits for the background threads."""
 
     def at_exit(self) -> None:
-        """End the threads before the interpreter ends."""
+        """Stop the transport's threads before the interpreter exits."""
 
 
 def make_transport(
     name: str, config: Config, in_background: InBackground, look_up: Callable[..., Any]
 ) -> tuple[Transport, EndpointSet[Any]]:
-    """Make a client's transport, and its endpoints with what that needs to connect to them.
+    """Create a client's transport and the matching endpoint set.
 
-    ``in_background`` runs a function on a thread; it raises RuntimeError without one. ``look_up``
-    calls a function that may take any time, and that closing does not wait for. Only the transport
-    that is used is imported: grpcio takes longer to load than the rest of the client. Raises
-    InvalidArgument in a program whose threads were replaced too late, or only in part.
+    Only the selected transport is imported, because grpcio takes longer to load than the rest of
+    the client.
+
+    Args:
+        name: ``http2`` or ``grpcio``.
+        config: The client's configuration.
+        in_background: Runs a function on a thread. Raises RuntimeError if none can be started.
+        look_up: Calls a function that may block indefinitely. Closing does not wait for it.
+
+    Raises:
+        InvalidArgument: gevent or eventlet patched threading too late, or only partially.
     """
     check_threads()
     endpoint_set: EndpointSet[Any]

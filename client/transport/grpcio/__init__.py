@@ -1,1 +1,1 @@
-"""How grpcio's channels are set up, and what they report."""
+"""The grpcio transport, with drivers for threads and asyncio."""

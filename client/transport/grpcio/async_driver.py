@@ -1,4 +1,4 @@
-"""grpc.aio as transport of the asyncio client: its channels are opened, watched and closed."""
+"""The grpcio transport of the asyncio client, built on grpc.aio."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ UNREADABLE: Final = "the response is not a message of the expected type"
 
 
 class GrpcioTransport:
-    """The channels of one client's links."""
+    """Opens, watches and closes the grpc.aio channels of one client's subchannels."""
 
     def __init__(
         self,
@@ -53,7 +53,7 @@ class GrpcioTransport:
         self._in_background = in_background
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Give a link its channel, which connects; see :meth:`.Runtime.open`."""
+        """Create a subchannel's grpc.aio channel and connect it; see :meth:`.Runtime.open`."""
         check_files()
         setup = self._endpoint_set.setup(subchannel.endpoint)
         if setup.credentials is None:
@@ -66,17 +66,17 @@ class GrpcioTransport:
         )
 
     def discard_all(self) -> None:
-        """Do nothing: in a forked child grpcio must not be touched."""
+        """Do nothing, because grpcio must not be used in a forked child."""
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close a link's channel in the background; its watcher then ends, too."""
+        """Close a subchannel's grpc.aio channel in the background, which also ends its watcher."""
         connection, subchannel.handle = subchannel.handle, None
         subchannel.callables.clear()
         if connection is not None:
             self._in_background(connection.channel.close(None))
 
     async def close_all(self, subchannels: list[Subchannel]) -> None:
-        """Close these links, and wait for their watchers and for gRPC's own tasks."""
+        """Close these subchannels, and wait for their watchers and for gRPC's own tasks."""
         watchers = [
             subchannel.watcher for subchannel in subchannels if subchannel.handle is not None
         ]
@@ -92,7 +92,7 @@ class GrpcioTransport:
             await asyncio.wait(finishing, timeout=STATUS_SECONDS)
 
     async def close_orphans(self, subchannels: list[Subchannel]) -> None:
-        """Close links whose event loop was closed, and with it all that ran there."""
+        """Close subchannels whose event loop is closed and whose tasks no longer run."""
         for subchannel in subchannels:
             connection, subchannel.handle = subchannel.handle, None
             if connection is not None:
@@ -100,10 +100,10 @@ class GrpcioTransport:
 
 
 class GrpcioConnection:
-    """A channel, which is used for one connection; see :class:`.Connection`."""
+    """A grpc.aio channel that serves a single connection; see :class:`.Connection`."""
 
     is_settled = True
-    """Streams wait in the channel until it is connected."""
+    """Always true, because grpcio queues streams until the channel is connected."""
 
     def __init__(self, channel: grpc.aio.Channel) -> None:
         self.channel: Final = channel
@@ -119,7 +119,7 @@ class GrpcioConnection:
                 if failed is None:
                     raise
                 raise failed from error
-            if reply is None:  # how grpc.aio reports a reply that it cannot parse
+            if reply is None:  # how grpc.aio reports a response that it cannot parse
                 raise CallFailed(Code.INTERNAL, UNREADABLE)
             return reply
 
@@ -137,7 +137,7 @@ class GrpcioConnection:
 
 
 class GrpcioStream:
-    """A stream of grpc.aio, whose own task takes the requests from a queue."""
+    """A grpc.aio stream. A grpc.aio task takes its requests from a queue."""
 
     def __init__(
         self, call: Any, metadata: Metadata, timeout_seconds: float | None, only: Any
@@ -214,26 +214,25 @@ def _finishes_stream(task: asyncio.Task[Any]) -> bool:
 
 
 def _translated(error: BaseException, closed: str) -> CallFailed | None:
-    """Return the failure that an error of grpc.aio means; None: it is none of grpc's.
+    """Convert a grpc.aio error to CallFailed, or return None for an unrelated exception.
 
-    The traceback is dropped: as long as the error lives, it would keep grpc's call alive. A living
-    call keeps its channel from ending, and when the channel ends at last it would call into an
-    event loop that is closed by then.
+    The traceback is dropped because it would keep the grpcio call alive as long as the error. A
+    live call delays its channel's finalization, which could then call into a closed event loop.
     """
     if isinstance(error, grpc.RpcError):
         error.__traceback__ = None
         return call_failed(error)
-    if isinstance(error, grpc.aio.UsageError):  # the channel was closed meanwhile
+    if isinstance(error, grpc.aio.UsageError):  # the channel was closed concurrently
         return CallFailed(Code.UNAVAILABLE, closed)
     if isinstance(error, asyncio.CancelledError) and _closed_under_call():
         return CallFailed(Code.CANCELLED, "the connection was closed")
     if isinstance(error, KeyError):  # older grpc.aio raises it for an unknown status code
-        return CallFailed(Code.UNKNOWN, f"an unknown status code: {error}")
+        return CallFailed(Code.UNKNOWN, f"unknown status code: {error}")
     return None
 
 
 def _closed_under_call() -> bool:
-    """Whether a call was cancelled with its channel, not with the task that awaits it."""
+    """Return whether a cancellation came from closing the channel, not from canceling the task."""
     task = asyncio.current_task()
     return task is not None and not task.cancelling()
 
@@ -244,7 +243,7 @@ async def _watch(
     server_name: str,
     changed: weakref.WeakMethod[SubchannelChanged],
 ) -> None:
-    """Report what happens to a channel's connection, for as long as the client lives."""
+    """Report a channel's state changes until it is closed or the client is collected."""
     tracker = ConnectivityTracker()
     try:
         connectivity = channel.get_state(try_to_connect=True)
@@ -261,15 +260,15 @@ async def _watch(
                 del report
             await channel.wait_for_state_change(connectivity)
             connectivity = channel.get_state()
-    except grpc.aio.UsageError:  # closed meanwhile
+    except grpc.aio.UsageError:  # closed concurrently
         return
 
 
 async def _ask_why(subchannel: Subchannel, server_name: str) -> str:
-    """Find out why a channel fails: it refuses calls with the reason, without sending them."""
+    """Return why a channel is failing. grpcio fails calls on it locally, with that reason."""
     try:
         await subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
     except CallFailed as failed:
-        if failed.code is Code.UNAVAILABLE:  # else it has just been connected
+        if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)
     return ""

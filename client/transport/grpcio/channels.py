@@ -1,9 +1,9 @@
-"""gRPC channel setup, and the translation of channel states and errors.
+"""grpcio channel setup, and the translation of channel states and errors.
 
-A channel is used for one connection. grpc itself would reconnect, but with the certificates that it
-was given first, after pauses that no call can shorten, and to an address that it resolves every 30
-seconds at most. So a channel whose connection failed or was lost is replaced by a new one;
-connections/pool.py decides when.
+Each grpcio channel serves a single connection. grpcio could reconnect by itself, but it would keep
+the original certificates, use a backoff that no call can shorten, and resolve the address at most
+every 30 seconds. So a grpcio channel whose connection failed or was lost is replaced, at a time
+that :class:`.Channel` decides.
 """
 
 from __future__ import annotations
@@ -33,21 +33,18 @@ SPARE_FILES: Final = 8
 
 @dataclass(frozen=True, slots=True)
 class ChannelSetup:
-    """What grpc needs to make a channel."""
+    """The arguments for creating a grpcio channel."""
 
     target: str
     options: Options
     credentials: grpc.ChannelCredentials | None
-    """None: no TLS."""
+    """None for a plaintext connection."""
     server_name: str = ""
-    """The name that the certificate must carry."""
+    """The name that the server's certificate must match."""
 
 
 def check_files() -> None:
-    """Raise OSError when there are hardly any file descriptors left.
-
-    grpc would abort the process.
-    """
+    """Raise OSError if file descriptors are nearly exhausted. grpcio would abort the process."""
     with ExitStack() as opened:
         for _ in range(SPARE_FILES):
             opened.enter_context(open(os.devnull, "rb", buffering=0))
@@ -81,15 +78,15 @@ def _options(config: Config) -> Options:
     options: list[tuple[str, ChannelArgument]] = [
         # Channels with equal arguments would share one connection, and its backoff
         ("grpc.use_local_subchannel_pool", 1),
-        # One connection, to the first address of the name that takes it; see ConnectivityTracker
+        # One connection, to the first address that accepts it; see ConnectivityTracker
         ("grpc.lb_policy_name", "pick_first"),
         ("grpc.service_config_disable_resolution", 1),
         ("grpc.enable_http_proxy", 0 if config.proxy is None else 1),
         ("grpc.client_idle_timeout_ms", 2**31 - 1),
         ("grpc.max_send_message_length", -1),
         ("grpc.max_receive_message_length", config.max_receive_bytes),
-        # An attempt may take this long, or as long as grpc's next pause, which has a jitter of a
-        # fifth. The pauses that matter are those of attempts.py
+        # grpcio's connect timeout is the larger of this minimum and its next backoff, which has 20%
+        # jitter. The backoff between attempts is controlled by ReconnectBackoff instead.
         ("grpc.min_reconnect_backoff_ms", _ms(config.connect_timeout)),
         ("grpc.initial_reconnect_backoff_ms", _ms(config.connect_timeout * 0.8)),
         ("grpc.dns_ares_query_timeout", _ms(config.connect_timeout)),
@@ -117,7 +114,7 @@ def _name_of_unix(endpoint: Endpoint) -> str | None:
 
 
 def credentials_of(tls: Tls) -> grpc.ChannelCredentials:
-    """Return TLS settings as grpcio takes them. Raises ConfigError."""
+    """Convert TLS settings to grpcio channel credentials. Raises ConfigError."""
     pems = read_certificates(tls)
     return grpc.ssl_channel_credentials(pems.ca, pems.key, pems.cert)
 
@@ -130,7 +127,7 @@ _MAKERS: Final = {
 
 
 def multi_callable(channel: Any, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-    """Return what calls an RPC on a channel."""
+    """Return the grpcio multi-callable for an RPC on a channel."""
     make = getattr(channel, _MAKERS[rpc.client_streaming, rpc.server_streaming])
     made: Callable[..., Any] = make(
         rpc.path,
@@ -141,16 +138,16 @@ def multi_callable(channel: Any, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
 
 
 ASK_SECONDS: Final = 0.2
-"""The time that a failing channel gets to report the cause."""
+"""The timeout of the call that asks a failing channel for the cause."""
 
 _CODES = {status: Code(status.value[0]) for status in grpc.StatusCode}
 
 
 def call_failed(error: grpc.RpcError) -> CallFailed:
-    """Make a CallFailed of grpc's error.
+    """Convert a grpcio error to CallFailed.
 
-    Its traceback is dropped: as long as the error lives, it would keep grpc's call alive, and with
-    it the connection, even of a closed client.
+    The traceback is dropped because it would keep the grpcio call alive as long as the error, and
+    with it the connection, even after the client is closed.
     """
     error.__traceback__ = None
     text = error.details() or error.debug_error_string() or ""  # type: ignore[attr-defined]
@@ -159,11 +156,11 @@ def call_failed(error: grpc.RpcError) -> CallFailed:
 
 
 _NAME_MISMATCHES: Final = ("Hostname Verification Check failed", "is not in peer certificate")
-"""grpc's texts, by release, for a certificate with other names than the expected one."""
+"""The messages that different grpcio releases use for a certificate name mismatch."""
 
 
 def connect_failure(text: str, server_name: str = "") -> str:
-    """Return why a connection could not be made: grpc's text without its preamble."""
+    """Extract the reason for a connection failure from grpcio's error message."""
     reason = text.partition("last error: ")[2] or text
     if any(mismatch in reason for mismatch in _NAME_MISMATCHES):
         return (
@@ -174,9 +171,9 @@ def connect_failure(text: str, server_name: str = "") -> str:
 
 
 class ConnectivityTracker:
-    """What happened to a channel's one connection, derived from grpc's states of the channel.
+    """Derives the state of a channel's single connection from grpcio's connectivity states.
 
-    grpc reports only the latest state, so any state may have been skipped.
+    grpcio reports only the latest state, so any state may have been skipped.
     """
 
     __slots__ = ("_before",)
@@ -185,9 +182,10 @@ class ConnectivityTracker:
         self._before: grpc.ChannelConnectivity | None = None
 
     def update(self, connectivity: grpc.ChannelConnectivity) -> ConnectivityState | None:
-        """Return what a new state means; None: nothing to report.
+        """Return the state to report, or None if there is nothing to report.
 
-        READY: the connection is up. FAILING: it could not be made. CLOSED: it was lost.
+        READY means connected, FAILING that the attempt failed, and CLOSED that the connection was
+        lost.
         """
         before, self._before = self._before, connectivity
         match connectivity:

@@ -1,4 +1,4 @@
-"""Checks that grpc cooperates with gevent, if gevent has patched threading."""
+"""The check that grpcio is set up for gevent when gevent has patched threading."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ _IN_C: Final = import_module("grpc._cython.cygrpc")
 
 
 def check_grpc_yields() -> None:
-    """Raise InvalidArgument if a call of grpc would block all greenlets, and so itself."""
+    """Raise InvalidArgument if a grpcio call would block all greenlets and deadlock."""
     monkey: Any = sys.modules.get("gevent.monkey")
     if monkey is None or not monkey.is_module_patched("threading"):
         return
-    if not getattr(_IN_C, "g_gevent_activated", True):  # a release without it may be fine
+    if not getattr(_IN_C, "g_gevent_activated", True):  # a release without the flag may work
         raise InvalidArgument(
             "gevent has patched threading, but not grpc: call "
             "grpc.experimental.gevent.init_gevent() after monkey.patch_all(), "

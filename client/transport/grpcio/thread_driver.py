@@ -1,4 +1,4 @@
-"""grpcio as transport of the blocking client: channels are watched, and kept out of forks."""
+"""The grpcio transport of the blocking client, including its fork handling."""
 
 from __future__ import annotations
 
@@ -40,10 +40,10 @@ from .watched_channel import WatchedChannel, Watcher
 
 
 class GrpcioTransport:
-    """The channels of one client's links.
+    """Opens, watches and closes the grpcio channels of one client's subchannels.
 
-    Closing a channel takes up to 0.2 s, grpc's interval for checking whether it is still watched.
-    So one background thread closes them, many at a time if need be.
+    Closing a channel takes up to 0.2 s, the polling interval of grpcio's watcher thread. One
+    background thread therefore closes channels in batches.
     """
 
     def __init__(
@@ -51,26 +51,26 @@ class GrpcioTransport:
         endpoint_set: EndpointSet[ChannelSetup],
         in_background: Callable[[Callable[[], None]], None],
     ) -> None:
-        """``in_background`` runs a function on a thread; it raises RuntimeError without one."""
+        """``in_background`` runs a function on a thread, or raises RuntimeError if it cannot."""
         self._endpoint_set = endpoint_set
         self._in_background = in_background
         self._lock = threading.RLock()
-        """Held to begin or end watching channels, and throughout a fork."""
+        """Held while starting or stopping a watcher, and throughout a fork."""
         self._watched: list[Subchannel] = []
         self._unwatched: list[WatchedChannel] = []
-        """Those that grpc may still be watching. Invariant: a thread waits for the end of that."""
+        """Channels whose watcher threads may still run. Invariant: a thread waits for them."""
         self._to_close: list[Subchannel] = []
         self._is_closing = False
-        """Invariant: at most one thread closes links."""
+        """Invariant: at most one thread closes subchannels."""
         _born.add(self)
 
     def begin(self) -> None:
-        """Raise InvalidArgument if gevent or eventlet have replaced the threads, but not grpc's."""
+        """Raise InvalidArgument if gevent or eventlet patched threading but not grpcio."""
         check_threads()
         check_grpc_yields()
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Give a link its channel, which connects; see :meth:`.Runtime.open`."""
+        """Create a subchannel's grpcio channel and connect it; see :meth:`.Runtime.open`."""
         check_files()
         setup = self._endpoint_set.setup(subchannel.endpoint)
         if setup.credentials is None:
@@ -82,7 +82,7 @@ class GrpcioTransport:
             subchannel.handle, subchannel.watcher = GrpcioConnection(channel), watched
             try:
                 watched.watch()
-            except BaseException:  # no thread could be started: the link can be opened again
+            except BaseException:  # no thread could be started; the subchannel can be reopened
                 subchannel.handle = None
                 subchannel.callables.clear()
                 channel.close()
@@ -90,12 +90,12 @@ class GrpcioTransport:
             self._watched.append(subchannel)
 
     def discard_all(self) -> None:
-        """Do nothing: in a forked child grpcio must not be touched."""
+        """Do nothing, because grpcio must not be used in a forked child."""
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close a link's channel in the background.
+        """Close a subchannel's grpcio channel in the background.
 
-        Without a thread to do it, the next call of ``close`` or ``close_all`` does.
+        If no thread can be started, the next ``close`` or ``close_all`` closes it.
         """
         with self._lock:
             self._to_close.append(subchannel)
@@ -103,7 +103,7 @@ class GrpcioTransport:
             self._close_in_background()
 
     def close_all(self, subchannels: list[Subchannel]) -> None:
-        """Close these links; the caller waits for the background threads."""
+        """Close these subchannels. The caller waits for the background threads."""
         with self._lock:
             self._to_close += subchannels
         try:
@@ -112,9 +112,9 @@ class GrpcioTransport:
             self._close_pending()
 
     def _close_in_background(self) -> None:
-        """Have a thread close what is to be closed. Raises RuntimeError without one.
+        """Start a thread that closes the pending subchannels. Raises RuntimeError if it cannot.
 
-        The thread is started under the lock, so that a caller who finds it closing can wait.
+        The thread starts under the lock, so a caller that sees ``_is_closing`` can wait for it.
         """
         with self._lock:
             if self._is_closing or not self._to_close:
@@ -136,7 +136,7 @@ class GrpcioTransport:
             raise
 
     def _next_to_close(self) -> list[Subchannel]:
-        """Take the links to close; when there are none, the closing thread has finished."""
+        """Take the pending subchannels. If there are none, mark the closing thread as finished."""
         with self._lock:
             subchannels, self._to_close = self._to_close, []
             if not subchannels:
@@ -167,15 +167,15 @@ class GrpcioTransport:
         for each in watched:
             each.channel.close()
 
-    # Forks, and the interpreter's end
+    # Forking and interpreter exit
 
     def before_fork(self) -> None:
-        """Stop watching: grpc cannot prepare for a fork while a thread is inside it."""
+        """Stop watching, because grpcio cannot prepare for a fork while a thread is inside it."""
         self._lock.acquire()
         self._unwatch_all()
 
     def after_fork(self, *, in_child: bool) -> None:
-        """Go on watching; in the child there is nothing left to watch."""
+        """Resume watching in the parent. The child forgets all channels."""
         if in_child:
             self._watched.clear()
             self._unwatched.clear()
@@ -186,7 +186,7 @@ class GrpcioTransport:
         self._lock.release()
 
     def at_exit(self) -> None:
-        """Stop watching: at the interpreter's end grpc waits for threads that no longer run."""
+        """Stop watching, or grpcio would wait at exit for threads that no longer run."""
         with self._lock:
             self._unwatch_all()
 
@@ -201,7 +201,7 @@ class GrpcioTransport:
 def _watcher(
     subchannel: Subchannel, server_name: str, changed: weakref.WeakMethod[SubchannelChanged]
 ) -> Watcher:
-    """Make the callback for a channel's states; grpc calls it on a thread of its own."""
+    """Return a channel's connectivity callback, which grpcio calls on a separate thread."""
     tracker = ConnectivityTracker()
 
     def update(connectivity: grpc.ChannelConnectivity) -> None:
@@ -220,20 +220,20 @@ def _watcher(
 
 
 def _ask_why(subchannel: Subchannel, server_name: str) -> str:
-    """Find out why a channel fails: it refuses calls with the reason, without sending them."""
+    """Return why a channel is failing. grpcio fails calls on it locally, with that reason."""
     try:
         subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
     except CallFailed as failed:
-        if failed.code is Code.UNAVAILABLE:  # else it has just been connected
+        if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)
     return ""
 
 
 class GrpcioConnection:
-    """A channel, which is used for one connection; see :class:`.Connection`."""
+    """A grpcio channel that serves a single connection; see :class:`.Connection`."""
 
     is_settled = True
-    """Streams wait in the channel until it is connected."""
+    """Always true, because grpcio queues streams until the channel is connected."""
 
     def __init__(self, channel: grpc.Channel) -> None:
         self.channel: Final = channel
@@ -245,13 +245,13 @@ class GrpcioConnection:
             try:
                 job = here.job
                 if job is not None and (timeout is None or job.cancels_calls):
-                    # It can be interrupted, and takes longer than a plain call
+                    # A future can be interrupted, but is slower than a plain call
                     future = call.future(request, timeout=timeout, metadata=metadata)
                     return wait(future.cancel, future.result)
                 return wait(None, call, request, timeout, metadata)
             except grpc.RpcError as error:
                 raise call_failed(error) from error
-            except ValueError as error:  # grpc's way to say that the channel was closed meanwhile
+            except ValueError as error:  # how grpcio reports a closed channel
                 raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
 
         return send
@@ -264,8 +264,8 @@ class GrpcioConnection:
         *,
         only: Any = None,
     ) -> GrpcioStream:
-        # Tracing turns the result of a ``unary_stream`` into a plain generator, which cannot be
-        # cancelled. On the wire a ``stream_stream`` with one request is the same.
+        # Instrumentation turns the result of a ``unary_stream`` into a plain generator, which
+        # cannot be canceled. A ``stream_stream`` with one request is identical on the wire.
         call: Any = self.channel.stream_stream(
             rpc.path,
             request_serializer=rpc.request.SerializeToString,
@@ -275,7 +275,7 @@ class GrpcioConnection:
 
 
 class GrpcioStream:
-    """A stream of grpcio, whose own thread takes the requests from a queue."""
+    """A grpcio stream. A grpcio thread takes its requests from a queue."""
 
     def __init__(
         self, call: Any, metadata: Metadata, timeout_seconds: float | None, only: Any
@@ -287,7 +287,7 @@ class GrpcioStream:
             self.send(None)
         try:
             self._call = call(self._taken(), timeout=timeout_seconds, metadata=metadata)
-        except ValueError as error:  # grpc's way to say that the channel was closed meanwhile
+        except ValueError as error:  # how grpcio reports a closed channel
             raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
 
     def _taken(self) -> Iterator[Any]:
@@ -299,7 +299,7 @@ class GrpcioStream:
 
     def cancel(self) -> None:
         self._is_cancelled = True
-        self.send(None)  # else grpc's thread would wait here for ever (grpc issue 21995)
+        self.send(None)  # or grpcio's thread would block on the queue forever (grpc issue 21995)
         self._call.cancel()
 
     def __iter__(self) -> GrpcioStream:
@@ -309,14 +309,14 @@ class GrpcioStream:
         try:
             return wait(self.cancel, next, self._call)
         except grpc.RpcError as error:
-            if self._is_cancelled:  # then grpc would wait for details that never come
+            if self._is_cancelled:  # grpcio would wait for details that never arrive
                 raise CallFailed(Code.CANCELLED, CLOSED_UNDER_STREAM) from None
             raise call_failed(error) from error
-        except ValueError as error:  # grpc's way to say that the channel was closed meanwhile
+        except ValueError as error:  # how grpcio reports a closed channel
             raise CallFailed(Code.UNAVAILABLE, CLOSED_UNDER_STREAM) from error
 
 
-import_module("grpc._channel")  # else grpc does it when the first channel is made
+import_module("grpc._channel")  # grpcio would otherwise import it with the first channel
 _born: weakref.WeakSet[GrpcioTransport] = weakref.WeakSet()
 _forking: list[GrpcioTransport] = []
 

@@ -1,4 +1,4 @@
-"""A grpc channel whose state is watched, and that knows when watching has ended."""
+"""Connectivity watching for a grpcio channel, with a way to wait for the watcher threads."""
 
 from __future__ import annotations
 
@@ -13,24 +13,27 @@ import grpc
 Watcher: TypeAlias = Callable[[grpc.ChannelConnectivity], None]
 
 UNWATCHED_SECONDS: Final = 5.0
-"""How long to wait for grpc's watching threads to end; they take 0.2 s on a machine with time."""
+"""The maximum wait for grpcio's watcher threads to exit. They take 0.2 s on an idle machine."""
 
 
 class _Token:
-    """An object that only a channel's watching threads keep alive."""
+    """An object that only a channel's watcher threads keep alive."""
 
 
 _token: ContextVar[_Token] = ContextVar("etcd-pinwheel")
 
 
 class WatchedChannel:
-    """A channel, and the threads on which grpc watches it.
+    """A grpcio channel and the threads that watch its connectivity.
 
-    Such a thread checks every 0.2 s whether it is still needed. If its channel is closed meanwhile,
-    it dies with a traceback; if the process forks meanwhile, the child cannot use grpc. grpc does
-    not report when the thread has ended, and tracing may wrap the channel. But grpc runs the thread
-    in a copy of the context that ``subscribe`` was called in. So that context gets a token which
-    nothing else refers to: when the token is collected, the last thread has ended.
+    A watcher thread checks every 0.2 s whether it is still needed. Closing the channel before the
+    thread exits kills it with a traceback, and forking before then leaves grpcio unusable in the
+    child.
+
+    grpcio does not report when the thread has exited, and instrumentation may wrap the channel.
+    However, the thread runs in a copy of the context in which ``subscribe`` was called. That
+    context holds the only reference to a token, so the token is collected when the last thread
+    exits.
     """
 
     def __init__(self, channel: grpc.Channel, watcher: Watcher) -> None:
@@ -42,7 +45,7 @@ class WatchedChannel:
         self._reference: weakref.ref[_Token]
 
     def watch(self) -> None:
-        """Connect, and call the watcher with each state from now on."""
+        """Start connecting, and call the watcher on every state change."""
         self._unwatched.clear()
         Context().run(self._subscribe)
 
@@ -57,11 +60,11 @@ class WatchedChannel:
         self._unwatched.set()
 
     def unwatch(self) -> None:
-        """Let grpc's threads end, which takes a moment."""
+        """Unsubscribe. grpcio's threads exit shortly afterward."""
         self.channel.unsubscribe(self._watcher)
 
     def await_unwatched(self) -> None:
-        """Wait for grpc's threads to end."""
+        """Wait for grpcio's threads to exit."""
         self._unwatched.wait(UNWATCHED_SECONDS)
         last, self._last = self._last, None
         if last is not None and last is not threading.current_thread():

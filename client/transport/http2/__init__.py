@@ -1,5 +1,5 @@
-"""gRPC calls over our own HTTP/2, without sockets.
+"""The built-in transport: gRPC over the package's own HTTP/2 implementation.
 
-Begin with ``session``: a connection from its first byte to its last. ``calls`` has the calls on it.
-aio/drivers/transports and sync/drivers/transports move the bytes.
+Start with ``session``, the sans-I/O model of a connection, and ``calls``, the calls on it.
+``async_driver`` and ``thread_driver`` perform the I/O for the two clients.
 """

@@ -1,22 +1,22 @@
-"""The order in which the addresses of a name are tried (RFC 8305)."""
+"""Address ordering for Happy Eyeballs (RFC 8305)."""
 
 from __future__ import annotations
 
-import encodings.idna  # noqa: F401, getaddrinfo imports it, and gives it up for good if that fails
+import encodings.idna  # noqa: F401, getaddrinfo imports it lazily and never retries a failed import
 import socket
 from collections.abc import Iterable
 from itertools import chain, zip_longest
 from typing import Any, Final, TypeAlias
 
 NEXT_SECONDS: Final = 0.25
-"""How long one address is tried before the next one is tried beside it."""
+"""The delay before the next address is tried in parallel (the Connection Attempt Delay)."""
 
 Address: TypeAlias = tuple[int, Any]
-"""A family, and the address to connect to."""
+"""An address family and a socket address."""
 
 
 def numeric_addresses(host: str, port: int) -> list[Address]:
-    """Return the address if the host is one already; nothing if it is a name."""
+    """Return the address of an IP literal, or an empty list for a host name."""
     try:
         found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
     except OSError:
@@ -25,7 +25,7 @@ def numeric_addresses(host: str, port: int) -> list[Address]:
 
 
 def interleaved(found: Iterable[tuple[Any, ...]]) -> list[Address]:
-    """Return what getaddrinfo has found, with the two families taking turns."""
+    """Deduplicate getaddrinfo results and alternate between address families."""
     addresses = list(dict.fromkeys((int(each[0]), each[4]) for each in found))
     first = [each for each in addresses if each[0] == addresses[0][0]]
     other = [each for each in addresses if each[0] != addresses[0][0]]
@@ -33,7 +33,7 @@ def interleaved(found: Iterable[tuple[Any, ...]]) -> list[Address]:
 
 
 def shown(address: Address) -> str:
-    """Return an address for people."""
+    """Format an address for error messages."""
     family, where = address
     if family not in (socket.AF_INET, socket.AF_INET6):
         return str(where)
@@ -42,5 +42,5 @@ def shown(address: Address) -> str:
 
 
 def why_none(reasons: list[str]) -> str:
-    """Return why no address could be connected to."""
+    """Combine the failure reasons of all addresses into one message."""
     return "; ".join(dict.fromkeys(reasons)) or "the name has no addresses"

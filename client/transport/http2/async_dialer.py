@@ -1,9 +1,9 @@
-"""Connects to a member: to the first of its addresses that completes all handshakes (gRFC A61)."""
+"""The asyncio dialer. The first address that completes all handshakes wins (gRFC A61)."""
 
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures.thread  # noqa: F401, asyncio imports it to look up the first name
+import concurrent.futures.thread  # noqa: F401, asyncio would import it during the first DNS lookup
 import socket
 
 from ...channel.failure_reason import cause
@@ -14,7 +14,7 @@ from .setup import ConnectionSetup
 
 
 async def connect(setup: ConnectionSetup) -> Wire:
-    """Return an open connection. Raises ConnectionError, which says why there is none."""
+    """Return an open connection. Raises ConnectionError with the reason for each address."""
     addresses = await _addresses(setup)
     if len(addresses) == 1:
         return await _connect_to(addresses[0], setup)
@@ -56,7 +56,7 @@ async def _give_up(attempts: set[asyncio.Task[Wire]]) -> None:
 
 
 def _close(attempt: asyncio.Task[Wire]) -> None:
-    """Close the connection of an attempt that has succeeded after all."""
+    """Close the connection of a losing attempt that succeeded anyway."""
     if not attempt.cancelled() and attempt.exception() is None:
         attempt.result().close()
 
@@ -78,7 +78,7 @@ async def _addresses(setup: ConnectionSetup) -> list[Address]:
 
 
 async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
-    """Connect to one address. Raises ConnectionError with the address in its text."""
+    """Connect to one address. Raises ConnectionError with the address in its message."""
     family, where = address
     try:
         connecting = socket.socket(family, socket.SOCK_STREAM)

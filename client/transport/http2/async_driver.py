@@ -1,4 +1,4 @@
-"""Our own HTTP/2 as transport of the asyncio client."""
+"""The built-in HTTP/2 transport of the asyncio client."""
 
 from __future__ import annotations
 
@@ -30,19 +30,19 @@ LOST_AT_ONCE: Final = "the server closed the connection at once"
 
 
 class Http2Transport(Http2Subchannels):
-    """The connections of one client's links."""
+    """Opens and closes the connections of one client's subchannels."""
 
     def __init__(
         self,
         endpoint_set: EndpointSet[ConnectionSetup],
         in_background: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]],
     ) -> None:
-        """``in_background`` runs a coroutine in a task of its own."""
+        """``in_background`` runs a coroutine in a separate task."""
         super().__init__(endpoint_set)
         self._in_background = in_background
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Connect a link; see :meth:`.Runtime.open`."""
+        """Connect a subchannel; see :meth:`.Runtime.open`."""
         setup, report = self.prepare(subchannel, changed)
         connection = Http2Connection(setup, report)
         subchannel.handle = connection
@@ -50,7 +50,7 @@ class Http2Transport(Http2Subchannels):
         subchannel.watcher = self._in_background(connection.connect())
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close a link's connection."""
+        """Close a subchannel's connection."""
         connection, subchannel.handle = subchannel.handle, None
         subchannel.callables.clear()
         if connection is not None:
@@ -58,13 +58,13 @@ class Http2Transport(Http2Subchannels):
             subchannel.watcher.cancel()
 
     async def close_all(self, subchannels: list[Subchannel]) -> None:
-        """Close these links; the caller waits for the tasks."""
+        """Close these subchannels. The caller waits for the tasks."""
         for subchannel in subchannels:
             self.close(subchannel)
         await asyncio.sleep(0)  # lets asyncio close the sockets
 
     async def close_orphans(self, subchannels: list[Subchannel]) -> None:
-        """Close links whose event loop was closed, and with it all that ran there."""
+        """Close subchannels whose event loop is closed and whose tasks no longer run."""
         for subchannel in subchannels:
             connection, subchannel.handle = subchannel.handle, None
             subchannel.callables.clear()
@@ -84,25 +84,25 @@ class Http2Connection:
         self._report = report
         self._wire: Wire | None = None
         self._failed: str | None = None
-        """Why there is no connection, nor will be."""
+        """Why connecting failed or was abandoned."""
         self._settled: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        """Done when it is connected, or cannot be."""
+        """Done when connecting has succeeded or failed."""
 
     async def connect(self) -> None:
-        """Connect, once, and report the result and later the loss."""
+        """Connect once and report the result. A later connection loss is reported too."""
         try:
             wire = await connect(self._setup)
         except asyncio.CancelledError:
             self._settle(CLOSED_BEFORE_SEND)
             raise
-        except Exception as error:  # also without memory or file descriptors: there may be again
+        except Exception as error:  # includes transient lack of memory or file descriptors
             self._settle(cause(error))
             self._report(ConnectivityState.FAILING, cause(error))
             return
         if self._failed is not None:
             wire.close()
             return
-        if not wire.is_connected:  # lost before this task went on
+        if not wire.is_connected:  # lost before this task resumed
             self._settle(LOST_AT_ONCE)
             self._report(ConnectivityState.FAILING, LOST_AT_ONCE)
             return
@@ -126,7 +126,7 @@ class Http2Connection:
         self._report.of_goaway(goaway, self._wire.http2)()
 
     def close(self) -> None:
-        """Close it; the calls on it fail."""
+        """Close the connection and fail its calls."""
         self._settle(CLOSED_BEFORE_SEND)
         wire = self._wire
         if wire is not None:
@@ -134,22 +134,22 @@ class Http2Connection:
             wire.close()
 
     def discard(self) -> None:
-        """Close the socket, whose event loop was closed."""
+        """Close the socket without using the event loop."""
         self._failed = CLOSED_BEFORE_SEND
         if self._wire is not None:
             self._wire.discard()
 
     @property
     def is_settled(self) -> bool:
-        """Whether it is connected, or cannot be."""
+        """Whether connecting has succeeded or failed."""
         return self._settled.done()
 
     async def _connected(self, timeout_seconds: float | None) -> None:
-        """Wait until it is connected. Raises CallFailed."""
+        """Wait for the connection. Raises CallFailed on failure or timeout."""
         if not self._settled.done():
             await asyncio.wait((self._settled,), timeout=timeout_seconds)
         if self._wire is None:
-            text = self._failed or "not connected in time"
+            text = self._failed or "timed out waiting for the connection"
             raise CallFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
 
     # Calls
@@ -238,7 +238,7 @@ class Http2Stream:
 
     def cancel(self) -> None:
         if not self._call.ended:
-            with suppress(RuntimeError):  # its event loop was closed, which ended it, too
+            with suppress(RuntimeError):  # the event loop is closed, which has ended the stream too
                 self._call.abort(CallFailed(Code.CANCELLED, CLOSED_UNDER_STREAM))
                 self._wire.flush_soon()
 

@@ -1,4 +1,4 @@
-"""The socket of one HTTP/2 connection, on an event loop."""
+"""The asyncio protocol that performs the I/O of one HTTP/2 connection."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ class Resumable(Protocol):
     """A call that a task awaits."""
 
     def resume(self) -> None:
-        """Let the task go on."""
+        """Resume the awaiting task."""
 
 
 class Wire(asyncio.Protocol):
     """The socket of an :class:`.Http2Session`. Writes are batched per loop iteration."""
 
     def __init__(self, setup: ConnectionSetup, connecting: socket.socket) -> None:
-        """``connecting``: its socket; asyncio looks after it once it is connected."""
+        """``connecting`` is the socket. asyncio takes ownership of it once it is connected."""
         self._socket = connecting
         self.loop = asyncio.get_running_loop()
         self.session = Http2Session(setup, monotonic, self._goes_away)
         self.http2 = self.session.http2
         self.opened: asyncio.Future[None] = self.loop.create_future()
-        """Done when calls can be sent, or with the reason why not."""
+        """Done when the handshakes have completed or failed."""
         self.on_lost: Callable[[str], None] | None = None
         """Called once when the connection is lost, before its calls fail."""
         self.on_goaway: Callable[[GoAway], None] | None = None
@@ -43,19 +43,19 @@ class Wire(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._flush_scheduled = False
         self._is_reading = False
-        """Whether the settled calls are resumed without asking for it."""
+        """Whether ``_resume`` is already going to run, so that it need not be scheduled."""
         self._settled: deque[Resumable] = deque()
         self._timer: asyncio.TimerHandle | None = None
         self._check_at = 0.0
-        """When to see next whether the server is still there."""
+        """The time of the next keepalive check."""
         self.expires_at = math.inf
-        """When to look for calls whose time is up: not after the first of their deadlines."""
+        """The time of the next scan for expired calls, no later than the earliest deadline."""
         self._expiry: asyncio.TimerHandle | None = None
         self._patience: asyncio.TimerHandle | None = None
 
     # Called by asyncio
 
-    def connection_made(self, transport: Any) -> None:  # uvloop's is no asyncio.Transport
+    def connection_made(self, transport: Any) -> None:  # uvloop's is not an asyncio.Transport
         self._transport = transport
         self._go_on(None)
 
@@ -66,9 +66,9 @@ class Wire(asyncio.Protocol):
         self._is_reading = self._flush_scheduled = True
         try:
             self.session.receive(data)
-        except Exception as error:  # a violation of HTTP/2, TLS, or a bug: the calls get the text
+        except Exception as error:  # HTTP/2 or TLS error, or a bug: the calls fail with its message
             self._fail(error)
-        except BaseException:  # Ctrl-C: a frame may be handled in part
+        except BaseException:  # Ctrl-C may leave a frame half processed
             self._fail(ConnectionError("interrupted while reading"))
             raise
         finally:
@@ -89,11 +89,11 @@ class Wire(asyncio.Protocol):
 
     @property
     def is_connected(self) -> bool:
-        """Whether there is a socket that asyncio looks after."""
+        """Whether asyncio manages the socket."""
         return self._transport is not None
 
     def _go_on(self, received: Any) -> None:
-        """Go on connecting with what was read; None: nothing yet."""
+        """Advance the handshakes with the received bytes, or start them with None."""
         assert self._opening is not None
         try:
             data = self._opening.send(received)
@@ -114,14 +114,14 @@ class Wire(asyncio.Protocol):
     # Resuming tasks
 
     def resume_soon(self, call: Resumable) -> None:
-        """Resume the task that awaits a call: after reading, or in the next turn of the loop."""
+        """Resume a call's task after the current read, or in the next loop iteration."""
         self._settled.append(call)
         if not self._is_reading:
             self._is_reading = True
             self.loop.call_soon(self._resume)
 
     def _resume(self) -> None:
-        """Resume the tasks whose calls are settled, and write what they send."""
+        """Resume the tasks whose calls have finished, then flush the requests that they send."""
         settled = self._settled
         try:
             while settled:
@@ -142,7 +142,7 @@ class Wire(asyncio.Protocol):
     # Writing
 
     def flush_soon(self) -> None:
-        """Write at the end of this turn of the loop, together with everything else sent in it."""
+        """Schedule one write for everything that is sent during this loop iteration."""
         if not self._flush_scheduled:
             self._flush_scheduled = True
             self.loop.call_soon(self._flush_scheduled_data)
@@ -152,7 +152,7 @@ class Wire(asyncio.Protocol):
         self.flush()
 
     def flush(self) -> None:
-        """Write what was sent."""
+        """Write the pending output."""
         if self._transport is None:
             return
         data = self.session.take()
@@ -161,21 +161,20 @@ class Wire(asyncio.Protocol):
         if self.http2.outbox.has_more:
             self.flush_soon()
 
-    # Ending
+    # Deadlines and shutdown
 
     def expire_at(self, deadline: float) -> None:
-        """Look for calls whose time is up at that moment, and not later.
+        """Schedule a scan for expired calls at ``deadline``.
 
-        Nearly all calls end long before their deadline. So they are not registered with a timer
-        each, but looked through when the first deadline has come, which may be that of an ended
-        call.
+        Nearly all calls finish long before their deadline, so they have no individual timers. A
+        single timer fires at the earliest deadline, even if that call has finished by then.
         """
         if self._expiry is not None:
             self._expiry.cancel()
         self.expires_at = deadline
         now = monotonic()
         self._expiry = self.loop.call_later(max(deadline - now, 0.0), self._expire)
-        if self._check_at > now + SOON_SECONDS:  # the first call after a pause
+        if self._check_at > now + SOON_SECONDS:  # the first call after an idle period
             self._check_alive_at(now + SOON_SECONDS, now)
 
     def _expire(self) -> None:
@@ -190,11 +189,11 @@ class Wire(asyncio.Protocol):
             self.expire_at(self.expires_at)
 
     def close(self, error: Exception | None = None) -> None:
-        """Close the connection; its calls fail. The server is told why if it reads."""
+        """Close the connection and fail its calls, after a best-effort GOAWAY."""
         transport = self._transport
         if transport is None:
             return
-        with suppress(Exception):  # the encryption may be what has failed
+        with suppress(Exception):  # the failure may be in the TLS layer
             transport.write(self.session.last_words(error))
         if transport.get_write_buffer_size():  # closing would wait for a server that does not read
             transport.abort()
@@ -203,17 +202,17 @@ class Wire(asyncio.Protocol):
         self._end(f"the connection was closed: {error}" if error else "the connection was closed")
 
     def cancel(self, call: GrpcCall) -> None:
-        """End a call whose task was cancelled."""
+        """Cancel a call whose task was canceled."""
         self.http2.cancel(call)
         self.flush_soon()
 
     def discard(self) -> None:
-        """Close the socket of a closed event loop, whose transport cannot do so any more."""
+        """Close the socket directly, because the transport of a closed event loop cannot."""
         transport: Any = self._transport
         self._transport = None
         self._socket.close()
         if hasattr(transport, "_sock"):
-            transport._sock = None  # or asyncio warns of it
+            transport._sock = None  # avoids asyncio's ResourceWarning
 
     def _fail(self, error: Exception) -> None:
         try:
@@ -229,7 +228,7 @@ class Wire(asyncio.Protocol):
         if not self.opened.done():
             self.opened.set_exception(ConnectionError(text.partition(": ")[2] or text))
         try:
-            self._report_loss(text)  # first, so that calls that are retried go elsewhere
+            self._report_loss(text)  # first, so that retries pick another connection
         finally:
             self.http2.end(text)
 
@@ -243,7 +242,7 @@ class Wire(asyncio.Protocol):
             self.loop.call_soon(self.on_goaway, goaway)  # its frames are still being read
 
     def _check_alive(self) -> None:
-        """Ping a silent server, or give it up."""
+        """Ping a silent server, or fail the connection if the ping has timed out."""
         now = monotonic()
         is_there, again_at = self.session.check_alive(now)
         if not is_there:

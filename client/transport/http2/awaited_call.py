@@ -14,9 +14,9 @@ from .calls import UnaryCall, parsed
 class AwaitedCall(UnaryCall):
     """A future-like object (see ``asyncio.isfuture``) that one task awaits.
 
-    With a Future, the event loop would need a turn to resume the task, and another to write its
-    next request. Here all tasks whose answers were read together are resumed at once, by
-    :class:`.Wire`, and what they send is written in the same turn.
+    With a real Future, the event loop would need one iteration to resume the task and another to
+    write its next request. Instead, :class:`.Wire` resumes all tasks whose responses arrived in one
+    read, and writes their next requests in the same iteration.
     """
 
     _asyncio_future_blocking = False
@@ -48,12 +48,12 @@ class AwaitedCall(UnaryCall):
         self._wire.resume_soon(self)
 
     def resume(self) -> None:
-        """Let the task go on. Not within another task."""
+        """Resume the awaiting task. Must not be called from within another task."""
         callback, self._callback = self._callback, None
         if callback is not None:
             self._context.run(callback, self)
 
-    # What a task needs of a future
+    # The part of the Future interface that asyncio.Task uses
 
     def get_loop(self) -> asyncio.AbstractEventLoop:
         return self._wire.loop

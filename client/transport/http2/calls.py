@@ -1,6 +1,6 @@
-"""gRPC calls as HTTP/2 streams: what they send, and what their answers mean.
+"""gRPC calls as HTTP/2 streams, following gRPC's PROTOCOL-HTTP2.
 
-Source of the rules: gRPC's PROTOCOL-HTTP2. A status that has arrived counts, whatever comes later.
+Once a status has arrived it is final, regardless of what the server sends afterward.
 """
 
 from __future__ import annotations
@@ -24,17 +24,17 @@ _OK: Final = Code.OK
 
 
 class GrpcCall(ClientStream[ResponseHead]):
-    """One call. It ends once: with ``failed`` set, or without one if it succeeded."""
+    """One call. It ends exactly once, and ``failed`` stays None if it succeeded."""
 
     deadline = math.inf
-    """When its time is up."""
+    """The deadline on the monotonic clock."""
     ended = False
     failed: CallFailed | None = None
     _head: ResponseHead | None = None
     _reader: MessageReader | None = None
 
     def __init__(self, http2: ClientSide[ResponseHead], block: bytes, max_bytes: int) -> None:
-        """``max_bytes``: the largest message to receive."""
+        """``max_bytes`` is the maximum size of a received message."""
         self._http2 = http2
         self._block = block
         self._max_bytes = max_bytes
@@ -42,27 +42,27 @@ class GrpcCall(ClientStream[ResponseHead]):
     # For subclasses
 
     def on_message(self, message: bytes) -> None:
-        """A message has arrived."""
+        """Handle a received message."""
         raise NotImplementedError
 
     def on_end(self) -> None:
-        """The call has ended."""
+        """Handle the end of the call."""
         raise NotImplementedError
 
     def _missing(self) -> CallFailed | None:
-        """Return the failure of a call that has the status OK, if its answer is incomplete."""
+        """Return a failure if the response is incomplete despite an OK status."""
         return None
 
     # Ending
 
     def abort(self, failed: CallFailed) -> None:
-        """End the call here, and tell the server if it has not ended it."""
+        """Fail the call locally, and reset the stream if the server has not ended it."""
         if not self.ended:
             self._http2.cancel(self)
             self._finish(failed)
 
     def expire(self) -> None:
-        """End the call because its time is up. What it has queued may still be written."""
+        """Fail the call at its deadline. Data that it has queued may still be written."""
         self.abort(failures.expired(Delivery.UNKNOWN if self.id else Delivery.NOT_SENT))
 
     def _finish(self, failed: CallFailed | None) -> None:
@@ -71,7 +71,7 @@ class GrpcCall(ClientStream[ResponseHead]):
             self.ended = True
             self.on_end()
 
-    # Events of the stream
+    # Stream events
 
     def on_failure(self, failure: StreamFailure) -> None:
         self._finish(failures.of_stream(failure))
@@ -80,7 +80,7 @@ class GrpcCall(ClientStream[ResponseHead]):
         if ended:
             self._on_trailers(head)
         elif self._head is not None:
-            self.abort(failures.malformed("the answer has trailers that do not end it"))
+            self.abort(failures.malformed("the response trailers do not end the stream"))
         elif not head.is_interim:
             self._head = head
             if head.code is None and not head.is_grpc:
@@ -89,23 +89,23 @@ class GrpcCall(ClientStream[ResponseHead]):
     def _on_trailers(self, head: ResponseHead) -> None:
         if head.code is Code.OK:
             is_cut = self._reader is not None and self._reader.buffered_bytes
-            cut = failures.malformed("the answer ends within a message") if is_cut else None
+            cut = failures.malformed("the response ends mid-message") if is_cut else None
             self._finish(cut or self._missing())
         elif head.code is not None:
             self._finish(CallFailed(head.code, head.text, Delivery.ANSWERED))
         elif head.http_status and not head.is_grpc:
             self._finish(failures.of_foreign_head(head))
         else:
-            self._finish(failures.malformed("the answer ends without a status", Code.UNKNOWN))
+            self._finish(failures.malformed("the response has no gRPC status", Code.UNKNOWN))
 
     def on_data(self, data: bytes, ended: bool) -> None:
         head = self._head
         if head is None:
-            self.abort(failures.malformed("the answer begins without headers"))
+            self.abort(failures.malformed("the response has data before its headers"))
             return
         self._read(data, head)
         if ended:
-            self.abort(failures.malformed("the answer ends without trailers"))
+            self.abort(failures.malformed("the response ends without trailers"))
 
     def _read(self, data: bytes, head: ResponseHead) -> None:
         if self._reader is None:
@@ -122,10 +122,10 @@ class GrpcCall(ClientStream[ResponseHead]):
 
 
 class UnaryCall(GrpcCall):
-    """A call with one request and one reply."""
+    """A call with one request and one response."""
 
     message: bytes | None = None
-    """The reply."""
+    """The serialized response."""
 
     def __init__(
         self, http2: ClientSide[ResponseHead], block: bytes, max_bytes: int, request: bytes
@@ -144,7 +144,7 @@ class UnaryCall(GrpcCall):
         if trailers.code is _OK and head.is_plain and size >= 0 and self._head is None:
             is_compressed, length = unpack_prefix(data)
             if length == size <= self._max_bytes and not is_compressed:
-                self.message = data[PREFIX_BYTES:]  # the usual case
+                self.message = data[PREFIX_BYTES:]  # fast path for the common case
                 self.ended = True
                 self.on_end()
                 return
@@ -158,28 +158,28 @@ class UnaryCall(GrpcCall):
         if self.message is None:
             self.message = message
         else:
-            self.abort(failures.malformed("there are two answers", Code.UNIMPLEMENTED))
+            self.abort(failures.malformed("the response has several messages", Code.UNIMPLEMENTED))
 
     def _missing(self) -> CallFailed | None:
         if self.message is None:
-            return failures.malformed("the answer has no message", Code.UNIMPLEMENTED)
+            return failures.malformed("the response has no message", Code.UNIMPLEMENTED)
         return None
 
 
 class StreamCall(GrpcCall):
-    """A call with many requests or replies.
+    """A streaming call.
 
-    The server may send as much as the stream's window allows before its messages are taken.
+    The stream's flow control window limits how far the server can run ahead of the consumer.
     """
 
     def __init__(self, http2: ClientSide[ResponseHead], block: bytes, max_bytes: int) -> None:
         super().__init__(http2, block, max_bytes)
         self._messages: deque[bytes] = deque()
         self._unsent: list[bytes | None] | None = []
-        """What was to be sent before the stream was open; None: it is open."""
+        """Messages queued until the stream opens. None once it is open."""
 
     def on_news(self) -> None:
-        """There is a message to take."""
+        """Notify the consumer that a message is available."""
         raise NotImplementedError
 
     def on_open(self) -> None:
@@ -193,7 +193,7 @@ class StreamCall(GrpcCall):
         self._send(frame(message))
 
     def end_requests(self) -> None:
-        """Tell the server that there are no more requests."""
+        """Half-close the stream, telling the server that no more requests follow."""
         self._send(None)
 
     def _send(self, framed: bytes | None) -> None:
@@ -215,7 +215,7 @@ class StreamCall(GrpcCall):
             self._http2.credit(self)
 
     def take(self) -> bytes | None:
-        """Return the next message, or None if there is none now."""
+        """Return the next buffered message, or None if there is none."""
         if not self._messages:
             return None
         message = self._messages.popleft()
@@ -225,7 +225,7 @@ class StreamCall(GrpcCall):
 
 
 def parsed(parse: Callable[[Any], Any], message: bytes | None) -> Any:
-    """Return the message of a reply's bytes. Raises CallFailed."""
+    """Deserialize a response. Raises CallFailed if it cannot be decoded."""
     try:
         return parse(message)
     except DecodeError as error:

@@ -1,4 +1,4 @@
-"""What the errors of HTTP/2 mean for a gRPC call (gRPC's PROTOCOL-HTTP2, "Errors")."""
+"""The mapping of HTTP/2 errors to gRPC statuses (gRPC's PROTOCOL-HTTP2, "Errors")."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _CODE_OF_HTTP_STATUS: Final[Mapping[int, Code]] = {
 
 
 def of_stream(failure: StreamFailure) -> CallFailed:
-    """Return the failure of a call whose stream ended without an answer."""
+    """Return the failure for a stream that ended without a response."""
     code = Code.UNAVAILABLE
     if failure.code is not None:
         code = _CODE_OF_RESET.get(failure.code, Code.INTERNAL)
@@ -39,23 +39,23 @@ def of_stream(failure: StreamFailure) -> CallFailed:
 
 
 def of_foreign_head(head: ResponseHead) -> CallFailed:
-    """Return the failure of a call that something else than a gRPC server has answered."""
+    """Return the failure for a response that does not come from a gRPC server."""
     if head.http_status != 200:
         code = _CODE_OF_HTTP_STATUS.get(head.http_status, Code.UNKNOWN)
         text = f"received http2 header with status: {head.http_status}"
         return CallFailed(code, text, Delivery.ANSWERED)
-    text = f"the answer is not gRPC, but of type {head.content_type!r}"
+    text = f"the response is not gRPC; got content type {head.content_type!r}"
     return CallFailed(Code.UNKNOWN, text, Delivery.ANSWERED)
 
 
 def malformed(text: str, code: Code = Code.INTERNAL) -> CallFailed:
-    """Return the failure of a call, perhaps carried out, whose answer breaks gRPC's rules."""
+    """Return the failure for a response that violates the protocol. The outcome is unknown."""
     return CallFailed(code, text, Delivery.UNKNOWN)
 
 
 def expired(delivery: Delivery) -> CallFailed:
-    """Return the failure of a call whose time is up."""
+    """Return the failure for a call whose deadline has passed."""
     if delivery is Delivery.NOT_SENT:
-        text = "time was up before the connection had room for the call"
+        text = "timed out waiting for a free stream on the connection"
         return CallFailed(Code.UNAVAILABLE, text, delivery)
     return CallFailed(Code.DEADLINE_EXCEEDED, DEADLINE_TEXT, delivery)

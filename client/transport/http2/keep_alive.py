@@ -1,4 +1,4 @@
-"""Decides when to ping a silent server, and when it counts as gone."""
+"""Keepalive pings and the detection of dead connections."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from ....http2.frames import ErrorCode
 from ...runtime import events
 
 SOON_SECONDS: Final = 0.25
-"""How long a server that has just answered may be silent while others wait for their answers."""
+"""The silence that triggers a ping when the server has just responded and other calls wait."""
 
 
 class Pulse(Enum):
-    """What to do about a connection now."""
+    """The outcome of a keepalive check."""
 
     WAIT = auto()
     PING = auto()
@@ -23,15 +23,16 @@ class Pulse(Enum):
 
 
 class KeepAlive:
-    """The pings of one connection. Any byte from the server counts as an answer.
+    """The keepalive state of one connection. Any byte from the server acknowledges a ping.
 
-    etcd's servers disconnect clients that ping without a call, or more often than every 5 seconds.
-    So only a connection with calls is pinged, after ``every_seconds`` of silence. One ping after
-    each answer is free, so a server that falls silent under load is pinged after SOON_SECONDS.
+    etcd disconnects clients that ping without an active call, or more often than every 5 seconds.
+    So only a connection with calls is pinged, after ``every_seconds`` of silence. etcd does not
+    count the first ping after a response, so a server that goes silent under load is pinged after
+    only ``SOON_SECONDS``.
     """
 
     def __init__(self, every_seconds: float | None, timeout_seconds: float) -> None:
-        """``every_seconds``: None: never ping."""
+        """``every_seconds`` is the ping interval, or None to disable pings."""
         self._every_seconds = math.inf if every_seconds is None else every_seconds
         self._timeout_seconds = timeout_seconds
         self._pinged_at: float | None = None
@@ -40,10 +41,13 @@ class KeepAlive:
     def check(
         self, now: float, heard_at: float, busy_since: float | None, *, is_free: bool = False
     ) -> tuple[Pulse, float]:
-        """Return what to do, and when to check again.
+        """Return the action to take and the time of the next check.
 
-        ``heard_at``: when the last byte arrived. ``busy_since``: when the first of the present
-        calls began; None: there are none. ``is_free``: whether the server would not count a ping.
+        Args:
+            now: The current time.
+            heard_at: When the last byte arrived.
+            busy_since: When the connection became busy, or None if it has no calls.
+            is_free: Whether a ping would be exempt from the server's rate limit.
         """
         was_used, self._checked_at = heard_at > self._checked_at, now
         every_seconds = self._every_seconds
@@ -64,20 +68,20 @@ class KeepAlive:
 
 
 class PingPace:
-    """How much rarer than the settings say each endpoint is pinged (gRFC A8).
+    """Per-endpoint backoff of the ping interval (gRFC A8).
 
-    A server that disconnects a client for too many pings gets half as many from then on.
+    The interval doubles each time a server disconnects the client for sending too many pings.
     """
 
     def __init__(self) -> None:
         self._factors: dict[str, int] = {}
 
     def seconds(self, url: str, every_seconds: float | None) -> float | None:
-        """Return how long an endpoint has to be silent before a ping."""
+        """Return an endpoint's effective ping interval."""
         return None if every_seconds is None else every_seconds * self._factors.get(url, 1)
 
     def heed(self, url: str, goaway: GoAway) -> None:
-        """Slow down if that was why a server closes a connection."""
+        """Double the interval if the GOAWAY reports too many pings."""
         if (goaway.code, goaway.text) == (ErrorCode.ENHANCE_YOUR_CALM, "too_many_pings"):
             self._factors[url] = 2 * self._factors.get(url, 1)
             events.pings_refused(url)

@@ -1,4 +1,4 @@
-"""Waits for sockets, also where eventlet has taken ``poll`` out of the module ``select``."""
+"""Socket polling, with a fallback for eventlet, which removes ``select.poll``."""
 
 from __future__ import annotations
 
@@ -9,20 +9,20 @@ from typing import Any
 
 
 def new_poll() -> Any:
-    """Return a ``select.poll`` object, or one with as much of it as is needed here."""
+    """Return a ``select.poll`` object, or a :class:`SelectPoll` if that is unavailable."""
     return select.poll() if hasattr(select, "poll") else SelectPoll()
 
 
 def close_poll(poll: Any) -> None:
-    """Let go of what :func:`new_poll` has returned."""
+    """Release an object returned by :func:`new_poll`."""
     if isinstance(poll, SelectPoll):
         poll.close()
 
 
 class SelectPoll:
-    """``poll`` made of ``select``.
+    """A subset of ``poll`` implemented with ``select``.
 
-    eventlet lets only one green thread wait for a file descriptor, so each object has its own.
+    eventlet allows only one green thread to wait on a descriptor, so each instance duplicates it.
     """
 
     def __init__(self) -> None:
@@ -30,23 +30,23 @@ class SelectPoll:
         self._events: dict[int, int] = {}
 
     def register(self, waited: socket.socket, events: int) -> None:
-        """Wait for a socket from now on."""
+        """Start polling a socket."""
         self._own[waited] = own = os.dup(waited.fileno())
         self._events[own] = events
 
     def modify(self, waited: socket.socket, events: int) -> None:
-        """Wait for other events of a socket."""
+        """Change the events to poll a socket for."""
         self._events[self._own[waited]] = events
 
     def poll(self, milliseconds: float) -> list[int]:
-        """Return the descriptors that are ready; none when time is up."""
+        """Return the ready descriptors, or an empty list on timeout."""
         reads = [own for own, events in self._events.items() if events & select.POLLIN]
         writes = [own for own, events in self._events.items() if events & select.POLLOUT]
         readable, writable, _ = select.select(reads, writes, (), milliseconds / 1000)
         return [*readable, *writable]
 
     def close(self) -> None:
-        """Close its descriptors."""
+        """Close the duplicated descriptors."""
         self._own.clear()
         while self._events:
             os.close(self._events.popitem()[0])

@@ -1,4 +1,4 @@
-"""The request that makes an HTTP proxy connect to a member (RFC 9110, 9.3.6)."""
+"""Tunneling through an HTTP proxy with CONNECT (RFC 9110, 9.3.6)."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ _END: Final = b"\r\n\r\n"
 
 
 class ProxyRefused(Exception):
-    """The proxy does not connect to the member."""
+    """The proxy did not open a tunnel to the member."""
 
 
 def connect_through(proxy: Proxy, address: str) -> Generator[bytes, bytes, bytes]:
-    """Yield what to write, and be sent what is read; return what came after the answer.
+    """Run the CONNECT handshake as a generator that yields output and is sent input.
 
-    Raises ProxyRefused.
+    Returns any bytes that followed the proxy's response. Raises ProxyRefused.
     """
     lines = [f"CONNECT {address} HTTP/1.1", f"Host: {address}"]
     if proxy.authorization:
@@ -26,10 +26,10 @@ def connect_through(proxy: Proxy, address: str) -> Generator[bytes, bytes, bytes
     received = yield "\r\n".join(lines).encode() + _END
     while _END not in received:
         if len(received) > _MOST_BYTES:
-            raise ProxyRefused("the proxy's answer is too long")
+            raise ProxyRefused(f"the proxy's response headers exceed {_MOST_BYTES} bytes")
         received += yield b""
     head, _, rest = received.partition(_END)
     status = head.partition(b"\r\n")[0].decode("latin-1")
     if not status.startswith("HTTP/1.") or status.split(" ")[1:2] != ["200"]:
-        raise ProxyRefused(f"the proxy refuses to connect: {status[:100]}")
+        raise ProxyRefused(f"the proxy rejected the CONNECT request: {status[:100]}")
     return rest

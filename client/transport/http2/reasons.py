@@ -1,4 +1,7 @@
-"""Why a connection could not be made, for people."""
+"""Human-readable reasons for connection failures.
+
+``client/doctor`` chooses its advice by matching fragments of these messages.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +13,11 @@ from .setup import ConnectionSetup
 
 NO_SETTINGS: Final = "it accepted, but sent no HTTP/2 settings"
 _OTHER_NAME: Final = frozenset({62, 64})
-"""OpenSSL's codes for a certificate with another host name or IP address."""
+"""OpenSSL's verification codes for a host name mismatch and an IP address mismatch."""
 
 
 def connect_reason(error: BaseException, setup: ConnectionSetup, *, is_connected: bool) -> str:
-    """Return why an attempt to connect has failed. ``is_connected``: the server had accepted it."""
+    """Describe a failed connection attempt. ``is_connected`` means that the server accepted it."""
     if isinstance(error, TimeoutError):
         what = NO_SETTINGS if is_connected else "no answer"
         return f"{what} within {setup.connect_seconds:g} s"

@@ -1,4 +1,4 @@
-"""The header blocks of requests: made once, for most requests of an RPC have the same."""
+"""Request header blocks, cached because most requests of an RPC share the same headers."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class RequestHeads:
     def block(self, timeout_seconds: float | None, metadata: Metadata | None) -> bytes:
         """Return a request's header block. Raises CallFailed for metadata that cannot be sent.
 
-        The timeout is for the server. It is rounded up to milliseconds, so that blocks repeat.
+        The timeout is sent to the server, rounded up to milliseconds so that blocks can be reused.
         """
         milliseconds = -1 if timeout_seconds is None else math.ceil(timeout_seconds * 1000)
         key = milliseconds, metadata
@@ -53,14 +53,14 @@ class RequestHeads:
             timeout = encode([(b"grpc-timeout", timeout_text(milliseconds))])
         for name, value in metadata:
             if _NOT_ALLOWED.search(value):
-                text = f"{name}: a character in it cannot be sent in a header"
+                text = f"the value of metadata {name!r} must contain only printable ASCII"
                 raise CallFailed(Code.INTERNAL, text, Delivery.NOT_SENT)
         own = encode((name.encode(), value.encode()) for name, value in metadata)
         return self._start + timeout + self._end + own
 
 
 def timeout_text(milliseconds: int) -> bytes:
-    """Return a ``grpc-timeout``: at most eight digits and a unit, rounded up."""
+    """Format a ``grpc-timeout`` value: at most eight digits and a unit, rounded up."""
     for unit, size in ((b"m", 1), (b"S", 1000), (b"M", 60_000)):
         number = -(-milliseconds // size)
         if number <= _MOST_DIGITS:

@@ -1,4 +1,4 @@
-"""Parses the headers and trailers of responses."""
+"""Parsing of response headers and trailers."""
 
 from __future__ import annotations
 
@@ -17,32 +17,32 @@ _CODES: Final = {b"%d" % code: code for code in Code}
 
 @dataclass(frozen=True, slots=True)
 class ResponseHead:
-    """Headers or trailers, shared by all responses that have the same."""
+    """Parsed headers or trailers. Responses with identical headers share one instance."""
 
     http_status: int
-    """0: there is none, as in trailers."""
+    """0 if absent, as in trailers."""
     content_type: str
     encoding: str
-    """How messages are compressed, if they are."""
+    """The message compression, or ``identity``."""
     code: Code | None
-    """gRPC's status; None: it is still to come."""
+    """The gRPC status, or None if this block has none."""
     text: str
-    """The server's text for an error."""
+    """The server's error message."""
     is_grpc: bool
-    """Whether a gRPC server has sent it."""
+    """Whether the HTTP status is 200 and the content type is gRPC."""
     is_plain: bool
-    """Whether it only begins an answer, as nearly all do."""
+    """Whether these are ordinary initial gRPC headers, without a status."""
 
     @property
     def is_interim(self) -> bool:
-        """Whether the real headers are still to come (1xx)."""
+        """Whether this is an informational (1xx) response that precedes the final headers."""
         return 100 <= self.http_status < 200
 
 
 def parse(headers: Sequence[Header], oversized: bool) -> ResponseHead:
     """Parse headers or trailers. Raises Malformed if they exceed the limit.
 
-    Whatever a server puts into its error text, this does not fail: the code counts.
+    A malformed ``grpc-message`` never raises, so the status code is always preserved.
     """
     if oversized:
         raise Malformed("too many headers")

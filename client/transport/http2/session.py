@@ -1,4 +1,4 @@
-"""One connection to a member, from its first byte to its last, without a socket."""
+"""The sans-I/O state of one connection to a member, from handshake to shutdown."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ _PING: Final = b"pinwheel"
 
 
 class CannotConnect(Exception):
-    """The server is there, but cannot be talked to; the text says why."""
+    """The server is reachable but does not speak the expected protocol."""
 
 
 class Http2Session:
-    """The bytes of a connection: through a proxy, with TLS, and HTTP/2 within."""
+    """The protocol stack of a connection: an optional proxy tunnel, optional TLS, and HTTP/2."""
 
     def __init__(
         self,
@@ -39,9 +39,9 @@ class Http2Session:
         """When the last byte arrived."""
 
     def opening(self) -> Generator[bytes, bytes, None]:
-        """Yield what to write, and be sent what is read, until calls can be sent.
+        """Run all handshakes as a generator that yields output and is sent input.
 
-        Raises CannotConnect, and the errors of TLS.
+        Raises CannotConnect, ProxyRefused or SSLError.
         """
         received = b""
         if self.setup.proxy is not None:
@@ -54,7 +54,7 @@ class Http2Session:
             received = self._tls.decrypt(b"")
         started = received
         try:
-            self.http2.receive(received)  # what came together with the end of the above
+            self.http2.receive(received)  # bytes that arrived with the end of the last handshake
             while not self.http2.is_ready:
                 received = yield self.take()
                 started = (started + received)[:8]
@@ -63,7 +63,7 @@ class Http2Session:
             raise CannotConnect(_what_speaks(started)) from failed
 
     def receive(self, data: bytes) -> None:
-        """Handle what was read. Raises ConnectionFailed and SSLError; see :meth:`end`."""
+        """Process received bytes. Raises ConnectionFailed or SSLError; see :meth:`last_words`."""
         self.heard_at = self._clock()
         if self._tls is not None:
             data = self._tls.decrypt(data)
@@ -75,8 +75,7 @@ class Http2Session:
         return data if self._tls is None else self._tls.encrypt(data)
 
     def check_alive(self, now: float) -> tuple[bool, float]:
-        """Ping the server if that is due; return whether it still counts as there, and when to
-        check again."""
+        """Queue a ping if one is due. Return whether the server is alive and when to recheck."""
         busy_since = self.http2.busy_since if self.http2.streams else None
         pulse, again_at = self._keep_alive.check(
             now, self.heard_at, busy_since, is_free=self.http2.may_ping
@@ -86,7 +85,7 @@ class Http2Session:
         return pulse is not Pulse.GONE, again_at
 
     def last_words(self, error: Exception | None = None) -> bytes:
-        """Return what to write before closing the connection, because of an error or on purpose."""
+        """Return the final output, including a GOAWAY that reports ``error`` if HTTP/2 failed."""
         failed = error if isinstance(error, ConnectionFailed) else None
         code = ErrorCode.NO_ERROR if failed is None else failed.code
         self.http2.outbox.send_frame(frames.goaway(0, code, "" if failed is None else str(failed)))
@@ -94,7 +93,7 @@ class Http2Session:
 
 
 def _what_speaks(started: bytes) -> str:
-    """Return what is wrong with a server that does not speak HTTP/2."""
+    """Describe a server that does not speak HTTP/2, based on its first bytes."""
     if started.startswith(b"HTTP/"):
         return "the server speaks HTTP/1.1, not HTTP/2, so it is not etcd"
     if started.startswith((b"\x15\x03", b"\x16\x03")):

@@ -1,4 +1,4 @@
-"""How to connect to an endpoint: its address, name and certificates."""
+"""Connection settings for an endpoint: address, server name and certificates."""
 
 from __future__ import annotations
 
@@ -25,15 +25,15 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class ConnectionSetup:
-    """What it takes to connect to an endpoint."""
+    """The settings for connecting to one endpoint."""
 
     address: str
     """``host:port``, or the path of a unix socket."""
     is_unix: bool
     authority: str
-    """The server's name in requests."""
+    """The ``:authority`` header of requests."""
     server_name: str
-    """The name that the certificate must carry; empty without TLS."""
+    """The name that the server's certificate must match. Empty without TLS."""
     tls: ssl.SSLContext | None = field(repr=False)
     proxy: Proxy | None
     connect_seconds: float
@@ -42,7 +42,7 @@ class ConnectionSetup:
     max_receive_bytes: int
 
     def tls_layer(self) -> Tls | None:
-        """Return the encryption for a new connection; None: there is none."""
+        """Return the TLS layer for a new connection, or None for plaintext."""
         if self.tls is None:
             return None
         from .tls import Tls
@@ -50,12 +50,12 @@ class ConnectionSetup:
         return Tls(self.tls, self.server_name)
 
     def heads(self, rpc: Rpc[Any, Any]) -> RequestHeads:
-        """Return the header blocks of an RPC's requests."""
+        """Return a new header block cache for an RPC."""
         return RequestHeads(rpc.path, self.authority, secure=self.tls is not None)
 
     @cached_property
     def host_and_port(self) -> tuple[str, int]:
-        """Where to connect to: the proxy, if there is one."""
+        """The address to dial, which is the proxy's if one is configured."""
         if self.proxy is not None:
             return self.proxy.host, self.proxy.port
         host, _, port = self.address.rpartition(":")
@@ -96,7 +96,7 @@ def _context(files: TlsFiles) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(["h2"])
-    # As in grpc: an intermediate authority can be trusted without its root
+    # As in grpcio, an intermediate CA can be trusted without its root
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if pems.ca is not None:
         context.load_verify_locations(cadata=pems.ca.decode("ascii"))
@@ -113,7 +113,7 @@ def _context(files: TlsFiles) -> ssl.SSLContext:
 
 
 def _grpcs_authorities() -> Iterable[Path]:
-    """Yield the file of certificate authorities that grpcio brings: small images have no other."""
+    """Yield the CA bundle that ships with grpcio. Minimal container images have no other."""
     found = find_spec("grpc")
     for folder in (found and found.submodule_search_locations) or ():
         path = Path(folder, "_cython", "_credentials", "roots.pem")

@@ -1,14 +1,17 @@
-"""One HTTP/2 connection that threads share: the one that waits reads for all.
+"""An HTTP/2 connection shared between threads with the leader/followers pattern.
 
-A thread that waits for an answer becomes the *reader* if there is none: it waits for the socket and
-wakes the others when their answers arrive. When it has its own, it hands over to one of them. So a
-program with one thread needs no other, and no answer is passed between threads. Writing is shared
-in the same way: what is sent while a thread is writing goes with its next write.
+A thread that waits for a response becomes the *reader* if there is none. It polls the socket and
+wakes the other threads when their responses arrive. Once it has its own response, it hands the role
+to one of them. A single-threaded application therefore reads its own responses, with no handoff
+between threads. Writes are combined in the same way: data that is sent while a thread is writing
+goes out with that thread's next write.
 
-Rule 1: the lock guards everything here, and is never held across a call of the system. The socket
-does not block.
-Rule 2: if threads wait, one of them is the reader, or has been woken to become it.
-Rule 3: a loss is reported before the calls fail, so that those that are retried go elsewhere.
+Invariants:
+
+1. The lock guards all state and is never held across a blocking system call. The socket is
+   non-blocking.
+2. If any threads are waiting, one of them is the reader or has been woken to become it.
+3. A connection loss is reported before the calls fail, so that retries pick another connection.
 """
 
 from __future__ import annotations
@@ -33,7 +36,7 @@ from .session import Http2Session
 from .thread_dialer import READ_BYTES
 
 BUSY_SECONDS: Final = 0.2
-"""How long the socket is left to the callers before :meth:`SharedSocket.watch` looks again."""
+"""The time that :meth:`SharedSocket.watch` leaves the socket to the callers between checks."""
 FRESH_SECONDS: Final = 0.001
 """A socket that was read so recently need not be checked before a call."""
 CLOSED: Final = "the connection was closed"
@@ -41,19 +44,19 @@ _LONGEST_MS: Final = 2**31 - 1
 
 
 class Waiter(Protocol):
-    """A call whose thread waits."""
+    """A call that a thread waits for."""
 
     wake: Any
-    """The lock that its thread sleeps on; None: it does not."""
+    """The lock that the thread sleeps on, or None if it is not sleeping."""
 
     @property
     def is_settled(self) -> bool:
-        """Whether there is something to return or to raise."""
+        """Whether a result or an error is available."""
         raise NotImplementedError
 
 
 class _Nobody:
-    """Marks that a thread reads which does not wait for an answer."""
+    """Placeholder for a reader that is not waiting for a response."""
 
     wake: Any = None
     is_settled = False
@@ -63,7 +66,7 @@ _NOBODY: Final = _Nobody()
 
 
 class SharedSocket:
-    """Moves the bytes of a :class:`.Http2Session` for all threads that use it."""
+    """Performs the I/O of an :class:`.Http2Session` for all threads that use it."""
 
     def __init__(
         self,
@@ -72,7 +75,7 @@ class SharedSocket:
         on_lost: Callable[[str], None],
         on_goaway: Callable[[GoAway], None],
     ) -> None:
-        """Both are called once at most, without the lock."""
+        """``on_lost`` and ``on_goaway`` are each called at most once, without the lock."""
         self.lock: Final = threading.Lock()
         self.http2: Final = session.http2
         self._session = session
@@ -80,23 +83,23 @@ class SharedSocket:
         self._on_lost = on_lost
         self._on_goaway = on_goaway
         self._unsent = b""
-        """What the socket did not take yet."""
+        """Output that the socket has not accepted yet."""
         self._is_writing = False
         self._reader: Waiter | None = None
         self._followers: dict[Waiter, None] = {}
         self._check_at = 0.0
-        """When to check next whether the server is still there."""
+        """The time of the next keepalive check."""
         self._is_leaving = False
         """Whether the server's GOAWAY was reported."""
         self._is_lost = False
         self._has_ended = False
         self._is_watched = True
         self._looks_at = math.inf
-        """When :meth:`watch` looks again at the latest, and writes what could wait."""
+        """The latest time at which :meth:`watch` wakes up and flushes deferred output."""
         self._rest = locked()
         """Released to end :meth:`watch`, which sleeps on it."""
         self._woken, self._waker = socket.socketpair()
-        """Interrupt whoever waits for the socket."""
+        """A socket pair that interrupts threads blocked in ``poll``."""
         self._woken.setblocking(False)
         self._poll = self._make_poll()
         self.send(lambda: None)
@@ -104,9 +107,9 @@ class SharedSocket:
     # For calls
 
     def start(self, call: GrpcCall) -> None:
-        """Start a call, and write what there is to write.
+        """Start a call and flush the pending output.
 
-        If the server has closed the connection, that is noticed before anything of it is written.
+        If the server has closed the connection, that is detected before the request is written.
         """
         if self._reader is None and monotonic() - self._session.heard_at > FRESH_SECONDS:
             self._read_what_is_there()
@@ -117,7 +120,7 @@ class SharedSocket:
             self._write(data)
 
     def send(self, action: Callable[[], None]) -> None:
-        """Do something with a call, and write what that sends."""
+        """Run ``action`` under the lock, then flush the pending output."""
         with self.lock:
             action()
             data = self._take()
@@ -125,13 +128,13 @@ class SharedSocket:
             self._write(data)
 
     def end(self, call: GrpcCall, action: Callable[[], None]) -> None:
-        """End a call from any thread; the one that waits for it returns."""
+        """End a call from any thread by running ``action``, and wake the thread that waits."""
         self.send(action)
         if self._reader is call:  # type: ignore[comparison-overlap]
             self._interrupt()
 
     def await_settled(self, waiter: Waiter, deadline: float) -> bool:
-        """Wait until a call is settled; return False when time is up."""
+        """Wait for a call's result. Return False if the deadline passes first."""
         while True:
             wake: Any = None
             with self.lock:
@@ -153,7 +156,7 @@ class SharedSocket:
                     self._leave(waiter, reads=wake is None)
 
     def _leave(self, waiter: Waiter, *, reads: bool) -> None:
-        """Stop waiting, and have another thread read if nobody does. The lock is held."""
+        """Stop waiting, and promote a follower if there is no reader. Requires the lock."""
         if reads:
             self._reader = None
         else:
@@ -165,7 +168,7 @@ class SharedSocket:
             self._close_if_unused()
 
     def _read_until(self, waiter: Waiter, deadline: float) -> bool:
-        """Read for all threads until this one's call is settled; return False when time is up."""
+        """Read for all threads until ``waiter`` has a result. Return False on timeout."""
         self._check_at = min(self._check_at, monotonic() + SOON_SECONDS)
         while not waiter.is_settled:
             now = monotonic()
@@ -179,7 +182,7 @@ class SharedSocket:
         return True
 
     def _read_what_is_there(self) -> None:
-        """Read without waiting, unless another thread reads."""
+        """Read without blocking, unless another thread is the reader."""
         with self.lock:
             if self._reader is not None or self._has_ended:
                 return
@@ -191,7 +194,7 @@ class SharedSocket:
             with self.lock:
                 self._leave(_NOBODY, reads=True)
 
-    # For the connection's own thread
+    # For the connection's background thread
 
     def watch(self) -> None:
         """Read while no caller does, until the connection ends or :meth:`unwatch` is called."""
@@ -216,21 +219,21 @@ class SharedSocket:
                 self._read_what_is_there()
 
     def unwatch(self) -> None:
-        """End :meth:`watch`; the connection stays."""
+        """Stop :meth:`watch` but keep the connection open."""
         with self.lock:
             self._is_watched = False
             release(self._rest)
             self._interrupt()
 
-    # The end
+    # Shutdown
 
     def close(self, error: Exception | None = None) -> None:
-        """Close the connection; its calls fail. The server is told why if it reads."""
+        """Close the connection and fail its calls, after a best-effort GOAWAY."""
         with self.lock:
             if self._has_ended:
                 return
             self._has_ended = True
-            with suppress(Exception):  # the encryption may be what has failed
+            with suppress(Exception):  # the failure may be in the TLS layer
                 self._unsent += self._session.last_words(error)
             if not self._is_writing:
                 with suppress(OSError):
@@ -243,13 +246,13 @@ class SharedSocket:
             self._close_if_unused()
 
     def discard(self) -> None:
-        """Close the sockets in a forked child, where the connection is the parent's."""
+        """Close the descriptors without sending anything, which is safe in a forked child."""
         close_poll(self._poll)
         for each in (self._socket, self._woken, self._waker):
             each.close()
 
     def _lose(self, error: Exception) -> None:
-        """Report the loss of the connection, and then end its calls. The lock is not held."""
+        """Report the connection as lost, then fail its calls. Call this without the lock."""
         with self.lock:
             is_first, self._is_lost = not self._is_lost and not self._has_ended, True
             self.http2.take_no_more()
@@ -260,7 +263,7 @@ class SharedSocket:
                 self.close(error)
 
     def _close_if_unused(self) -> None:
-        """Close the sockets when no thread uses them any more. The lock is held."""
+        """Close the sockets once no thread uses them. Requires the lock."""
         is_used = self._is_writing or self._is_watched or self._reader is not None
         if self._has_ended and not is_used:
             self.discard()
@@ -268,10 +271,10 @@ class SharedSocket:
     # Reading and writing, without the lock
 
     def _read(self) -> None:
-        """Read what has arrived, and answer it. Only the reader may do so."""
+        """Read and process the available input. Only the reader may call this."""
         try:
             data = self._socket.recv(READ_BYTES)
-        except BlockingIOError:  # it was an interrupt
+        except BlockingIOError:  # woken by _interrupt
             with suppress(BlockingIOError):
                 self._woken.recv(READ_BYTES)
             self.send(lambda: None)
@@ -290,7 +293,7 @@ class SharedSocket:
                 if can_wait := self.http2.can_wait or self._can_wait_for_a_call():
                     self._check_at = min(self._check_at, self._session.heard_at + PATIENCE_SECONDS)
                 unsent = b"" if can_wait else self._take()
-        except Exception as error:  # a violation of HTTP/2, TLS, or a bug: the calls get the text
+        except Exception as error:  # HTTP/2 or TLS error, or a bug: the calls fail with its message
             self._lose(error)
             return
         if unsent:
@@ -299,13 +302,15 @@ class SharedSocket:
             self._on_goaway(goaway)
 
     def _can_wait_for_a_call(self) -> bool:
-        """Whether the answer to a ping may go with the next call. If none comes, it is late by
-        BUSY_SECONDS at most."""
+        """Return whether a ping acknowledgment can be deferred until the next call.
+
+        If no call follows, the acknowledgment is delayed by at most ``BUSY_SECONDS``.
+        """
         is_soon = self._looks_at - self._session.heard_at <= BUSY_SECONDS
         return is_soon and self.http2.can_wait_for_a_call
 
     def _take(self) -> bytes:
-        """Return what to write, unless another thread is writing. The lock is held."""
+        """Claim the pending output, unless another thread is writing. Requires the lock."""
         if self._is_writing or self._has_ended:
             return b""
         data = self._unsent or self._session.take()
@@ -313,16 +318,16 @@ class SharedSocket:
         return data
 
     def _write(self, data: bytes) -> None:
-        """Write what :meth:`_take` returned, and what other threads have sent meanwhile.
+        """Write the output from :meth:`_take`, and anything that other threads send meanwhile.
 
-        What the socket does not take is left to the reader.
+        The reader writes the remainder if the socket's buffer fills up.
         """
         while data:
             try:
                 sent = self._socket.send(data)
             except BlockingIOError:
                 sent = 0
-            except OSError:  # reading will tell why
+            except OSError:  # the next read reports the cause
                 sent = len(data)
             with self.lock:
                 self._is_writing = False
@@ -336,14 +341,14 @@ class SharedSocket:
                     self._close_if_unused()
 
     def _await_writable(self, is_blocked: bool) -> None:
-        """Have the reader wait for the socket to take more, or not any more. The lock is held."""
+        """Start or stop polling the socket for writability. Requires the lock."""
         self.http2.outbox.writable = not is_blocked
         events = select.POLLIN | select.POLLOUT if is_blocked else select.POLLIN
         self._poll.modify(self._socket, events)
         self._interrupt()
 
     def _check_alive(self, now: float) -> None:
-        """Ping a silent server, or give it up."""
+        """Ping a silent server, or fail the connection if the ping has timed out."""
         is_there = True
 
         def check() -> None:
@@ -366,7 +371,7 @@ class SharedSocket:
 
 
 def lost(error: Exception | None) -> str:
-    """Return the text of the calls on a connection that was lost."""
+    """Return the error message for calls on a lost connection."""
     return f"the connection was lost: {error}"
 
 
@@ -377,5 +382,5 @@ def release(lock: Any) -> None:
 
 
 def _milliseconds(seconds: float) -> int:
-    """Round up to what ``poll`` takes."""
+    """Convert a timeout to milliseconds for ``poll``, rounding up."""
     return min(math.ceil(max(seconds, 0.0) * 1000), _LONGEST_MS) if seconds < 1e6 else _LONGEST_MS

@@ -1,4 +1,4 @@
-"""What the HTTP/2 transports of both clients share: setting up links, and reporting on them."""
+"""Subchannel setup and state reporting, shared by the blocking and asyncio HTTP/2 transports."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .setup import ConnectionSetup
 
 
 class SubchannelReport:
-    """Tells a client's pool what becomes of one connection."""
+    """Reports one connection's state changes to the channel."""
 
     def __init__(
         self,
@@ -34,17 +34,18 @@ class SubchannelReport:
             changed(self._subchannel, state, reason, serves_on=serves_on)
 
     def of_goaway(self, goaway: GoAway, http2: ClientSide[Any]) -> partial[None]:
-        """Return the report that has a connection replaced, while it finishes its calls.
+        """Return a callback that reports a GOAWAY, so that the channel replaces the connection.
 
-        A server that closes connections before they were of any use is left alone for a while.
+        The connection drains its calls in the meantime. If it never completed a call, it is
+        reported as lost instead, so that the channel backs off from that server.
         """
         self._ping_pace.heed(self._subchannel.url, goaway)
-        text = f"the server closes the connection: {goaway.text or goaway.code}"
+        text = f"the server is closing the connection: {goaway.text or goaway.code}"
         return partial(self, ConnectivityState.CLOSED, text, serves_on=http2.outbox.completed > 0)
 
 
 class Http2Subchannels:
-    """The links of one client."""
+    """Base class of the two HTTP/2 transports."""
 
     def __init__(self, endpoint_set: EndpointSet[ConnectionSetup]) -> None:
         self._endpoint_set = endpoint_set
@@ -54,13 +55,13 @@ class Http2Subchannels:
     def prepare(
         self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]
     ) -> tuple[ConnectionSetup, SubchannelReport]:
-        """Return how to connect a link, and what to report to."""
+        """Return a subchannel's connection settings and its state reporter."""
         setup = self._endpoint_set.setup(subchannel.endpoint)
         every_seconds = self._ping_pace.seconds(subchannel.url, setup.keepalive_seconds)
         report = SubchannelReport(subchannel, changed, self._ping_pace)
         return replace(setup, keepalive_seconds=every_seconds), report
 
     def discard_all(self) -> None:
-        """Close the sockets in a forked child, where the connections are the parent's."""
+        """Close a forked child's copies of the sockets, leaving the parent's connections intact."""
         for connection in list(self._open):
             connection.discard()

@@ -1,6 +1,6 @@
-"""Connects to a member: to the first of its addresses that completes all handshakes (gRFC A61).
+"""The blocking dialer. The first address that completes all handshakes wins (gRFC A61).
 
-One thread tries them all, with sockets that do not block.
+A single thread tries all addresses, using non-blocking sockets.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from .setup import ConnectionSetup
 READ_BYTES: Final = 64 * 1024
 
 _LOOK_SECONDS: Final = 0.1
-"""How often it is checked whether the connection is still wanted."""
+"""The interval for checking whether the connection is still wanted."""
 
 
 def addresses_of(setup: ConnectionSetup) -> list[Address]:
-    """Return where to connect to; looking up a name may take any time. Raises ConnectionError."""
+    """Resolve the addresses to dial, which may block indefinitely. Raises ConnectionError."""
     if setup.is_unix:
         return [(socket.AF_UNIX, setup.address)]
     host, port = setup.host_and_port
@@ -47,7 +47,7 @@ class DialAttempt:
         self.session = Http2Session(setup, monotonic, on_goaway)
         self.until = monotonic() + setup.connect_seconds
         self.events = selectors.EVENT_WRITE
-        """What to wait for."""
+        """The selector events to wait for."""
         self._steps = self.session.opening()
         self.is_connected = False
         self._unsent = b""
@@ -65,7 +65,7 @@ class DialAttempt:
             raise
 
     def go_on(self) -> bool:
-        """Go on with the handshakes; return whether all are complete. Raises what went wrong."""
+        """Advance the handshakes and return whether all are complete. Raises on failure."""
         received: Any = None
         if not self.is_connected:
             if code := self.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
@@ -92,7 +92,7 @@ def connect(
     on_goaway: Callable[[GoAway], None],
     is_wanted: Callable[[], bool],
 ) -> DialAttempt:
-    """Return the first attempt that succeeds. Raises ConnectionError, which says why none did."""
+    """Return the first successful attempt. Raises ConnectionError with each address's reason."""
     waiting = list(reversed(addresses))
     reasons: list[str] = []
     next_at = 0.0

@@ -1,4 +1,4 @@
-"""Our own HTTP/2 as transport of the blocking client."""
+"""The built-in HTTP/2 transport of the blocking client."""
 
 from __future__ import annotations
 
@@ -29,7 +29,13 @@ from .thread_dialer import addresses_of, connect
 
 
 class Http2Transport(Http2Subchannels):
-    """The connections of one client's links, each with a thread that reads while no caller does."""
+    """Opens and closes one client's connections. Each has a thread that reads when no caller does.
+
+    Args:
+        endpoint_set: The client's endpoints.
+        in_background: Runs a function on a thread. Raises RuntimeError if none can be started.
+        look_up: Calls a function that may block indefinitely. Closing does not wait for it.
+    """
 
     def __init__(
         self,
@@ -37,45 +43,41 @@ class Http2Transport(Http2Subchannels):
         in_background: Callable[[Callable[[], None]], None],
         look_up: Callable[..., Any],
     ) -> None:
-        """``in_background`` runs a function on a thread; it raises RuntimeError without one.
-
-        ``look_up`` calls a function that may take any time, and that closing does not wait for.
-        """
         super().__init__(endpoint_set)
         self._in_background = in_background
         self._look_up = look_up
 
     def begin(self) -> None:
-        """Raise InvalidArgument if gevent or eventlet have replaced the threads since."""
+        """Raise InvalidArgument if gevent or eventlet patched threading after the import."""
         check_threads()
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
-        """Connect a link; see :meth:`.Runtime.open`."""
+        """Connect a subchannel; see :meth:`.Runtime.open`."""
         setup, report = self.prepare(subchannel, changed)
         connection = Http2Connection(setup, self._look_up, report)
         subchannel.handle = connection
         try:
             self._in_background(connection.run)
-        except BaseException:  # no thread could be started: the link can be opened again
+        except BaseException:  # no thread could be started; the subchannel can be reopened
             subchannel.handle = None
             subchannel.callables.clear()
             raise
         self._open.add(connection)
 
     def close(self, subchannel: Subchannel) -> None:
-        """Close a link's connection; its thread ends soon after."""
+        """Close a subchannel's connection. Its thread exits shortly afterward."""
         connection, subchannel.handle = subchannel.handle, None
         subchannel.callables.clear()
         if connection is not None:
             connection.close()
 
     def close_all(self, subchannels: list[Subchannel]) -> None:
-        """Close these links; the caller waits for the threads."""
+        """Close these subchannels. The caller waits for the threads."""
         for subchannel in subchannels:
             self.close(subchannel)
 
     def at_exit(self) -> None:
-        """End the threads, but not the connections: other exit handlers may need them."""
+        """Stop the threads but keep the connections, which other exit handlers may need."""
         for connection in list(self._open):
             connection.unwatch()
 
@@ -94,19 +96,19 @@ class Http2Connection:
         self._report = report
         self._socket: SharedSocket | None = None
         self._failed: str | None = None
-        """Why there is no connection, nor will be."""
+        """Why connecting failed or was abandoned."""
         self._settled = Event()
-        """Set when it is connected, or cannot be."""
+        """Set when connecting has succeeded or failed."""
         self._is_reported = False
-        """Whether the first report was made: that it is connected."""
+        """Whether READY has been reported."""
         self._early: Callable[[], None] | None = None
-        """The report that has to wait for it."""
+        """A report that is deferred until READY has been reported."""
 
     def run(self) -> None:
-        """Connect, once, report the result, and read while no caller does; on its own thread."""
+        """Connect once, report the result, and read while no caller does. Runs on a thread."""
         try:
             shared = self._socket = self._connect()
-        except Exception as error:  # also without memory or file descriptors: there may be again
+        except Exception as error:  # includes transient lack of memory or file descriptors
             self._settle(cause(error))
             self._report(ConnectivityState.FAILING, cause(error))
             return
@@ -126,8 +128,8 @@ class Http2Connection:
             raise
 
     def _serve(self, shared: SharedSocket) -> None:
-        """Report that it is connected, and read while no caller does."""
-        if self._failed is not None:  # closed meanwhile
+        """Report READY, then read while no caller does."""
+        if self._failed is not None:  # closed while connecting
             shared.close()
         else:
             self._settle(None)
@@ -143,10 +145,10 @@ class Http2Connection:
         self._settled.set()
 
     def _goes_away(self, goaway: GoAway) -> None:
-        """Do nothing while its frames are being read; SharedSocket reports it afterwards."""
+        """Ignore a GOAWAY during frame processing. SharedSocket reports it afterward."""
 
     def _tell(self, shared: SharedSocket, report: Callable[[], None]) -> None:
-        """Report that it is of no more use, but not before it was reported as connected."""
+        """Report a connection loss or GOAWAY, but never before READY."""
         with shared.lock:
             if not self._is_reported:
                 self._early = report
@@ -162,18 +164,18 @@ class Http2Connection:
         self._tell(self._socket, self._report.of_goaway(goaway, self._socket.http2))
 
     def close(self) -> None:
-        """Close it; the calls on it fail."""
+        """Close the connection and fail its calls."""
         self._settle(CLOSED_BEFORE_SEND)
         if self._socket is not None:
             self._socket.close()
 
     def discard(self) -> None:
-        """Close its sockets, and nothing else."""
+        """Close the sockets without sending anything or failing calls."""
         if self._socket is not None:
             self._socket.discard()
 
     def unwatch(self) -> None:
-        """End its thread; callers can go on using it."""
+        """Stop the background thread. Callers can keep using the connection."""
         if self._socket is not None:
             self._socket.unwatch()
         else:
@@ -181,17 +183,17 @@ class Http2Connection:
 
     @property
     def is_settled(self) -> bool:
-        """Whether it is connected, or cannot be."""
+        """Whether connecting has succeeded or failed."""
         return self._socket is not None or self._failed is not None
 
     def _connected(self, timeout_seconds: float | None) -> SharedSocket:
-        """Wait until it is connected. Raises CallFailed."""
+        """Wait for the connection. Raises CallFailed on failure or timeout."""
         if timeout_seconds is None:
             self._settled.wait()
         else:
             self._settled.wait(timeout_seconds)
         if self._socket is None:
-            text = self._failed or "not connected in time"
+            text = self._failed or "timed out waiting for the connection"
             raise CallFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
         return self._socket
 
@@ -307,7 +309,7 @@ class Http2Stream:
                 self._shared.send(call.expire)
 
     def _take(self) -> tuple[bytes | None, bool]:
-        """Return the next message, if there is one, and whether the call had ended before."""
+        """Return the next message, if any, and whether the call has ended, as one atomic read."""
         found: tuple[bytes | None, bool] = None, False
 
         def take() -> None:

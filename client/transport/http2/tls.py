@@ -1,7 +1,7 @@
-"""TLS without sockets, so that threads and asyncio encrypt and fail in the same way.
+"""Sans-I/O TLS, so that the blocking and asyncio clients encrypt and fail in the same way.
 
-Python's SSLSocket must not be read and written at the same time, and asyncio's TLS does not tell a
-connection that was cut off from one that was closed.
+Python's SSLSocket must not be read and written concurrently, and asyncio's TLS does not distinguish
+a truncated connection from a cleanly closed one.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ _READ_BYTES: Final = 64 * 1024
 
 
 class Tls:
-    """The encryption of one connection."""
+    """The TLS layer of one connection."""
 
     def __init__(self, context: ssl.SSLContext, server_name: str) -> None:
         self._incoming = ssl.MemoryBIO()
@@ -21,7 +21,7 @@ class Tls:
         self._object = context.wrap_bio(self._incoming, self._outgoing, server_hostname=server_name)
 
     def shake_hands(self, received: bytes) -> bool:
-        """Go on with the handshake; return whether it is complete. Raises SSLError."""
+        """Advance the handshake and return whether it is complete. Raises SSLError."""
         self._incoming.write(received)
         try:
             self._object.do_handshake()
@@ -31,11 +31,11 @@ class Tls:
 
     @property
     def protocol(self) -> str | None:
-        """The protocol that the server has chosen (ALPN)."""
+        """The protocol negotiated with ALPN."""
         return self._object.selected_alpn_protocol()
 
     def decrypt(self, received: bytes) -> bytes:
-        """Return what the server has sent. Raises SSLError, e.g. when it refuses a certificate."""
+        """Decrypt received bytes. Raises SSLError, such as for a rejected client certificate."""
         self._incoming.write(received)
         parts: list[bytes] = []
         try:
@@ -46,7 +46,7 @@ class Tls:
         return b"".join(parts)
 
     def encrypt(self, data: bytes) -> bytes:
-        """Return what to write, handshake messages included."""
+        """Encrypt ``data`` and return all pending output, including handshake messages."""
         view = memoryview(data)
         while view:
             view = view[self._object.write(view) :]

@@ -1,4 +1,4 @@
-"""What stands between client and etcd: nginx and haproxy, as Debian has them, and an HTTP proxy."""
+"""Proxies between the client and etcd: Debian's nginx and haproxy, and an HTTP CONNECT proxy."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ http {{
     }}
 }}
 """
-"""It takes its leave with GOAWAY after 50 requests, and after ``idle_seconds`` without any."""
+"""nginx sends GOAWAY after 50 requests, and after ``idle_seconds`` without any."""
 
 HAPROXY = """
 defaults
@@ -51,7 +51,7 @@ frontend in
 backend out
     server etcd {endpoint} proto h2
 """
-"""It cuts what is silent for ``idle_seconds``, streams too."""
+"""haproxy closes connections and streams that are idle for ``idle_seconds``."""
 
 
 @pytest.fixture
@@ -64,7 +64,7 @@ def idle_seconds() -> int:
 def between(
     request: pytest.FixtureRequest, server: LocalMember, tmp_path: Path, idle_seconds: int
 ) -> Iterator[str]:
-    """The address of a proxy before the server."""
+    """The address of a proxy in front of the server."""
     program = shutil.which(request.param, path="/usr/sbin:/usr/bin")
     if program is None:
         pytest.skip(f"{request.param} is not installed")
@@ -108,7 +108,7 @@ def test_a_connection_that_was_cut_while_idle_fails_no_call(between: str, connec
 
 
 def be_silent() -> None:
-    """Wait for longer than the proxies allow."""
+    """Stay idle for longer than the proxies allow."""
     threading.Event().wait(1.3)
 
 

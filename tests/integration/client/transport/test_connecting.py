@@ -1,4 +1,4 @@
-"""Connecting to real servers over the client's own HTTP/2 transport."""
+"""Connecting to real servers over the built-in HTTP/2 transport."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def test_other_families(family: str, server: LocalMember, connect: Connect, tmp_
 def test_a_member_that_wants_another_certificate_is_the_reason(
     tmp_path: Path, connect: Connect, make: str
 ) -> None:
-    """In TLS 1.3 the client's handshake succeeds before the server refuses."""
+    """In TLS 1.3 the client's handshake succeeds before the server rejects its certificate."""
     authority = sign(tmp_path, "authority")
     own, mine = sign(tmp_path, "own", authority), sign(tmp_path, "mine", authority)
     flags = (
@@ -114,12 +114,12 @@ def test_a_client_without_grpc_imports_none_of_it(server: LocalMember) -> None:
     subprocess.run(command, check=True, timeout=60)
 
 
-# Servers that do little
+# Unresponsive servers
 
 
 @pytest.mark.process
 def test_a_call_waits_for_a_server_that_allows_no_streams_yet(connect: Connect) -> None:
-    """And says that it was not sent when its time is up."""
+    """The call fails at its deadline."""
     settings = frame(4, 0, b"\0\x03\0\0\0\0")  # MAX_CONCURRENT_STREAMS: 0
     with socket.create_server(("127.0.0.1", 0)) as listener:
         client = connect([f"127.0.0.1:{listener.getsockname()[1]}"], timeout=1.0)

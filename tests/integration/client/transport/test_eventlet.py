@@ -1,4 +1,4 @@
-"""Under eventlet a client works over its own HTTP/2, and refuses grpcio at once."""
+"""Under eventlet the built-in HTTP/2 transport works, and grpcio is rejected immediately."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Under gevent a client works; with grpcio once that knows, and it says so until then."""
+"""The client works under gevent. grpcio requires init_gevent(), and the error says so."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The client with the oldest release of etcd that it supports: Debian's etcd 3.4."""
+"""The client against the oldest supported etcd release: Debian's etcd 3.4."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A proxy that gives headers little memory, or none, as Envoy can: Node's nghttp2 insists on it."""
+"""Proxies with a small or empty HPACK table, as Envoy allows. Node's nghttp2 enforces the limit."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ http2.createServer({ settings }).on('stream', (caller, asked) => {
 
 @pytest.fixture(params=[0, 100, 4095])
 def behind_small_tables(request: pytest.FixtureRequest, server: LocalMember) -> Iterator[str]:
-    """The address of a proxy that tells both sides to keep to so many bytes."""
+    """The address of a proxy that advertises this header table size to both sides."""
     program = shutil.which("node")
     if program is None:
         pytest.skip("needs node")

@@ -1,4 +1,4 @@
-"""Each endpoint has a TLS name of its own, also after a failover (etcd#11180)."""
+"""Each endpoint uses its own TLS server name, even after a failover (etcd#11180)."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def authority(tmp_path: Path) -> Signed:
 
 @pytest.fixture
 def pair(make: str, authority: Signed, tmp_path: Path) -> Iterator[list[LocalMember]]:
-    """Two members, each with a certificate for another name, and none for its address."""
+    """Two members whose certificates have different DNS names and no IP address."""
     members = []
     try:
         for name in NAMES:
@@ -59,7 +59,7 @@ def test_a_failover_uses_the_other_members_name(
     client = connect(endpoints(pair, authority, *NAMES), balancer=policy, timeout=SOON)
     for gone, stays in (pair, reversed(pair)):
         gone.kill()
-        client.count("k")  # a read, which is repeated if it was on its way when the member died
+        client.count("k")  # a read, which is retried if it was in flight when the member died
         assert wait_until(lambda url=stays.endpoint: ready(client) == [f"https://{url}"])
         gone.start()
 
@@ -71,7 +71,7 @@ def ready(client: Any) -> list[str]:
 def test_a_name_is_changed_at_run_time(
     pair: list[LocalMember], authority: Signed, connect: Connect
 ) -> None:
-    """One name for all, as clientv3 had it, is refused by members with another name."""
+    """A member rejects another member's name, so clientv3's single name for all would fail."""
     client = connect(endpoints(pair, authority, NAMES[1], NAMES[0]), timeout=1.0)
     with pytest.raises(NotSent):
         client.put("k", "v")

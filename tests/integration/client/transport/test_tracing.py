@@ -1,6 +1,6 @@
-"""Tracing wraps grpc's channels and calls: everything works as it does without.
+"""The client works unchanged when instrumentation wraps grpcio's channels and calls.
 
-Each kind is switched on for a whole process, so these are programs of their own.
+Instrumentation is process-wide, so each test runs a separate process.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ def application(environ, start_response):
     global etcd
     try:
         etcd.get("a")
-    except ClientForked:  # what is traced goes over grpcio
+    except ClientForked:  # instrumented clients use grpcio
         etcd = Client(endpoint)
     start_response("200 OK", [])
     return [etcd.get("a").value]
@@ -152,7 +152,7 @@ def test_gunicorn_forks_workers_beside_a_client_in_use(
 
 
 def ask(path: Path) -> bytes:
-    """Send a request, once there is a server; return the body of its answer."""
+    """Wait for the server, send a request and return the response body."""
     deadline = time.monotonic() + SOON
     while True:
         with socket.socket(socket.AF_UNIX) as connection:

@@ -1,4 +1,4 @@
-"""``GET /version``, over each kind of connection."""
+"""``GET /version`` over each kind of connection."""
 
 from __future__ import annotations
 

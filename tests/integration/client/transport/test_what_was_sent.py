@@ -1,10 +1,11 @@
-"""Was it sent? Every sign that the diagnosis goes by, with both transports and on both faces.
+"""Classification of failures as sent or unsent, with both transports and both clients.
 
-The client's own transport knows it from the frames. grpcio tells it by texts alone, and texts are
-no API: so here are they all, provoked with the grpcio that is installed. The server does to
-connections and requests what it is told, and counts what it received. Rule 1 of the error handler
-hangs on this: a request that a server may have carried out is never taken for one that it did not
-see.
+The built-in transport can tell from the frames. grpcio reveals it only in error messages, which are
+not a stable API, so these tests provoke each message with the installed grpcio. A scripted server
+misbehaves as instructed and counts the requests that it received.
+
+Rule 1 of the error handler depends on this: a request that a server may have applied is never
+classified as unsent.
 """
 
 from __future__ import annotations
@@ -70,7 +71,7 @@ UNREACHED: dict[str, Script] = {
         at_first=lambda connection: connection.sendall(b"SSH-2.0-OpenSSH_9.9\r\n"), greets=False
     ),
 }
-"""No connection comes about."""
+"""No connection is established."""
 
 TURNED_AWAY: dict[str, Script] = {
     "GOAWAY, the stream is after the last": Script((goaway(0),)),
@@ -79,13 +80,13 @@ TURNED_AWAY: dict[str, Script] = {
     "GOAWAY twice, first for none": Script((goaway(MAX_STREAM_ID), goaway(0)), hang_up),
     "REFUSED_STREAM": Script((reset(REFUSED_STREAM),)),
 }
-"""The server says that it did not look at the request."""
+"""The server reports that it did not process the request."""
 
 TAKEN: dict[str, tuple[Script, Causes]] = {
     "closed": (Script(then=hang_up), BROKEN),
     "reset": (Script(then=cut), BROKEN),
     "headers, then closed": (Script((headers(*OK),), hang_up), BROKEN),
-    "an answer without its end, then closed": (
+    "a truncated response, then closed": (
         Script((headers(*OK), an_empty_message), hang_up),
         BROKEN,
     ),
@@ -104,7 +105,7 @@ TAKEN: dict[str, tuple[Script, Causes]] = {
         for code in (*range(REFUSED_STREAM), *range(REFUSED_STREAM + 1, 15), 70, 77)
     },
 }
-"""The server has received the request, and nothing says that it did not carry it out."""
+"""The server received the request and may have applied it."""
 
 ANSWERED: dict[str, Script] = {
     "at once": Script((answer,)),
@@ -112,7 +113,7 @@ ANSWERED: dict[str, Script] = {
     "after a graceful GOAWAY": Script((goaway(MAX_STREAM_ID), goaway(None), answer), hang_up),
     "after one GOAWAY without": Script((answer,), except_first=(goaway(0),)),
 }
-"""All is well; what was not looked at is sent again."""
+"""The call succeeds. An unprocessed request is retried."""
 
 
 @pytest.fixture
@@ -122,7 +123,7 @@ def serve() -> Iterator[Callable[[Script], ScriptedServer]]:
 
 
 def send_once(client: Any, endpoint: str, timeout: float) -> AttemptError | None:
-    """Hand a write to the endpoint's connection, as it is; diagnose what became of it."""
+    """Send one write directly on the endpoint's connection, and classify the failure."""
     call = client._call if isinstance(client, Client) else client._inner._call
 
     def flow() -> Flow[None]:
@@ -188,7 +189,7 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
     close_connection(client, link)
 
     def flow() -> Flow[None]:
-        link.callables[KV_PUT] = put  # as a call has it that was about to send
+        link.callables[KV_PUT] = put  # as held by a call that was about to send
         yield Send(link, KV_PUT, PutRequest(), SOON, None)
 
     with pytest.raises(CallFailed) as caught:
@@ -200,8 +201,8 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
 def close_connection(client: Any, link: Any) -> None:
     """Close a connection while a call is about to use it.
 
-    A channel of grpcio's that is watched is not closed before that has ended: grpc's thread would
-    die loudly.
+    A watched grpcio channel is closed only after its watcher thread has exited, because the thread
+    would otherwise die with a traceback.
     """
     connection = link.handle
     is_grpcio = client.endpoints[link.url].transport == "grpcio"
@@ -216,7 +217,7 @@ def close_connection(client: Any, link: Any) -> None:
         )
 
 
-# It was turned away
+# The request was not processed
 
 
 @pytest.mark.parametrize("case", TURNED_AWAY)
@@ -224,10 +225,10 @@ def test_a_request_that_was_not_looked_at(case: str, serve: Any, connect: Connec
     server = serve(TURNED_AWAY[case])
     trouble = sent_once(server.endpoint, connect)
     assert (trouble.cause, trouble.may_have_been_applied) == (Cause.NOT_SENT, False)
-    assert server.received[KV_PUT.path] in (1, 2)  # grpc itself tries such a one once more
+    assert server.received[KV_PUT.path] in (1, 2)  # grpcio retries it once transparently
 
 
-# It was received
+# The request was received
 
 
 @pytest.mark.parametrize("case", TAKEN)
@@ -262,26 +263,26 @@ def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
 def test_a_deadline_after_sending(serve: Any, connect: Connect) -> None:
     server = serve(Script())
     trouble = sent_once(server.endpoint, connect, timeout=TIME_TO_SEND)
-    assert trouble.cause is Cause.SERVER_CANCELLED  # NO_ANSWER, once the caller's own time is up
+    assert trouble.cause is Cause.SERVER_CANCELLED  # DEADLINE_EXCEEDED if time_left were False
     assert trouble.may_have_been_applied
 
 
 def test_a_deadline_before_there_is_a_connection(
     serve: Any, connect: Connect, transport: str
 ) -> None:
-    """grpcio has one text for both; what is not known to be unsent counts as sent."""
+    """grpcio uses one message for both cases, so the request counts as possibly sent."""
     server = serve(Script(greets=False))
     client = connect([server.endpoint], connect_timeout=30.0)
     trouble = send_once(client, server.endpoint, 0.3)
     assert trouble is not None
     assert trouble.may_have_been_applied == (transport == "grpcio")
     assert not server.received
-    with pytest.raises(NotSent):  # the client itself hands nothing to who is not connected
+    with pytest.raises(NotSent):  # the client never picks an unconnected subchannel
         client.put("k", "v", timeout=0.3)
     assert not server.received
 
 
-# It was answered
+# The server responded
 
 
 @pytest.mark.parametrize("case", ANSWERED)
@@ -303,13 +304,13 @@ def test_a_web_servers_refusal_is_one(status: str, serve: Any, connect: Connect)
 def test_a_server_that_speaks_of_its_own_upstream(
     serve: Any, connect: Connect, transport: str
 ) -> None:
-    """The limit of going by texts, with grpcio: a proxy that lies about this is believed."""
+    """With grpcio, classification relies on messages, so a proxy that imitates one is believed."""
     text = "failed to connect to all addresses; last error: refused"
     trouble = sent_once(serve(Script((refusal(14, text),))).endpoint, connect)
     assert trouble.cause is (Cause.NOT_SENT if transport == "grpcio" else Cause.BROKEN)
 
 
-# What the client makes of it
+# End-to-end behavior
 
 
 @pytest.mark.parametrize("policy", BUILT_IN)
@@ -317,8 +318,7 @@ def test_a_server_that_speaks_of_its_own_upstream(
 def test_no_policy_has_a_write_carried_out_twice(
     case: str, policy: str, serve: Any, transport: str
 ) -> None:
-    """The safety property: of the requests that were looked at there is at most one, and
-    NotSent means none."""
+    """The safety property: at most one request is processed, and NotSent means that none was."""
     script = UNREACHED.get(case) or TURNED_AWAY.get(case) or TAKEN[case][0]
     server = serve(script)
     settings = AT_ONCE if case in UNREACHED else PATIENT
@@ -335,7 +335,7 @@ def test_no_policy_has_a_write_carried_out_twice(
     elif case in TURNED_AWAY:
         print(received)
         assert received
-        assert isinstance(caught.value, NotSent | TimedOut)  # the last one had no time left
+        assert isinstance(caught.value, NotSent | TimedOut)  # the last attempt may run out of time
     else:
         assert not received
         assert isinstance(caught.value, NotSent)

@@ -1,4 +1,4 @@
-"""What a call makes of each answer that a server can give: gRPC's PROTOCOL-HTTP2, rule by rule."""
+"""Handling of every kind of server response, rule by rule from gRPC's PROTOCOL-HTTP2."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def connected() -> ClientSide[Any]:
 
 
 def called(*says: Frames, pieces: int = 0) -> Unary:
-    """Send a request that is answered with these frames; ``pieces``: of so many bytes."""
+    """Send a request and respond with these frames, in chunks of ``pieces`` bytes if set."""
     http2 = connected()
     call = Unary(http2, b"\x83", MAX_BYTES, b"request")
     http2.start(call)
@@ -269,7 +269,7 @@ PIECE = 16_384
 
 
 def receive(call: Stream, payload: bytes) -> int:
-    """Have the server send as much as the stream's window allows; return how much that was."""
+    """Send as much as the stream's window allows, and return the number of bytes sent."""
     for start in range(0, len(payload), PIECE):
         piece = payload[start : start + PIECE]
         if call.held + len(piece) > WINDOW:
@@ -299,7 +299,7 @@ def test_a_server_waits_while_its_messages_are_not_taken(stream: Stream) -> None
 
 def test_a_message_may_be_larger_than_the_window(stream: Stream) -> None:
     large = message(bytes(3 * WINDOW))
-    assert receive(stream, message(b"first")) > 0, "which nobody has taken yet"
+    assert receive(stream, message(b"first")) > 0, "this message stays unconsumed"
     assert receive(stream, large) == len(large)
     assert stream.take() == b"first"
     assert stream.take() == bytes(3 * WINDOW)

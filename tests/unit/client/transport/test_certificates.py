@@ -1,4 +1,4 @@
-"""PEM files as people have them: what can be used is, and the rest is told by its name."""
+"""Loading of real-world PEM files: usable ones are accepted, and errors name the bad file."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.support.certificates import sign
 
 @pytest.fixture(scope="module")
 def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """``authority``, and ``mine`` and ``other``, which it has signed; each with its key."""
+    """A CA (``authority``) and two certificates it signed (``mine``, ``other``), with keys."""
     folder = tmp_path_factory.mktemp("pems")
     authority = sign(folder, "authority")
     for name in ("mine", "other"):
@@ -30,11 +30,11 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.parametrize(
     ("ca", "cert", "key", "setting", "problem"),
     [
-        ("authority.pem", "mine.key", "mine.pem", "cert", r"mine\.key holds the key, and .*mine"),
-        (None, "mine.pem", "other.key", "key", r"other\.key .*another certificate, not of .*mine"),
-        (None, "mine.pem", "mine.pem", "key", r"mine\.pem holds a certificate, and a private key"),
-        (None, "mine.key", "mine.key", "cert", r"mine\.key holds a key, and a certificate"),
-        ("mine.key", None, None, "ca", r"mine\.key holds a key, and a certificate"),
+        ("authority.pem", "mine.key", "mine.pem", "cert", r"mine\.key contains the key and .*mine"),
+        (None, "mine.pem", "other.key", "key", r"other\.key does not match .* in .*mine"),
+        (None, "mine.pem", "mine.pem", "key", r"mine\.pem must contain a private key; got a cert"),
+        (None, "mine.key", "mine.key", "cert", r"mine\.key must contain a certificate; got a key"),
+        ("mine.key", None, None, "ca", r"mine\.key must contain a certificate; got a key"),
         ("empty.pem", None, None, "ca", r"empty\.pem is empty"),
         (None, "mine.pem", "empty.pem", "key", r"empty\.pem is empty"),
         ("missing.pem", None, None, "ca", r"cannot read .*missing\.pem"),
@@ -63,9 +63,9 @@ def test_what_is_no_pem(files: Path) -> None:
     cut_off, garbled = whole[:-40], whole.replace(b"\nMII", b"\nAII")
     for given, problem in [
         (files / "mine.der", "is binary"),
-        (b"garbage", "what is given holds no certificate in PEM"),
-        (cut_off, "holds no certificate in PEM"),
-        (whole + garbled, "certificate 2 in it cannot be decoded"),
+        (b"garbage", "the bytes value contains no PEM certificate"),
+        (cut_off, "contains no PEM certificate"),
+        (whole + garbled, "certificate 2 cannot be decoded"),
     ]:
         with pytest.raises(ConfigError, match=problem):
             read_certificates(Tls(ca=given))
@@ -86,17 +86,17 @@ def test_an_encrypted_key(files: Path, form: str) -> None:
 
 def test_a_damaged_key_is_not_shown(files: Path) -> None:
     key = (files / "mine.key").read_bytes().replace(b"\nMI", b"\nAI")
-    with pytest.raises(ConfigError, match="the key in it cannot be decoded") as caught:
+    with pytest.raises(ConfigError, match="the key cannot be decoded") as caught:
         read_certificates(Tls(cert=files / "mine.pem", key=key))
     assert key.splitlines()[1].decode() not in str(caught.value)
 
 
 def test_a_certificate_with_those_of_its_authorities(files: Path) -> None:
-    """The order is TLS's own: the client's certificate comes first."""
+    """TLS requires the client's certificate to come first."""
     mine, authority = ((files / f"{name}.pem").read_bytes() for name in ("mine", "authority"))
     key = files / "mine.key"
     assert read_certificates(Tls(cert=mine + authority, key=key)).cert == mine + authority
-    with pytest.raises(ConfigError, match=r"cert: .* begins with another certificate"):
+    with pytest.raises(ConfigError, match=r"cert: .* must start with the certificate that matches"):
         read_certificates(Tls(cert=authority + mine, key=key))
 
 
@@ -118,7 +118,7 @@ def test_one_file_with_both(files: Path) -> None:
     ids=["CRLF", "byte-order mark", "UTF-16", "comment in Latin-1", "indented"],
 )
 def test_pem_as_editors_save_it(files: Path, written: Callable[[bytes], bytes]) -> None:
-    """Behind a byte-order mark, or spaces, grpc finds nothing."""
+    """grpcio finds no block that follows a byte-order mark or is indented."""
     names = ("authority.pem", "mine.pem", "mine.key")
     ca, cert, key = ((files / name).read_bytes() for name in names)
     read = read_certificates(Tls(ca=written(ca), cert=written(cert), key=written(key)))
@@ -137,13 +137,13 @@ def test_each_reading_is_of_the_files_as_they_are(tmp_path: Path) -> None:
 def test_no_key_stays_on_the_disk(
     files: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Where there are no files in memory; and where nothing can be written, nothing is checked."""
+    """Without memfd the temporary file is removed. Without a writable directory, no check runs."""
     monkeypatch.delattr(certificates.os, "memfd_create", raising=False)
     monkeypatch.setattr(certificates.tempfile, "tempdir", str(tmp_path))
     fitting = Tls(cert=files / "mine.pem", key=files / "mine.key")
     wrong = Tls(cert=files / "mine.pem", key=files / "other.key")
     assert read_certificates(fitting).cert
-    with pytest.raises(ConfigError, match="another certificate"):
+    with pytest.raises(ConfigError, match="does not match the certificate"):
         read_certificates(wrong)
     assert not list(tmp_path.iterdir())
     monkeypatch.setattr(certificates.tempfile, "tempdir", str(tmp_path / "nowhere"))
@@ -153,7 +153,7 @@ def test_no_key_stays_on_the_disk(
 def test_renewed_files_are_used_by_the_next_connection(
     tmp_path: Path, logged: list[dict[str, Any]]
 ) -> None:
-    """While they do not fit together, those of the last time are."""
+    """While the files do not match each other, the last valid ones are used."""
     mine = sign(tmp_path, "mine")
     endpoint = Endpoint("https://10.0.0.1")
     client = Client([endpoint], cert=mine.certificate_file, key=mine.key_file)
@@ -162,7 +162,7 @@ def test_renewed_files_are_used_by_the_next_connection(
     old_key = mine.key_file.read_bytes()
     renewed = sign(tmp_path, "mine")
     new_key = renewed.key_file.read_bytes()
-    renewed.key_file.write_bytes(old_key)  # the certificate is there, its key is yet to come
+    renewed.key_file.write_bytes(old_key)  # the certificate is rotated, but not yet its key
     assert endpoint_set.setup(endpoint) is first
     assert [(line["event"], line["endpoint"]) for line in logged] == [
         ("certificates_kept", "https://10.0.0.1:2379")

@@ -1,4 +1,4 @@
-"""How grpc's channels are set up, and what is made of the states that they tell."""
+"""grpcio channel setup and the translation of connectivity states."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ READY, FAILING, CLOSED = (
     [
         ([IDLE, CONNECTING, UP, IDLE], [None, None, READY, CLOSED]),
         ([IDLE, CONNECTING, FAILURE], [None, None, FAILING]),
-        # States that pass quickly are not told
+        # grpcio may skip short-lived states
         ([IDLE, CONNECTING, IDLE], [None, None, CLOSED]),
         ([IDLE, UP, CONNECTING], [None, READY, CLOSED]),
         ([CONNECTING, UP], [None, READY]),
-        # One that recovers
+        # Recovery after a failure
         ([FAILURE, UP], [FAILING, READY]),
     ],
 )
@@ -44,7 +44,7 @@ def test_what_becomes_of_a_connection(
 
 
 def test_every_attempt_has_the_same_time() -> None:
-    """grpc gives one as long as the pause after it, if that is longer, give or take a fifth."""
+    """grpcio extends the connect timeout to its backoff, with 20% jitter, if that is longer."""
     setup = channel_setup(Config(connect_timeout=3.0), Endpoint("a"))
     options = dict(setup.options)
     assert options["grpc.min_reconnect_backoff_ms"] == 3000

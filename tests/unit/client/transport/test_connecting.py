@@ -1,4 +1,4 @@
-"""How connections come about, over the client's own HTTP/2."""
+"""Address ordering, keepalive and transport selection."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_a_silent_server_is_pinged_and_then_gone() -> None:
 
 
 def test_a_server_that_falls_silent_under_load_is_pinged_soon() -> None:
-    """etcd counts no ping that follows an answer."""
+    """etcd does not count a ping that follows a response."""
     pings = KeepAlive(10.0, 5.0)
     assert pings.check(3.0, 3.0, 0.0, is_free=True) == (Pulse.WAIT, 3.25)
     assert pings.check(3.25, 3.0, 0.0, is_free=True) == (Pulse.PING, 8.25)
@@ -78,7 +78,7 @@ def test_who_refuses_pings_gets_fewer(logged: list[dict[str, Any]]) -> None:
     assert [line["event"] for line in logged] == ["pings_refused"]
 
 
-# The choice of a transport
+# Transport selection
 
 
 def test_auto_is_our_own_unless_grpcio_is_needed(connect: Connect, transport: str) -> None:
@@ -96,7 +96,7 @@ def test_where_sockets_cannot_be_polled_grpcio_is_used(monkeypatch: pytest.Monke
     """Windows has no poll."""
     monkeypatch.delattr(select, "poll")
     assert select_transport(Config()) == "grpcio"
-    with pytest.raises(ConfigError, match="only 'grpcio' works"):
+    with pytest.raises(ConfigError, match="must be 'grpcio' or 'auto' on this platform"):
         select_transport(Config(transport="http2"))
 
 

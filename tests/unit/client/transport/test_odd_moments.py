@@ -1,4 +1,4 @@
-"""Things that happen at the least convenient moment for a connection."""
+"""Race conditions in the life cycle of a connection."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class Recorded(UnaryCall):
 
 
 def test_a_call_may_be_written_after_its_time_was_up() -> None:
-    """So it does not count as never sent, and is not repeated."""
+    """Such a call must not count as unsent, or it would be retried."""
     http2 = ready()
     call = Recorded(http2, b"head", 1000, b"a put")
     http2.start(call)
@@ -62,7 +62,7 @@ def test_settings_may_come_together_with_the_answer_of_a_proxy() -> None:
 async def test_a_connection_that_is_lost_at_once_is_made_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """With two addresses, the loss comes before anybody waits for it."""
+    """With two addresses, the connection is lost before the loss callback is installed."""
     accepted, reconnected = [], asyncio.Event()
 
     async def settings_and_end(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -123,10 +123,10 @@ async def test_a_connection_is_closed_if_connecting_is_cancelled_at_its_end(
 
 
 def test_a_stream_gives_all_messages_that_came_before_its_end() -> None:
-    """The last ones may be read by another thread, just after this one has looked."""
+    """Another thread may read the last messages just after this thread has checked for them."""
 
     class Shared:
-        """Lets another thread read right after the first look."""
+        """Simulates another thread that reads right after the first check."""
 
         def __init__(self, read: Callable[[], None]) -> None:
             self._read = [read]

@@ -1,4 +1,4 @@
-"""When a connection that threads share writes."""
+"""Deferred writes on a connection that is shared between threads."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ANSWER = frames.ping(b"how long", frames.ACK)
 
 
 class Hears:
-    """A call that is over when anything arrives."""
+    """A call that finishes as soon as any data arrives."""
 
     wake = None
 
