@@ -12,7 +12,7 @@ from ..endpoints import Endpoint, EndpointLike, parse_endpoints
 from ..errors import ConfigError
 from ..runtime import events
 from .channel import Channel
-from .plain_password import warn_of_password
+from .plain_password import warn_plaintext_credentials
 
 Setup = TypeVar("Setup")
 
@@ -97,7 +97,7 @@ class EndpointSet(Generic[Setup]):
         if self._warned or getattr(self._config, secret) is None:
             return
         if exposed := [each.url for each in endpoints if each.in_the_open]:
-            warn_of_password(exposed, secret)
+            warn_plaintext_credentials(exposed, secret)
             self._warned = True
 
     def current_config(self) -> Config:

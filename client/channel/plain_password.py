@@ -17,7 +17,7 @@ class InsecurePasswordWarning(UserWarning):
     """
 
 
-def warn_of_password(urls: Sequence[str], secret: str = "password") -> None:
+def warn_plaintext_credentials(urls: Sequence[str], secret: str = "password") -> None:
     """Warn about plaintext endpoints, attributing the warning to the application's calling line."""
     text = f"the {secret} is sent in plaintext to {', '.join(urls)}: use https:// or etcds://"
     events.password_in_the_open(urls)

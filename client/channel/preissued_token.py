@@ -33,7 +33,7 @@ class PreissuedToken(Tokens):
         self.is_external = callable(given)
         self.source: Callable[[], str] = given if callable(given) else lambda: given
         self._last: Token | None = None
-        self._repeated_at = -math.inf
+        self._retried_at = -math.inf
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__}>"
@@ -45,24 +45,24 @@ class PreissuedToken(Tokens):
         and has already been retried.
         """
         if not is_token(text):
-            problem = f"the function 'token' returned {_kind(text)}; {TOKEN_FORMAT}"
+            problem = f"the function 'token' returned {_describe(text)}; {TOKEN_FORMAT}"
             raise NotSent(problem, code=Code.UNAUTHENTICATED)
         metadata, last = (("token", text.strip()),), self._last
         if last is None or last.metadata != metadata:
-            is_told = _SIMPLE_TOKEN.fullmatch(text.strip())
-            issued = now + TOLD_SECONDS - NEW_SECONDS if is_told else -math.inf
+            is_simple = _SIMPLE_TOKEN.fullmatch(text.strip())
+            issued = now + TOLD_SECONDS - NEW_SECONDS if is_simple else -math.inf
             self._last = Token(metadata, issued)
-            self._repeated_at = -math.inf
-        elif last.known_to or now - self._repeated_at > PATIENCE_SECONDS:
-            self._last, self._repeated_at = Token(metadata, -math.inf), now
+            self._retried_at = -math.inf
+        elif last.known_to or now - self._retried_at > PATIENCE_SECONDS:
+            self._last, self._retried_at = Token(metadata, -math.inf), now
         else:
-            self._repeated_at = -math.inf  # the next call tries again
-            refusal = f"{table.INVALID_AUTH_TOKEN.text}, and no other token is available"
-            raise Unauthenticated(refusal, code=Code.UNAUTHENTICATED)
+            self._retried_at = -math.inf  # the next call tries again
+            message = f"{table.INVALID_AUTH_TOKEN.text}, and no other token is available"
+            raise Unauthenticated(message, code=Code.UNAUTHENTICATED)
         return self.use(self._last)
 
 
-def _kind(value: Any) -> str:
+def _describe(value: Any) -> str:
     """Describe an invalid token without revealing it."""
     if not isinstance(value, str):
         return f"a value of type {type(value).__name__}"

@@ -22,10 +22,10 @@ HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(
     "/grpc.health.v1.Health/Check", HealthCheckRequest, HealthCheckResponse
 )
 
-_UNREACHED: Final = frozenset({Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED})
+_UNREACHABLE_CODES: Final = frozenset({Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED})
 """Status codes that indicate no response, or a response from an unhealthy member."""
 
-_NOTHING_MUCH: Final = RangeRequest(key=b"\0", count_only=True)
+_PROBE_READ: Final = RangeRequest(key=b"\0", count_only=True)
 """A read of a key that does not exist."""
 
 
@@ -52,7 +52,7 @@ def examine(
             counts as a response.
     """
     if brief:
-        return (yield from _by_a_read(subchannel, timeout_seconds, token))
+        return (yield from _probe_with_read(subchannel, timeout_seconds, token))
     try:
         serving = yield from _is_serving(subchannel, timeout_seconds)
         status = yield from _status(subchannel, timeout_seconds, token)
@@ -62,19 +62,19 @@ def examine(
     if status is None:
         if not_serving:
             return Health(serving=False, reason=not_serving)
-        found = yield from _by_a_read(subchannel, timeout_seconds, token)
+        found = yield from _probe_with_read(subchannel, timeout_seconds, token)
         return replace(found, serving=True, answered=True)
     has_leader = status.leader != 0
     reason = not_serving or "; ".join(status.errors)
     if linearizable and serving and has_leader and not status.isLearner:
-        trouble = yield from _reading_linearizably(subchannel, timeout_seconds, token)
-        if trouble:
-            has_leader, reason = False, f"no linearizable read: {trouble}"
+        error = yield from _linearizable_read_error(subchannel, timeout_seconds, token)
+        if error:
+            has_leader, reason = False, f"no linearizable read: {error}"
     return Health(
         serving=serving,
         has_leader=has_leader,
         learner=status.isLearner,
-        corrupt=_says_that_it_is_corrupt(status),
+        corrupt=_has_corrupt_alarm(status),
         raft_term=status.raftTerm,
         applied_index=status.raftAppliedIndex,
         reason=reason,
@@ -95,7 +95,7 @@ def _status(
             subchannel, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds, token or None
         )
     except CallFailed as failed:
-        if code_meant(failed) in _UNREACHED:
+        if code_meant(failed) in _UNREACHABLE_CODES:
             raise
         return None
     return reply
@@ -104,7 +104,7 @@ def _status(
 _CORRUPT_MEMBER: Final = re.compile(r"\bmemberID:(\d+)\s+alarm:CORRUPT\b")
 
 
-def _says_that_it_is_corrupt(status: StatusResponse) -> bool:
+def _has_corrupt_alarm(status: StatusResponse) -> bool:
     """Return whether this member has a CORRUPT alarm. Every member reports all members' alarms."""
     own = str(status.header.member_id)
     return any(own in _CORRUPT_MEMBER.findall(error) for error in status.errors)
@@ -117,13 +117,16 @@ def _is_serving(subchannel: Subchannel, timeout_seconds: float) -> Flow[bool]:
             subchannel, HEALTH_CHECK, HealthCheckRequest(), timeout_seconds, None
         )
     except CallFailed as failed:
-        if failed.code in _UNREACHED and failed.text != table.NOT_SUPPORTED_FOR_LEARNER.text:
+        if (
+            failed.code in _UNREACHABLE_CODES
+            and failed.text != table.NOT_SUPPORTED_FOR_LEARNER.text
+        ):
             raise
         return True
     return bool(reply.status != HealthCheckResponse.NOT_SERVING)
 
 
-def _reading_linearizably(
+def _linearizable_read_error(
     subchannel: Subchannel, timeout_seconds: float, token: Metadata
 ) -> Flow[str]:
     """Send a linearizable read and return the error message, or an empty string on success.
@@ -131,16 +134,18 @@ def _reading_linearizably(
     A rejection counts as success, because etcd checks permissions after the quorum has responded.
     """
     try:
-        yield Send(subchannel, KV_RANGE, _NOTHING_MUCH, timeout_seconds, token or None)
+        yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, token or None)
     except CallFailed as failed:
-        return failed.text or failed.code.name if code_meant(failed) in _UNREACHED else ""
+        return failed.text or failed.code.name if code_meant(failed) in _UNREACHABLE_CODES else ""
     return ""
 
 
-def _by_a_read(subchannel: Subchannel, timeout_seconds: float, token: Metadata) -> Flow[Health]:
+def _probe_with_read(
+    subchannel: Subchannel, timeout_seconds: float, token: Metadata
+) -> Flow[Health]:
     """Probe a member with one linearizable read, which fails fast if there is no leader."""
     try:
-        yield Send(subchannel, KV_RANGE, _NOTHING_MUCH, timeout_seconds, REQUIRE_LEADER + token)
+        yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, REQUIRE_LEADER + token)
     except CallFailed as failed:
         if failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text:
             return Health(serving=True, learner=True)
@@ -148,7 +153,7 @@ def _by_a_read(subchannel: Subchannel, timeout_seconds: float, token: Metadata) 
             return Health(serving=True, corrupt=True)
         if failed.text == table.NO_LEADER.text:
             return Health(serving=True, has_leader=False)
-        if code_meant(failed) in _UNREACHED:
+        if code_meant(failed) in _UNREACHABLE_CODES:
             answered = failed.text in table.BY_TEXT
             reason = f"no linearizable read: {failed.text or failed.code.name}"
             return Health(serving=answered, has_leader=False, reason=reason, answered=answered)

@@ -28,24 +28,24 @@ class ReconnectBackoff:
     """The reconnect schedule of one endpoint.
 
     Args:
-        longest_seconds: The maximum delay between attempts.
+        max_seconds: The maximum delay between attempts.
         random: The source of jitter.
         patience_seconds: The time after which an attempt without a result counts as failed.
     """
 
     __slots__ = (
+        "_attempt_timeout_seconds",
         "_backoff",
         "_ended",
         "_failures",
-        "_patience_seconds",
         "_up_since",
+        "deadline",
         "due",
-        "late_at",
     )
 
     def __init__(
         self,
-        longest_seconds: float = math.inf,
+        max_seconds: float = math.inf,
         random: Random | None = None,
         *,
         patience_seconds: float = math.inf,
@@ -53,11 +53,11 @@ class ReconnectBackoff:
         self._backoff = Backoff(
             random or Random(),
             first_seconds=FIRST_BACKOFF_SECONDS,
-            most_seconds=longest_seconds,
+            most_seconds=max_seconds,
             jitter=JITTER,
             only_shorter=True,
         )
-        self._patience_seconds = patience_seconds
+        self._attempt_timeout_seconds = patience_seconds
         self._failures = 0
         """The number of consecutive failures."""
         self._up_since: float | None = None
@@ -65,28 +65,28 @@ class ReconnectBackoff:
         """When the latest attempt failed."""
         self.due: float | None = None
         """When the next attempt starts, or None if one is in progress or has succeeded."""
-        self.late_at = math.inf
+        self.deadline = math.inf
         """The deadline of the attempt in progress, or ``math.inf`` if there is none."""
 
     def begin(self, now: float) -> None:
         """Record the start of an attempt."""
         self.due = None
-        self.late_at = now + self._patience_seconds
+        self.deadline = now + self._attempt_timeout_seconds
 
     def end(self) -> None:
         """Stop reconnecting."""
         self.due = None
-        self.late_at = math.inf
+        self.deadline = math.inf
 
     def succeed(self, now: float) -> None:
         """Record that the endpoint is connected."""
         self.due = None
-        self.late_at = math.inf
+        self.deadline = math.inf
         self._up_since = now
 
     def fail(self, now: float) -> None:
         """Record that an attempt failed, or that a connection was lost."""
-        self.late_at = math.inf
+        self.deadline = math.inf
         up_since, self._up_since = self._up_since, None
         if up_since is not None and now - up_since >= STEADY_SECONDS:
             self._failures = 0

@@ -33,35 +33,35 @@ class Scheduler:
 
     def __init__(self) -> None:
         self.balancer_wakes_at = math.inf
-        self._alarm_at = math.inf
+        self._timer_at = math.inf
         """When the timer fires, or ``math.inf`` if it is not set."""
-        self._woken_at = -math.inf
+        self._fired_at = -math.inf
         """The latest time that the timer fired for. It may be slightly ahead of the clock."""
 
     def tasks(self, subchannels: Iterable[Subchannel], now: float) -> Iterator[Task]:
         """Yield the due reconnects, then a timer for the next event unless it is already set."""
-        now = max(now, self._woken_at)
-        alarm_at = self.balancer_wakes_at
+        now = max(now, self._fired_at)
+        timer_at = self.balancer_wakes_at
         for subchannel in subchannels:
             if not subchannel.wanted:
                 continue
             attempts = subchannel.attempts
-            if attempts.late_at <= now:
+            if attempts.deadline <= now:
                 attempts.fail(now)
             if attempts.due is not None and attempts.due <= now:
                 yield Reconnect(subchannel.url)
             else:
-                due = attempts.late_at if attempts.due is None else attempts.due
-                alarm_at = min(alarm_at, due)
-        if alarm_at < math.inf and alarm_at != self._alarm_at:
-            self._alarm_at = alarm_at
-            yield ScheduleTimer(alarm_at)
+                due = attempts.deadline if attempts.due is None else attempts.due
+                timer_at = min(timer_at, due)
+        if timer_at < math.inf and timer_at != self._timer_at:
+            self._timer_at = timer_at
+            yield ScheduleTimer(timer_at)
 
     def wake(self, moment: float) -> bool:
         """Record that the timer for ``moment`` fired, and return whether to wake the balancer."""
-        self._woken_at = max(self._woken_at, moment)
-        if self._alarm_at <= moment:
-            self._alarm_at = math.inf
+        self._fired_at = max(self._fired_at, moment)
+        if self._timer_at <= moment:
+            self._timer_at = math.inf
         if self.balancer_wakes_at > moment:
             return False
         self.balancer_wakes_at = math.inf
@@ -72,7 +72,7 @@ def waking(woken: weakref.WeakMethod[Callable[[float], None]], moment: float) ->
     """Return a timer callback that does not keep a dropped client alive."""
 
     def wake() -> None:
-        if (living := woken()) is not None:
-            living(moment)
+        if (callback := woken()) is not None:
+            callback(moment)
 
     return wake

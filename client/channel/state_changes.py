@@ -44,10 +44,10 @@ class StateChanges:
         """Whether the changes are reported at all."""
         return self._always_wanted or events.wanted()
 
-    def compare(self, standings: Mapping[str, EndpointStatus], cause: str) -> None:
+    def compare(self, statuses: Mapping[str, EndpointStatus], cause: str) -> None:
         """Collect the differences from the previous statuses, attributing them to ``cause``."""
-        self._reports.add(differences(self._seen, standings, cause, self.changes))
-        self._seen = standings
+        self._reports.add(differences(self._seen, statuses, cause, self.changes))
+        self._seen = statuses
 
     def publish(self) -> None:
         """Report the collected changes in order."""
@@ -64,22 +64,22 @@ def differences(
     old, new = _pin(before), _pin(after)
     if old != new:
         yield partial(changes.pin, old, new, cause)
-    for url, standing in after.items():
-        was_out = _is_out(before.get(url, _UNKNOWN))
-        if _is_out(standing) and not was_out:
-            why = ": ".join(filter(None, [standing.reason, cause]))
+    for url, status in after.items():
+        was_ejected = _is_ejected(before.get(url, _UNKNOWN))
+        if _is_ejected(status) and not was_ejected:
+            why = ": ".join(filter(None, [status.reason, cause]))
             yield partial(changes.ejected, url, why)
-        elif was_out and not _is_out(standing):
+        elif was_ejected and not _is_ejected(status):
             yield partial(changes.came_back, url, cause)
 
 
-def _pin(standings: Mapping[str, EndpointStatus]) -> str | None:
-    return next((url for url, standing in standings.items() if standing.pinned), None)
+def _pin(statuses: Mapping[str, EndpointStatus]) -> str | None:
+    return next((url for url, status in statuses.items() if status.pinned), None)
 
 
-def _is_out(standing: EndpointStatus) -> bool:
+def _is_ejected(status: EndpointStatus) -> bool:
     """Return whether the balancer excludes the endpoint for a reason other than connectivity."""
-    return bool(standing.reason) or standing.ejected_until is not None
+    return bool(status.reason) or status.ejected_until is not None
 
 
 def cause_of(event: Event) -> str:
@@ -106,8 +106,8 @@ def said(failure: Failure | None) -> str:
 
 def is_news(before: Health | None, health: Health) -> bool:
     """Return whether a probe result differs from the previous one, which defaults to healthy."""
-    return _told(before or Health(serving=True)) != _told(health)
+    return _health_flags(before or Health(serving=True)) != _health_flags(health)
 
 
-def _told(health: Health) -> tuple[bool, ...]:
+def _health_flags(health: Health) -> tuple[bool, ...]:
     return health.answered, health.serving, health.has_leader, health.learner, health.corrupt

@@ -104,12 +104,12 @@ def _read_file(setting: str, path: PathLike) -> bytes:
 
 def _check_certificates(pem: _Pem) -> None:
     if not pem.certificates:
-        raise pem.error(_what_it_is(pem, "certificate"))
-    if damaged := _first_damaged(pem.certificates):
-        raise pem.error(f"is corrupt: certificate {damaged} cannot be decoded")
+        raise pem.error(_describe_contents(pem, "certificate"))
+    if position := _first_corrupt(pem.certificates):
+        raise pem.error(f"is corrupt: certificate {position} cannot be decoded")
 
 
-def _what_it_is(pem: _Pem, wanted: str) -> str:
+def _describe_contents(pem: _Pem, wanted: str) -> str:
     """Describe what a file contains instead of the expected certificate or key."""
     if not pem.data.strip():
         return "is empty"
@@ -121,7 +121,7 @@ def _what_it_is(pem: _Pem, wanted: str) -> str:
 
 
 @lru_cache(maxsize=32)  # a system CA bundle has about 150 certificates and is slow to check
-def _first_damaged(certificates: tuple[bytes, ...]) -> int:
+def _first_corrupt(certificates: tuple[bytes, ...]) -> int:
     """Return the 1-based position of the first undecodable certificate, or 0 if there is none."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     for number, certificate in enumerate(certificates, 1):
@@ -135,13 +135,13 @@ def _first_damaged(certificates: tuple[bytes, ...]) -> int:
 
 def _check_key(key: _Pem, cert: _Pem) -> None:
     if not key.keys:
-        raise key.error(_what_it_is(key, "private key"))
+        raise key.error(_describe_contents(key, "private key"))
     if b"ENCRYPTED" in key.keys[0]:
         raise key.error("is encrypted, which is not supported; decrypt it with openssl")
     try:
-        if _belongs(key.keys[0], cert.certificates[0]):
+        if _key_matches(key.keys[0], cert.certificates[0]):
             return
-        others = any(_belongs(key.keys[0], each) for each in cert.certificates[1:])
+        others = any(_key_matches(key.keys[0], each) for each in cert.certificates[1:])
     except ssl.SSLError as error:
         raise key.error(f"is corrupt: the key cannot be decoded ({error})") from error
     except OSError:  # no temporary file can be written, so leave the check to the handshake
@@ -151,11 +151,11 @@ def _check_key(key: _Pem, cert: _Pem) -> None:
     raise key.error(f"does not match the certificate in {cert.source}")
 
 
-_NOT_THE_SAME: Final = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
+_KEY_MISMATCH_REASONS: Final = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
 """OpenSSL's reasons for a mismatched key. It gives the second when the key type differs too."""
 
 
-def _belongs(key: bytes, certificate: bytes) -> bool:
+def _key_matches(key: bytes, certificate: bytes) -> bool:
     """Return whether a key matches a certificate. Raises SSLError if it cannot be decoded."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.set_ciphers("ALL:@SECLEVEL=0")  # the server decides how strong a key has to be
@@ -163,7 +163,7 @@ def _belongs(key: bytes, certificate: bytes) -> bool:
         try:
             context.load_cert_chain(path, password="")
         except ssl.SSLError as error:
-            if error.reason in _NOT_THE_SAME:
+            if error.reason in _KEY_MISMATCH_REASONS:
                 return False
             raise
     return True

@@ -11,7 +11,7 @@ from ..endpoints import Endpoint
 from .http2.proxy import connect_through
 from .http2.setup import ConnectionSetup, connection_setup
 
-_MOST_BYTES: Final = 16 * 1024
+_MAX_BYTES: Final = 16 * 1024
 
 
 def read_version(config: Config, endpoint: Endpoint) -> str:
@@ -24,12 +24,12 @@ def read_version(config: Config, endpoint: Endpoint) -> str:
     with _connected(setup) as connection:
         request = f"GET /version HTTP/1.0\r\nHost: {setup.authority}\r\n\r\n"
         connection.sendall(request.encode("latin-1"))
-        answer = b""
-        while len(answer) < _MOST_BYTES and (part := connection.recv(_MOST_BYTES)):
-            answer += part
+        response = b""
+        while len(response) < _MAX_BYTES and (part := connection.recv(_MAX_BYTES)):
+            response += part
     import json  # slow to import and rarely needed
 
-    version = json.loads(answer.partition(b"\r\n\r\n")[2])["etcdserver"]
+    version = json.loads(response.partition(b"\r\n\r\n")[2])["etcdserver"]
     return str(version)
 
 
@@ -48,7 +48,7 @@ def _connected(setup: ConnectionSetup) -> socket.socket:
             connection.sendall(next(steps))
             with suppress(StopIteration):
                 while True:
-                    steps.send(connection.recv(_MOST_BYTES) or _lost())
+                    steps.send(connection.recv(_MAX_BYTES) or _lost())
         if setup.tls is None:
             return connection
         setup.tls.set_alpn_protocols(["http/1.1"])

@@ -22,7 +22,7 @@ from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
 from .channels import (
-    ASK_SECONDS,
+    DIAGNOSE_SECONDS,
     ChannelSetup,
     ConnectivityTracker,
     call_failed,
@@ -143,14 +143,14 @@ class GrpcioStream:
         self, call: Any, metadata: Metadata, timeout_seconds: float | None, only: Any
     ) -> None:
         self._requests: asyncio.Queue[Any] = asyncio.Queue()
-        requests = self._taken() if only is None else only
+        requests = self._iter_requests() if only is None else only
         try:
             self._call = call(requests, timeout=timeout_seconds, metadata=metadata)
         except grpc.aio.UsageError as error:
             raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
         self._replies = aiter(self._call)
 
-    async def _taken(self) -> Any:
+    async def _iter_requests(self) -> Any:
         message = await self._requests.get()
         _cancel_writer_when_done(self._call)  # not earlier: an eager task starts within __init__
         while message is not None:
@@ -250,7 +250,7 @@ async def _watch(
         while subchannel.handle is not None:
             if (state := tracker.update(connectivity)) is not None:
                 reason = (
-                    await _ask_why(subchannel, server_name)
+                    await _diagnose_failure(subchannel, server_name)
                     if state is ConnectivityState.FAILING
                     else ""
                 )
@@ -264,10 +264,10 @@ async def _watch(
         return
 
 
-async def _ask_why(subchannel: Subchannel, server_name: str) -> str:
+async def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
     """Return why a channel is failing. grpcio fails calls on it locally, with that reason."""
     try:
-        await subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
+        await subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), DIAGNOSE_SECONDS, None)
     except CallFailed as failed:
         if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)

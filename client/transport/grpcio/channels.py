@@ -137,7 +137,7 @@ def multi_callable(channel: Any, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
     return made
 
 
-ASK_SECONDS: Final = 0.2
+DIAGNOSE_SECONDS: Final = 0.2
 """The timeout of the call that asks a failing channel for the cause."""
 
 _CODES = {status: Code(status.value[0]) for status in grpc.StatusCode}

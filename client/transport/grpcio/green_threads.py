@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from ...errors import InvalidArgument
 
-_IN_C: Final = import_module("grpc._cython.cygrpc")
+_CYGRPC: Final = import_module("grpc._cython.cygrpc")
 
 
 def check_grpc_yields() -> None:
@@ -16,7 +16,7 @@ def check_grpc_yields() -> None:
     monkey: Any = sys.modules.get("gevent.monkey")
     if monkey is None or not monkey.is_module_patched("threading"):
         return
-    if not getattr(_IN_C, "g_gevent_activated", True):  # a release without the flag may work
+    if not getattr(_CYGRPC, "g_gevent_activated", True):  # a release without the flag may work
         raise InvalidArgument(
             "gevent has patched threading, but not grpc: call "
             "grpc.experimental.gevent.init_gevent() after monkey.patch_all(), "

@@ -27,7 +27,7 @@ from ...runtime.green_threads import check_threads
 from ...runtime.helper_threads import here
 from ...runtime.interrupts import wait
 from .channels import (
-    ASK_SECONDS,
+    DIAGNOSE_SECONDS,
     ChannelSetup,
     ConnectivityTracker,
     call_failed,
@@ -62,7 +62,7 @@ class GrpcioTransport:
         self._to_close: list[Subchannel] = []
         self._is_closing = False
         """Invariant: at most one thread closes subchannels."""
-        _born.add(self)
+        _instances.add(self)
 
     def begin(self) -> None:
         """Raise InvalidArgument if gevent or eventlet patched threading but not grpcio."""
@@ -213,16 +213,18 @@ def _watcher(
             report(
                 subchannel,
                 state,
-                _ask_why(subchannel, server_name) if state is ConnectivityState.FAILING else "",
+                _diagnose_failure(subchannel, server_name)
+                if state is ConnectivityState.FAILING
+                else "",
             )
 
     return update
 
 
-def _ask_why(subchannel: Subchannel, server_name: str) -> str:
+def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
     """Return why a channel is failing. grpcio fails calls on it locally, with that reason."""
     try:
-        subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), ASK_SECONDS, None)
+        subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), DIAGNOSE_SECONDS, None)
     except CallFailed as failed:
         if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)
@@ -286,11 +288,11 @@ class GrpcioStream:
             self.send(only)
             self.send(None)
         try:
-            self._call = call(self._taken(), timeout=timeout_seconds, metadata=metadata)
+            self._call = call(self._iter_requests(), timeout=timeout_seconds, metadata=metadata)
         except ValueError as error:  # how grpcio reports a closed channel
             raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
 
-    def _taken(self) -> Iterator[Any]:
+    def _iter_requests(self) -> Iterator[Any]:
         while (message := self._requests.get()) is not None:
             yield message
 
@@ -317,12 +319,12 @@ class GrpcioStream:
 
 
 import_module("grpc._channel")  # grpcio would otherwise import it with the first channel
-_born: weakref.WeakSet[GrpcioTransport] = weakref.WeakSet()
+_instances: weakref.WeakSet[GrpcioTransport] = weakref.WeakSet()
 _forking: list[GrpcioTransport] = []
 
 
 def _before_fork() -> None:
-    _forking.extend(_born)
+    _forking.extend(_instances)
     for channels in _forking:
         channels.before_fork()
 

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from itertools import chain, zip_longest
 from typing import Any, Final, TypeAlias
 
-NEXT_SECONDS: Final = 0.25
+ATTEMPT_DELAY_SECONDS: Final = 0.25
 """The delay before the next address is tried in parallel (the Connection Attempt Delay)."""
 
 Address: TypeAlias = tuple[int, Any]
@@ -32,7 +32,7 @@ def interleaved(found: Iterable[tuple[Any, ...]]) -> list[Address]:
     return [each for each in chain(*zip_longest(first, other)) if each is not None]
 
 
-def shown(address: Address) -> str:
+def format_address(address: Address) -> str:
     """Format an address for error messages."""
     family, where = address
     if family not in (socket.AF_INET, socket.AF_INET6):
@@ -41,6 +41,6 @@ def shown(address: Address) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def why_none(reasons: list[str]) -> str:
+def join_reasons(reasons: list[str]) -> str:
     """Combine the failure reasons of all addresses into one message."""
     return "; ".join(dict.fromkeys(reasons)) or "the name has no addresses"

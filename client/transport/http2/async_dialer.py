@@ -7,7 +7,14 @@ import concurrent.futures.thread  # noqa: F401, asyncio would import it during t
 import socket
 
 from ...channel.failure_reason import cause
-from .addresses import NEXT_SECONDS, Address, interleaved, numeric_addresses, shown, why_none
+from .addresses import (
+    ATTEMPT_DELAY_SECONDS,
+    Address,
+    format_address,
+    interleaved,
+    join_reasons,
+    numeric_addresses,
+)
 from .async_socket import Wire
 from .reasons import connect_reason
 from .setup import ConnectionSetup
@@ -28,7 +35,7 @@ async def connect(setup: ConnectionSetup) -> Wire:
                 attempts.add(asyncio.ensure_future(_connect_to(waiting.pop(), setup)))
             ended, _ = await asyncio.wait(
                 attempts,
-                timeout=NEXT_SECONDS if waiting else None,
+                timeout=ATTEMPT_DELAY_SECONDS if waiting else None,
                 return_when=asyncio.FIRST_COMPLETED,
             )
             for attempt in ended:
@@ -37,17 +44,17 @@ async def connect(setup: ConnectionSetup) -> Wire:
                     winner = attempt.result()
                     return winner
                 reasons.append(cause(error))
-        raise ConnectionError(why_none(reasons))
+        raise ConnectionError(join_reasons(reasons))
     finally:
         try:
-            await _give_up(attempts)
+            await _cancel_attempts(attempts)
         except asyncio.CancelledError:
             if winner is not None:
                 winner.close()
             raise
 
 
-async def _give_up(attempts: set[asyncio.Task[Wire]]) -> None:
+async def _cancel_attempts(attempts: set[asyncio.Task[Wire]]) -> None:
     for attempt in attempts:
         attempt.add_done_callback(_close)
         attempt.cancel()
@@ -83,7 +90,7 @@ async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
     try:
         connecting = socket.socket(family, socket.SOCK_STREAM)
     except OSError as error:
-        raise ConnectionError(f"{shown(address)}: {cause(error)}") from None
+        raise ConnectionError(f"{format_address(address)}: {cause(error)}") from None
     wire = Wire(setup, connecting)
     try:
         async with asyncio.timeout(setup.connect_seconds):
@@ -107,4 +114,4 @@ async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
         if not isinstance(error, Exception):
             raise
         reason = connect_reason(error, setup, is_connected=is_connected)
-        raise ConnectionError(f"{shown(address)}: {reason}") from None
+        raise ConnectionError(f"{format_address(address)}: {reason}") from None

@@ -214,12 +214,12 @@ class _Stream(StreamCall):
 
     waiter: asyncio.Future[None] | None = None
 
-    def on_news(self) -> None:
+    def on_readable(self) -> None:
         waiter, self.waiter = self.waiter, None
         if waiter is not None and not waiter.done():
             waiter.set_result(None)
 
-    on_end = on_news
+    on_end = on_readable
 
 
 class Http2Stream:

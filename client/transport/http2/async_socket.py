@@ -13,7 +13,7 @@ from typing import Any, Protocol
 from ....http2.client import PATIENCE_SECONDS, GoAway
 from ...runtime.clock import monotonic
 from .calls import GrpcCall
-from .keep_alive import SOON_SECONDS
+from .keep_alive import EARLY_PING_SECONDS
 from .session import Http2Session
 from .setup import ConnectionSetup
 
@@ -32,7 +32,7 @@ class Wire(asyncio.Protocol):
         """``connecting`` is the socket. asyncio takes ownership of it once it is connected."""
         self._socket = connecting
         self.loop = asyncio.get_running_loop()
-        self.session = Http2Session(setup, monotonic, self._goes_away)
+        self.session = Http2Session(setup, monotonic, self._on_goaway_frame)
         self.http2 = self.session.http2
         self.opened: asyncio.Future[None] = self.loop.create_future()
         """Done when the handshakes have completed or failed."""
@@ -51,17 +51,17 @@ class Wire(asyncio.Protocol):
         self.expires_at = math.inf
         """The time of the next scan for expired calls, no later than the earliest deadline."""
         self._expiry: asyncio.TimerHandle | None = None
-        self._patience: asyncio.TimerHandle | None = None
+        self._deferred_flush: asyncio.TimerHandle | None = None
 
     # Called by asyncio
 
     def connection_made(self, transport: Any) -> None:  # uvloop's is not an asyncio.Transport
         self._transport = transport
-        self._go_on(None)
+        self._advance(None)
 
     def data_received(self, data: bytes) -> None:
         if self._opening is not None:
-            self._go_on(data)
+            self._advance(data)
             return
         self._is_reading = self._flush_scheduled = True
         try:
@@ -92,7 +92,7 @@ class Wire(asyncio.Protocol):
         """Whether asyncio manages the socket."""
         return self._transport is not None
 
-    def _go_on(self, received: Any) -> None:
+    def _advance(self, received: Any) -> None:
         """Advance the handshakes with the received bytes, or start them with None."""
         assert self._opening is not None
         try:
@@ -132,11 +132,11 @@ class Wire(asyncio.Protocol):
                 self.loop.call_soon(self._resume)
             if not self.http2.can_wait:
                 self.flush()
-            elif self._patience is None:
-                self._patience = self.loop.call_later(PATIENCE_SECONDS, self._end_patience)
+            elif self._deferred_flush is None:
+                self._deferred_flush = self.loop.call_later(PATIENCE_SECONDS, self._flush_deferred)
 
-    def _end_patience(self) -> None:
-        self._patience = None
+    def _flush_deferred(self) -> None:
+        self._deferred_flush = None
         self.flush()
 
     # Writing
@@ -174,8 +174,8 @@ class Wire(asyncio.Protocol):
         self.expires_at = deadline
         now = monotonic()
         self._expiry = self.loop.call_later(max(deadline - now, 0.0), self._expire)
-        if self._check_at > now + SOON_SECONDS:  # the first call after an idle period
-            self._check_alive_at(now + SOON_SECONDS, now)
+        if self._check_at > now + EARLY_PING_SECONDS:  # the first call after an idle period
+            self._check_alive_at(now + EARLY_PING_SECONDS, now)
 
     def _expire(self) -> None:
         now = monotonic()
@@ -194,7 +194,7 @@ class Wire(asyncio.Protocol):
         if transport is None:
             return
         with suppress(Exception):  # the failure may be in the TLS layer
-            transport.write(self.session.last_words(error))
+            transport.write(self.session.closing_bytes(error))
         if transport.get_write_buffer_size():  # closing would wait for a server that does not read
             transport.abort()
         else:
@@ -222,7 +222,7 @@ class Wire(asyncio.Protocol):
 
     def _end(self, text: str) -> None:
         self._transport = None
-        for timer in (self._timer, self._expiry, self._patience):
+        for timer in (self._timer, self._expiry, self._deferred_flush):
             if timer is not None:
                 timer.cancel()
         if not self.opened.done():
@@ -237,19 +237,19 @@ class Wire(asyncio.Protocol):
         if on_lost is not None:
             on_lost(text)
 
-    def _goes_away(self, goaway: GoAway) -> None:
+    def _on_goaway_frame(self, goaway: GoAway) -> None:
         if self.on_goaway is not None:
             self.loop.call_soon(self.on_goaway, goaway)  # its frames are still being read
 
     def _check_alive(self) -> None:
         """Ping a silent server, or fail the connection if the ping has timed out."""
         now = monotonic()
-        is_there, again_at = self.session.check_alive(now)
-        if not is_there:
+        is_alive, next_check_at = self.session.check_alive(now)
+        if not is_alive:
             self._fail(ConnectionError("no answer to a ping"))
         elif self._transport is not None:
             self.flush()
-            self._check_alive_at(again_at, now)
+            self._check_alive_at(next_check_at, now)
 
     def _check_alive_at(self, moment: float, now: float) -> None:
         if self._timer is not None:

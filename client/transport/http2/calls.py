@@ -84,7 +84,7 @@ class GrpcCall(ClientStream[ResponseHead]):
         elif not head.is_interim:
             self._head = head
             if head.code is None and not head.is_grpc:
-                self.abort(failures.of_foreign_head(head))
+                self.abort(failures.of_non_grpc_response(head))
 
     def _on_trailers(self, head: ResponseHead) -> None:
         if head.code is Code.OK:
@@ -94,7 +94,7 @@ class GrpcCall(ClientStream[ResponseHead]):
         elif head.code is not None:
             self._finish(CallFailed(head.code, head.text, Delivery.ANSWERED))
         elif head.http_status and not head.is_grpc:
-            self._finish(failures.of_foreign_head(head))
+            self._finish(failures.of_non_grpc_response(head))
         else:
             self._finish(failures.malformed("the response has no gRPC status", Code.UNKNOWN))
 
@@ -178,7 +178,7 @@ class StreamCall(GrpcCall):
         self._unsent: list[bytes | None] | None = []
         """Messages queued until the stream opens. None once it is open."""
 
-    def on_news(self) -> None:
+    def on_readable(self) -> None:
         """Notify the consumer that a message is available."""
         raise NotImplementedError
 
@@ -206,7 +206,7 @@ class StreamCall(GrpcCall):
 
     def on_message(self, message: bytes) -> None:
         self._messages.append(message)
-        self.on_news()
+        self.on_readable()
 
     def on_data(self, data: bytes, ended: bool) -> None:
         super().on_data(data, ended)

@@ -38,7 +38,7 @@ def of_stream(failure: StreamFailure) -> CallFailed:
     return CallFailed(code, failure.text, failure.delivery)
 
 
-def of_foreign_head(head: ResponseHead) -> CallFailed:
+def of_non_grpc_response(head: ResponseHead) -> CallFailed:
     """Return the failure for a response that does not come from a gRPC server."""
     if head.http_status != 200:
         code = _CODE_OF_HTTP_STATUS.get(head.http_status, Code.UNKNOWN)

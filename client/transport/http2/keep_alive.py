@@ -10,16 +10,16 @@ from ....http2.client import GoAway
 from ....http2.frames import ErrorCode
 from ...runtime import events
 
-SOON_SECONDS: Final = 0.25
+EARLY_PING_SECONDS: Final = 0.25
 """The silence that triggers a ping when the server has just responded and other calls wait."""
 
 
-class Pulse(Enum):
+class KeepAliveAction(Enum):
     """The outcome of a keepalive check."""
 
     WAIT = auto()
     PING = auto()
-    GONE = auto()
+    DEAD = auto()
 
 
 class KeepAlive:
@@ -28,7 +28,7 @@ class KeepAlive:
     etcd disconnects clients that ping without an active call, or more often than every 5 seconds.
     So only a connection with calls is pinged, after ``every_seconds`` of silence. etcd does not
     count the first ping after a response, so a server that goes silent under load is pinged after
-    only ``SOON_SECONDS``.
+    only ``EARLY_PING_SECONDS``.
     """
 
     def __init__(self, every_seconds: float | None, timeout_seconds: float) -> None:
@@ -39,35 +39,37 @@ class KeepAlive:
         self._checked_at = -math.inf
 
     def check(
-        self, now: float, heard_at: float, busy_since: float | None, *, is_free: bool = False
-    ) -> tuple[Pulse, float]:
+        self, now: float, received_at: float, busy_since: float | None, *, is_free: bool = False
+    ) -> tuple[KeepAliveAction, float]:
         """Return the action to take and the time of the next check.
 
         Args:
             now: The current time.
-            heard_at: When the last byte arrived.
+            received_at: When the last byte arrived.
             busy_since: When the connection became busy, or None if it has no calls.
             is_free: Whether a ping would be exempt from the server's rate limit.
         """
-        was_used, self._checked_at = heard_at > self._checked_at, now
+        was_used, self._checked_at = received_at > self._checked_at, now
         every_seconds = self._every_seconds
-        pause = SOON_SECONDS if is_free and every_seconds < math.inf else every_seconds
-        if self._pinged_at is not None and heard_at >= self._pinged_at:
+        delay = EARLY_PING_SECONDS if is_free and every_seconds < math.inf else every_seconds
+        if self._pinged_at is not None and received_at >= self._pinged_at:
             self._pinged_at = None
         if busy_since is None:
             self._pinged_at = None
-            return Pulse.WAIT, now + (pause if was_used else every_seconds)
+            return KeepAliveAction.WAIT, now + (delay if was_used else every_seconds)
         if self._pinged_at is not None:
-            late_at = self._pinged_at + self._timeout_seconds
-            return (Pulse.GONE if now >= late_at else Pulse.WAIT), late_at
-        due = max(heard_at, busy_since) + pause
+            ping_deadline = self._pinged_at + self._timeout_seconds
+            return (
+                KeepAliveAction.DEAD if now >= ping_deadline else KeepAliveAction.WAIT
+            ), ping_deadline
+        due = max(received_at, busy_since) + delay
         if now < due:
-            return Pulse.WAIT, due
+            return KeepAliveAction.WAIT, due
         self._pinged_at = now
-        return Pulse.PING, now + self._timeout_seconds
+        return KeepAliveAction.PING, now + self._timeout_seconds
 
 
-class PingPace:
+class PingThrottle:
     """Per-endpoint backoff of the ping interval (gRFC A8).
 
     The interval doubles each time a server disconnects the client for sending too many pings.
@@ -80,7 +82,7 @@ class PingPace:
         """Return an endpoint's effective ping interval."""
         return None if every_seconds is None else every_seconds * self._factors.get(url, 1)
 
-    def heed(self, url: str, goaway: GoAway) -> None:
+    def on_goaway(self, url: str, goaway: GoAway) -> None:
         """Double the interval if the GOAWAY reports too many pings."""
         if (goaway.code, goaway.text) == (ErrorCode.ENHANCE_YOUR_CALM, "too_many_pings"):
             self._factors[url] = 2 * self._factors.get(url, 1)

@@ -7,7 +7,7 @@ from typing import Final
 
 from ...config_sources.proxy import Proxy
 
-_MOST_BYTES: Final = 16 * 1024
+_MAX_BYTES: Final = 16 * 1024
 _END: Final = b"\r\n\r\n"
 
 
@@ -25,8 +25,8 @@ def connect_through(proxy: Proxy, address: str) -> Generator[bytes, bytes, bytes
         lines.append(f"Proxy-Authorization: Basic {proxy.authorization}")
     received = yield "\r\n".join(lines).encode() + _END
     while _END not in received:
-        if len(received) > _MOST_BYTES:
-            raise ProxyRefused(f"the proxy's response headers exceed {_MOST_BYTES} bytes")
+        if len(received) > _MAX_BYTES:
+            raise ProxyRefused(f"the proxy's response headers exceed {_MAX_BYTES} bytes")
         received += yield b""
     head, _, rest = received.partition(_END)
     status = head.partition(b"\r\n")[0].decode("latin-1")

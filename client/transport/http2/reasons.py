@@ -12,7 +12,7 @@ from ...channel.failure_reason import cause
 from .setup import ConnectionSetup
 
 NO_SETTINGS: Final = "it accepted, but sent no HTTP/2 settings"
-_OTHER_NAME: Final = frozenset({62, 64})
+_NAME_MISMATCH_CODES: Final = frozenset({62, 64})
 """OpenSSL's verification codes for a host name mismatch and an IP address mismatch."""
 
 
@@ -28,7 +28,7 @@ def connect_reason(error: BaseException, setup: ConnectionSetup, *, is_connected
 
 
 def _of_tls(error: Any, setup: ConnectionSetup) -> str:
-    if getattr(error, "verify_code", None) in _OTHER_NAME:
+    if getattr(error, "verify_code", None) in _NAME_MISMATCH_CODES:
         return (
             f"the certificate is not for {setup.server_name!r}; if the member is the right one, "
             f"set server_name to a name that its certificate carries"

@@ -11,8 +11,8 @@ from ....http2.header_blocks import encode
 from ....protos.errors import Code
 from ...runtime.flow import CallFailed, Metadata
 
-_MOST_KNOWN: Final = 64
-_MOST_DIGITS: Final = 99_999_999
+_MAX_CACHED_BLOCKS: Final = 64
+_MAX_TIMEOUT_VALUE: Final = 99_999_999
 _NOT_ALLOWED: Final = re.compile(r"[^\x20-\x7e]")
 USER_AGENT: Final = b"etcd-pinwheel"
 
@@ -42,7 +42,7 @@ class RequestHeads:
         key = milliseconds, metadata
         block = self._known.get(key)
         if block is None:
-            if len(self._known) >= _MOST_KNOWN:
+            if len(self._known) >= _MAX_CACHED_BLOCKS:
                 self._known.clear()
             self._known[key] = block = self._make(milliseconds, metadata or ())
         return block
@@ -63,6 +63,6 @@ def timeout_text(milliseconds: int) -> bytes:
     """Format a ``grpc-timeout`` value: at most eight digits and a unit, rounded up."""
     for unit, size in ((b"m", 1), (b"S", 1000), (b"M", 60_000)):
         number = -(-milliseconds // size)
-        if number <= _MOST_DIGITS:
+        if number <= _MAX_TIMEOUT_VALUE:
             return b"%d%b" % (number, unit)
-    return b"%dH" % min(-(-milliseconds // 3_600_000), _MOST_DIGITS)
+    return b"%dH" % min(-(-milliseconds // 3_600_000), _MAX_TIMEOUT_VALUE)

@@ -9,7 +9,7 @@ from ....http2 import frames
 from ....http2.client import ClientSide, GoAway
 from ....http2.connection import ConnectionFailed
 from ....http2.frames import ErrorCode
-from .keep_alive import KeepAlive, Pulse
+from .keep_alive import KeepAlive, KeepAliveAction
 from .proxy import connect_through
 from .response_head import ResponseHead, parse
 from .setup import ConnectionSetup
@@ -35,7 +35,7 @@ class Http2Session:
         self._clock = clock
         self._tls = setup.tls_layer()
         self._keep_alive = KeepAlive(setup.keepalive_seconds, setup.keepalive_timeout_seconds)
-        self.heard_at = clock()
+        self.received_at = clock()
         """When the last byte arrived."""
 
     def opening(self) -> Generator[bytes, bytes, None]:
@@ -47,7 +47,7 @@ class Http2Session:
         if self.setup.proxy is not None:
             received = yield from connect_through(self.setup.proxy, self.setup.address)
         if self._tls is not None:
-            while not self._tls.shake_hands(received):
+            while not self._tls.handshake(received):
                 received = yield self._tls.encrypt(b"")
             if self._tls.protocol != "h2":
                 raise CannotConnect("the server does not offer HTTP/2 (ALPN), so it is not etcd")
@@ -60,11 +60,11 @@ class Http2Session:
                 started = (started + received)[:8]
                 self.receive(received)
         except ConnectionFailed as failed:
-            raise CannotConnect(_what_speaks(started)) from failed
+            raise CannotConnect(_describe_protocol(started)) from failed
 
     def receive(self, data: bytes) -> None:
-        """Process received bytes. Raises ConnectionFailed or SSLError; see :meth:`last_words`."""
-        self.heard_at = self._clock()
+        """Process input. Raises ConnectionFailed or SSLError; see :meth:`closing_bytes`."""
+        self.received_at = self._clock()
         if self._tls is not None:
             data = self._tls.decrypt(data)
         self.http2.receive(data)
@@ -77,14 +77,14 @@ class Http2Session:
     def check_alive(self, now: float) -> tuple[bool, float]:
         """Queue a ping if one is due. Return whether the server is alive and when to recheck."""
         busy_since = self.http2.busy_since if self.http2.streams else None
-        pulse, again_at = self._keep_alive.check(
-            now, self.heard_at, busy_since, is_free=self.http2.may_ping
+        action, next_check_at = self._keep_alive.check(
+            now, self.received_at, busy_since, is_free=self.http2.may_ping
         )
-        if pulse is Pulse.PING:
+        if action is KeepAliveAction.PING:
             self.http2.outbox.send_frame(frames.ping(_PING))
-        return pulse is not Pulse.GONE, again_at
+        return action is not KeepAliveAction.DEAD, next_check_at
 
-    def last_words(self, error: Exception | None = None) -> bytes:
+    def closing_bytes(self, error: Exception | None = None) -> bytes:
         """Return the final output, including a GOAWAY that reports ``error`` if HTTP/2 failed."""
         failed = error if isinstance(error, ConnectionFailed) else None
         code = ErrorCode.NO_ERROR if failed is None else failed.code
@@ -92,7 +92,7 @@ class Http2Session:
         return self.take()
 
 
-def _what_speaks(started: bytes) -> str:
+def _describe_protocol(started: bytes) -> str:
     """Describe a server that does not speak HTTP/2, based on its first bytes."""
     if started.startswith(b"HTTP/"):
         return "the server speaks HTTP/1.1, not HTTP/2, so it is not etcd"

@@ -104,7 +104,7 @@ def _context(files: TlsFiles) -> ssl.SSLContext:
         context.load_verify_locations(variable)
     else:
         context.load_default_certs()
-        for authorities in _grpcs_authorities():
+        for authorities in _grpcio_ca_bundles():
             context.load_verify_locations(authorities)
     if pems.cert is not None and pems.key is not None:
         with key_file(pems.cert + pems.key) as path:
@@ -112,7 +112,7 @@ def _context(files: TlsFiles) -> ssl.SSLContext:
     return context
 
 
-def _grpcs_authorities() -> Iterable[Path]:
+def _grpcio_ca_bundles() -> Iterable[Path]:
     """Yield the CA bundle that ships with grpcio. Minimal container images have no other."""
     found = find_spec("grpc")
     for folder in (found and found.submodule_search_locations) or ():

@@ -30,7 +30,7 @@ from ...runtime.clock import monotonic
 from ...runtime.helper_threads import locked
 from ...runtime.interrupts import wait
 from .calls import GrpcCall
-from .keep_alive import SOON_SECONDS
+from .keep_alive import EARLY_PING_SECONDS
 from .polling import close_poll, new_poll
 from .session import Http2Session
 from .thread_dialer import READ_BYTES
@@ -40,7 +40,7 @@ BUSY_SECONDS: Final = 0.2
 FRESH_SECONDS: Final = 0.001
 """A socket that was read so recently need not be checked before a call."""
 CLOSED: Final = "the connection was closed"
-_LONGEST_MS: Final = 2**31 - 1
+_MAX_POLL_MS: Final = 2**31 - 1
 
 
 class Waiter(Protocol):
@@ -55,14 +55,14 @@ class Waiter(Protocol):
         raise NotImplementedError
 
 
-class _Nobody:
+class _IdleReader:
     """Placeholder for a reader that is not waiting for a response."""
 
     wake: Any = None
     is_settled = False
 
 
-_NOBODY: Final = _Nobody()
+_IDLE_READER: Final = _IdleReader()
 
 
 class SharedSocket:
@@ -89,14 +89,14 @@ class SharedSocket:
         self._followers: dict[Waiter, None] = {}
         self._check_at = 0.0
         """The time of the next keepalive check."""
-        self._is_leaving = False
+        self._is_draining = False
         """Whether the server's GOAWAY was reported."""
         self._is_lost = False
         self._has_ended = False
         self._is_watched = True
-        self._looks_at = math.inf
+        self._watcher_wakes_at = math.inf
         """The latest time at which :meth:`watch` wakes up and flushes deferred output."""
-        self._rest = locked()
+        self._watcher_sleep = locked()
         """Released to end :meth:`watch`, which sleeps on it."""
         self._woken, self._waker = socket.socketpair()
         """A socket pair that interrupts threads blocked in ``poll``."""
@@ -111,8 +111,8 @@ class SharedSocket:
 
         If the server has closed the connection, that is detected before the request is written.
         """
-        if self._reader is None and monotonic() - self._session.heard_at > FRESH_SECONDS:
-            self._read_what_is_there()
+        if self._reader is None and monotonic() - self._session.received_at > FRESH_SECONDS:
+            self._read_available()
         with self.lock:
             self.http2.start(call)
             data = self._take()
@@ -169,7 +169,7 @@ class SharedSocket:
 
     def _read_until(self, waiter: Waiter, deadline: float) -> bool:
         """Read for all threads until ``waiter`` has a result. Return False on timeout."""
-        self._check_at = min(self._check_at, monotonic() + SOON_SECONDS)
+        self._check_at = min(self._check_at, monotonic() + EARLY_PING_SECONDS)
         while not waiter.is_settled:
             now = monotonic()
             if now >= deadline:
@@ -181,18 +181,18 @@ class SharedSocket:
                 self._read()
         return True
 
-    def _read_what_is_there(self) -> None:
+    def _read_available(self) -> None:
         """Read without blocking, unless another thread is the reader."""
         with self.lock:
             if self._reader is not None or self._has_ended:
                 return
-            self._reader = _NOBODY
+            self._reader = _IDLE_READER
         try:
             if self._poll.poll(0):
                 self._read()
         finally:
             with self.lock:
-                self._leave(_NOBODY, reads=True)
+                self._leave(_IDLE_READER, reads=True)
 
     # For the connection's background thread
 
@@ -203,26 +203,26 @@ class SharedSocket:
             with self.lock:
                 if self._has_ended or not self._is_watched or sys.is_finalizing():
                     self._is_watched = False
-                    self._looks_at = math.inf
+                    self._watcher_wakes_at = math.inf
                     self._close_if_unused()
                     return
                 is_busy = self._reader is not None
             if is_busy:
-                self._looks_at = monotonic() + BUSY_SECONDS
-                self._rest.acquire(True, BUSY_SECONDS)
+                self._watcher_wakes_at = monotonic() + BUSY_SECONDS
+                self._watcher_sleep.acquire(True, BUSY_SECONDS)
                 continue
             now = monotonic()
             if now >= self._check_at:
                 self._check_alive(now)
-            self._looks_at = self._check_at
+            self._watcher_wakes_at = self._check_at
             if poll.poll(_milliseconds(self._check_at - now)):
-                self._read_what_is_there()
+                self._read_available()
 
     def unwatch(self) -> None:
         """Stop :meth:`watch` but keep the connection open."""
         with self.lock:
             self._is_watched = False
-            release(self._rest)
+            release(self._watcher_sleep)
             self._interrupt()
 
     # Shutdown
@@ -234,14 +234,14 @@ class SharedSocket:
                 return
             self._has_ended = True
             with suppress(Exception):  # the failure may be in the TLS layer
-                self._unsent += self._session.last_words(error)
+                self._unsent += self._session.closing_bytes(error)
             if not self._is_writing:
                 with suppress(OSError):
                     self._socket.send(self._unsent)
             self.http2.end(CLOSED if error is None else lost(error))
             with suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
-            release(self._rest)
+            release(self._watcher_sleep)
             self._interrupt()
             self._close_if_unused()
 
@@ -288,10 +288,12 @@ class SharedSocket:
         try:
             with self.lock:
                 self._session.receive(data)
-                goaway = None if self._is_leaving else self.http2.goaway
-                self._is_leaving = self.http2.goaway is not None
+                goaway = None if self._is_draining else self.http2.goaway
+                self._is_draining = self.http2.goaway is not None
                 if can_wait := self.http2.can_wait or self._can_wait_for_a_call():
-                    self._check_at = min(self._check_at, self._session.heard_at + PATIENCE_SECONDS)
+                    self._check_at = min(
+                        self._check_at, self._session.received_at + PATIENCE_SECONDS
+                    )
                 unsent = b"" if can_wait else self._take()
         except Exception as error:  # HTTP/2 or TLS error, or a bug: the calls fail with its message
             self._lose(error)
@@ -306,7 +308,7 @@ class SharedSocket:
 
         If no call follows, the acknowledgment is delayed by at most ``BUSY_SECONDS``.
         """
-        is_soon = self._looks_at - self._session.heard_at <= BUSY_SECONDS
+        is_soon = self._watcher_wakes_at - self._session.received_at <= BUSY_SECONDS
         return is_soon and self.http2.can_wait_for_a_call
 
     def _take(self) -> bytes:
@@ -349,14 +351,14 @@ class SharedSocket:
 
     def _check_alive(self, now: float) -> None:
         """Ping a silent server, or fail the connection if the ping has timed out."""
-        is_there = True
+        is_alive = True
 
         def check() -> None:
-            nonlocal is_there
-            is_there, self._check_at = self._session.check_alive(now)
+            nonlocal is_alive
+            is_alive, self._check_at = self._session.check_alive(now)
 
         self.send(check)
-        if not is_there:
+        if not is_alive:
             self._lose(ConnectionError("no answer to a ping"))
 
     def _make_poll(self) -> Any:
@@ -383,4 +385,4 @@ def release(lock: Any) -> None:
 
 def _milliseconds(seconds: float) -> int:
     """Convert a timeout to milliseconds for ``poll``, rounding up."""
-    return min(math.ceil(max(seconds, 0.0) * 1000), _LONGEST_MS) if seconds < 1e6 else _LONGEST_MS
+    return min(math.ceil(max(seconds, 0.0) * 1000), _MAX_POLL_MS) if seconds < 1e6 else _MAX_POLL_MS

@@ -12,7 +12,7 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
-from .keep_alive import PingPace
+from .keep_alive import PingThrottle
 from .setup import ConnectionSetup
 
 
@@ -23,11 +23,11 @@ class SubchannelReport:
         self,
         subchannel: Subchannel,
         changed: weakref.WeakMethod[SubchannelChanged],
-        ping_pace: PingPace,
+        ping_throttle: PingThrottle,
     ) -> None:
         self._subchannel = subchannel
         self._changed = changed
-        self._ping_pace = ping_pace
+        self._ping_throttle = ping_throttle
 
     def __call__(self, state: ConnectivityState, reason: str, *, serves_on: bool = False) -> None:
         if (changed := self._changed()) is not None:
@@ -39,7 +39,7 @@ class SubchannelReport:
         The connection drains its calls in the meantime. If it never completed a call, it is
         reported as lost instead, so that the channel backs off from that server.
         """
-        self._ping_pace.heed(self._subchannel.url, goaway)
+        self._ping_throttle.on_goaway(self._subchannel.url, goaway)
         text = f"the server is closing the connection: {goaway.text or goaway.code}"
         return partial(self, ConnectivityState.CLOSED, text, serves_on=http2.outbox.completed > 0)
 
@@ -49,7 +49,7 @@ class Http2Subchannels:
 
     def __init__(self, endpoint_set: EndpointSet[ConnectionSetup]) -> None:
         self._endpoint_set = endpoint_set
-        self._ping_pace = PingPace()
+        self._ping_throttle = PingThrottle()
         self._open: weakref.WeakSet[Any] = weakref.WeakSet()
 
     def prepare(
@@ -57,8 +57,8 @@ class Http2Subchannels:
     ) -> tuple[ConnectionSetup, SubchannelReport]:
         """Return a subchannel's connection settings and its state reporter."""
         setup = self._endpoint_set.setup(subchannel.endpoint)
-        every_seconds = self._ping_pace.seconds(subchannel.url, setup.keepalive_seconds)
-        report = SubchannelReport(subchannel, changed, self._ping_pace)
+        every_seconds = self._ping_throttle.seconds(subchannel.url, setup.keepalive_seconds)
+        report = SubchannelReport(subchannel, changed, self._ping_throttle)
         return replace(setup, keepalive_seconds=every_seconds), report
 
     def discard_all(self) -> None:

@@ -13,14 +13,21 @@ from typing import Any, Final, cast
 
 from ....http2.client import GoAway
 from ...runtime.clock import monotonic
-from .addresses import NEXT_SECONDS, Address, interleaved, numeric_addresses, shown, why_none
+from .addresses import (
+    ATTEMPT_DELAY_SECONDS,
+    Address,
+    format_address,
+    interleaved,
+    join_reasons,
+    numeric_addresses,
+)
 from .reasons import connect_reason
 from .session import Http2Session
 from .setup import ConnectionSetup
 
 READ_BYTES: Final = 64 * 1024
 
-_LOOK_SECONDS: Final = 0.1
+_POLL_SECONDS: Final = 0.1
 """The interval for checking whether the connection is still wanted."""
 
 
@@ -64,7 +71,7 @@ class DialAttempt:
             self.socket.close()
             raise
 
-    def go_on(self) -> bool:
+    def advance(self) -> bool:
         """Advance the handshakes and return whether all are complete. Raises on failure."""
         received: Any = None
         if not self.is_connected:
@@ -101,7 +108,7 @@ def connect(
 
         def fail(attempt: DialAttempt, error: BaseException) -> None:
             reason = connect_reason(error, setup, is_connected=attempt.is_connected)
-            reasons.append(f"{shown(attempt.address)}: {reason}")
+            reasons.append(f"{format_address(attempt.address)}: {reason}")
             selector.unregister(attempt.socket)
             attempt.socket.close()
             del attempts[attempt]
@@ -111,19 +118,19 @@ def connect(
                 now = monotonic()
                 if waiting and (now >= next_at or not attempts):
                     address = waiting.pop()
-                    next_at = now + NEXT_SECONDS
+                    next_at = now + ATTEMPT_DELAY_SECONDS
                     try:
                         attempt = DialAttempt(address, setup, on_goaway)
                     except OSError as error:
                         reason = connect_reason(error, setup, is_connected=False)
-                        reasons.append(f"{shown(address)}: {reason}")
+                        reasons.append(f"{format_address(address)}: {reason}")
                         continue
                     attempts[attempt] = None
                     selector.register(attempt.socket, attempt.events, attempt)
-                for key, _ in selector.select(_LOOK_SECONDS):
+                for key, _ in selector.select(_POLL_SECONDS):
                     attempt = cast("DialAttempt", key.data)
                     try:
-                        if attempt.go_on():
+                        if attempt.advance():
                             selector.unregister(attempt.socket)
                             del attempts[attempt]
                             return attempt
@@ -132,7 +139,7 @@ def connect(
                         fail(attempt, error)
                 for attempt in [each for each in attempts if each.until <= monotonic()]:
                     fail(attempt, TimeoutError())
-            raise ConnectionError(why_none(reasons))
+            raise ConnectionError(join_reasons(reasons))
         finally:
             for attempt in attempts:
                 attempt.socket.close()

@@ -120,7 +120,9 @@ class Http2Connection:
 
     def _connect(self) -> SharedSocket:
         addresses = self._look_up(addresses_of, self._setup)
-        attempt = connect(addresses, self._setup, self._goes_away, lambda: self._failed is None)
+        attempt = connect(
+            addresses, self._setup, self._on_goaway_frame, lambda: self._failed is None
+        )
         try:
             return SharedSocket(attempt.socket, attempt.session, self._on_lost, self._on_goaway)
         except BaseException:
@@ -144,10 +146,10 @@ class Http2Connection:
         self._failed = self._failed or failed
         self._settled.set()
 
-    def _goes_away(self, goaway: GoAway) -> None:
+    def _on_goaway_frame(self, goaway: GoAway) -> None:
         """Ignore a GOAWAY during frame processing. SharedSocket reports it afterward."""
 
-    def _tell(self, shared: SharedSocket, report: Callable[[], None]) -> None:
+    def _report_after_ready(self, shared: SharedSocket, report: Callable[[], None]) -> None:
         """Report a connection loss or GOAWAY, but never before READY."""
         with shared.lock:
             if not self._is_reported:
@@ -157,11 +159,13 @@ class Http2Connection:
 
     def _on_lost(self, text: str) -> None:
         assert self._socket is not None
-        self._tell(self._socket, partial(self._report, ConnectivityState.CLOSED, text))
+        self._report_after_ready(
+            self._socket, partial(self._report, ConnectivityState.CLOSED, text)
+        )
 
     def _on_goaway(self, goaway: GoAway) -> None:
         assert self._socket is not None
-        self._tell(self._socket, self._report.of_goaway(goaway, self._socket.http2))
+        self._report_after_ready(self._socket, self._report.of_goaway(goaway, self._socket.http2))
 
     def close(self) -> None:
         """Close the connection and fail its calls."""
@@ -269,11 +273,11 @@ class _Stream(StreamCall):
     def is_settled(self) -> bool:
         return self.ended or bool(self._messages)
 
-    def on_news(self) -> None:
+    def on_readable(self) -> None:
         if self.wake is not None:
             release(self.wake)
 
-    on_end = on_news
+    on_end = on_readable
 
 
 class Http2Stream:

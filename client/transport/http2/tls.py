@@ -20,7 +20,7 @@ class Tls:
         self._outgoing = ssl.MemoryBIO()
         self._object = context.wrap_bio(self._incoming, self._outgoing, server_hostname=server_name)
 
-    def shake_hands(self, received: bytes) -> bool:
+    def handshake(self, received: bytes) -> bool:
         """Advance the handshake and return whether it is complete. Raises SSLError."""
         self._incoming.write(received)
         try:

@@ -109,8 +109,8 @@ except InvalidArgument as error:
 
 @pytest.mark.parametrize("part", ["thread", "select"])
 def test_threads_that_are_replaced_in_part(part: str) -> None:
-    told = played(IN_PART.format(part=part), None)
-    assert told == "eventlet.monkey_patch() has to replace both thread and select\n"
+    output = played(IN_PART.format(part=part), None)
+    assert output == "eventlet.monkey_patch() has to replace both thread and select\n"
 
 
 LATE = """
@@ -133,5 +133,5 @@ for work in (lambda: client.get("k"), lambda: Client("127.0.0.1:1")):
     [("gevent", "monkey", ".patch_all"), ("eventlet", "monkey_patch", "")],
 )
 def test_threads_that_are_replaced_too_late(module: str, patch: str, call: str) -> None:
-    told = played(LATE.format(module=module, patch=patch, call=call), None).splitlines()
-    assert told[:2] == [f"call {module}.{patch}{call}() before etcd_pinwheel is imported"] * 2
+    output = played(LATE.format(module=module, patch=patch, call=call), None).splitlines()
+    assert output[:2] == [f"call {module}.{patch}{call}() before etcd_pinwheel is imported"] * 2

@@ -90,8 +90,8 @@ def run(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
 @pytest.mark.parametrize("tracing", ["opentelemetry", "sentry", "the client's own"])
 def test_a_client_works_forks_and_closes(server: LocalMember, tracing: str, tmp_path: Path) -> None:
     done = run(SWITCH_ON[tracing] + BLOCKING, server.endpoint, str(tmp_path / "backup.db"))
-    said = ["child 7", "event b'c'", "snapshot True", "chunk True", "left set()"]
-    assert done.stdout.splitlines() == said, done.stderr
+    expected = ["child 7", "event b'c'", "snapshot True", "chunk True", "left set()"]
+    assert done.stdout.splitlines() == expected, done.stderr
     assert done.stderr == ""
 
 
@@ -144,11 +144,11 @@ def test_gunicorn_forks_workers_beside_a_client_in_use(
         finally:
             gunicorn.kill()
         log.seek(0)
-        told = log.read()
-    assert answers == {b"b"}, told
+        output = log.read()
+    assert answers == {b"b"}, output
     assert code == 0
-    assert told.count("Booting worker") == 2, "none has died"
-    assert "Traceback" not in told
+    assert output.count("Booting worker") == 2, "none has died"
+    assert "Traceback" not in output
 
 
 def ask(path: Path) -> bytes:

@@ -17,7 +17,7 @@ from tests.support.real_etcds import CURRENT, ETCD
 pytestmark = pytest.mark.process
 
 
-def test_in_the_open_and_through_a_proxy() -> None:
+def test_plaintext_and_through_a_proxy() -> None:
     with LocalMember(binary=ETCD) as member, closing(Tunnel()) as tunnel:
         for proxy in (None, f"127.0.0.1:{tunnel.port}"):
             config = Config(endpoints=member.endpoint, proxy=proxy)

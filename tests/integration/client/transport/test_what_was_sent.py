@@ -73,7 +73,7 @@ UNREACHED: dict[str, Script] = {
 }
 """No connection is established."""
 
-TURNED_AWAY: dict[str, Script] = {
+NOT_PROCESSED: dict[str, Script] = {
     "GOAWAY, the stream is after the last": Script((goaway(0),)),
     "the same, and the end": Script((goaway(0),), hang_up),
     "the same, for too many pings": Script((goaway(0, 0xB, b"too_many_pings"),)),
@@ -82,7 +82,7 @@ TURNED_AWAY: dict[str, Script] = {
 }
 """The server reports that it did not process the request."""
 
-TAKEN: dict[str, tuple[Script, Causes]] = {
+RECEIVED: dict[str, tuple[Script, Causes]] = {
     "closed": (Script(then=hang_up), BROKEN),
     "reset": (Script(then=cut), BROKEN),
     "headers, then closed": (Script((headers(*OK),), hang_up), BROKEN),
@@ -127,8 +127,8 @@ def send_once(client: Any, endpoint: str, timeout: float) -> AttemptError | None
     call = client._call if isinstance(client, Client) else client._inner._call
 
     def flow() -> Flow[None]:
-        link = call.channel.reach(f"http://{endpoint}")
-        yield Send(link, KV_PUT, PutRequest(key=b"k"), timeout, None)
+        subchannel = call.channel.reach(f"http://{endpoint}")
+        yield Send(subchannel, KV_PUT, PutRequest(key=b"k"), timeout, None)
 
     try:
         client._run(flow())
@@ -141,9 +141,9 @@ def send_once(client: Any, endpoint: str, timeout: float) -> AttemptError | None
 def sent_once(
     endpoint: str, connect: Connect, timeout: float = SOON, settings: dict[str, float] = PATIENT
 ) -> AttemptError:
-    trouble = send_once(connect([endpoint], **settings), endpoint, timeout)
-    assert trouble is not None
-    return trouble
+    error = send_once(connect([endpoint], **settings), endpoint, timeout)
+    assert error is not None
+    return error
 
 
 # Nothing was sent
@@ -184,13 +184,13 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
     client = connect([server.endpoint], **PATIENT)
     assert send_once(client, server.endpoint, SOON) is None
     call = client._call if isinstance(client, Client) else client._inner._call
-    link = call.channel.subchannel(f"http://{server.endpoint}")
-    put = link.callable(KV_PUT)
-    close_connection(client, link)
+    subchannel = call.channel.subchannel(f"http://{server.endpoint}")
+    put = subchannel.callable(KV_PUT)
+    close_connection(client, subchannel)
 
     def flow() -> Flow[None]:
-        link.callables[KV_PUT] = put  # as held by a call that was about to send
-        yield Send(link, KV_PUT, PutRequest(), SOON, None)
+        subchannel.callables[KV_PUT] = put  # as held by a call that was about to send
+        yield Send(subchannel, KV_PUT, PutRequest(), SOON, None)
 
     with pytest.raises(CallFailed) as caught:
         client._run(flow())
@@ -198,17 +198,17 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
     assert server.received[KV_PUT.path] == 1
 
 
-def close_connection(client: Any, link: Any) -> None:
+def close_connection(client: Any, subchannel: Any) -> None:
     """Close a connection while a call is about to use it.
 
     A watched grpcio channel is closed only after its watcher thread has exited, because the thread
     would otherwise die with a traceback.
     """
-    connection = link.handle
-    is_grpcio = client.endpoints[link.url].transport == "grpcio"
+    connection = subchannel.handle
+    is_grpcio = client.endpoints[subchannel.url].transport == "grpcio"
     if isinstance(client, Client):
         if is_grpcio:
-            client._runtime._transport._close_channels([link])
+            client._runtime._transport._close_channels([subchannel])
         else:
             connection.close()
     else:
@@ -220,51 +220,51 @@ def close_connection(client: Any, link: Any) -> None:
 # The request was not processed
 
 
-@pytest.mark.parametrize("case", TURNED_AWAY)
-def test_a_request_that_was_not_looked_at(case: str, serve: Any, connect: Connect) -> None:
-    server = serve(TURNED_AWAY[case])
-    trouble = sent_once(server.endpoint, connect)
-    assert (trouble.cause, trouble.may_have_been_applied) == (Cause.NOT_SENT, False)
+@pytest.mark.parametrize("case", NOT_PROCESSED)
+def test_an_unprocessed_request(case: str, serve: Any, connect: Connect) -> None:
+    server = serve(NOT_PROCESSED[case])
+    error = sent_once(server.endpoint, connect)
+    assert (error.cause, error.may_have_been_applied) == (Cause.NOT_SENT, False)
     assert server.received[KV_PUT.path] in (1, 2)  # grpcio retries it once transparently
 
 
 # The request was received
 
 
-@pytest.mark.parametrize("case", TAKEN)
+@pytest.mark.parametrize("case", RECEIVED)
 def test_a_request_that_was_received(case: str, serve: Any, connect: Connect) -> None:
-    script, causes = TAKEN[case]
+    script, causes = RECEIVED[case]
     server = serve(script)
-    trouble = sent_once(server.endpoint, connect)
-    assert trouble.cause in causes
-    assert trouble.may_have_been_applied
-    assert issubclass(error_class(trouble), OutcomeUnknown)
+    error = sent_once(server.endpoint, connect)
+    assert error.cause in causes
+    assert error.may_have_been_applied
+    assert issubclass(error_class(error), OutcomeUnknown)
     assert server.received[KV_PUT.path] == 1
 
 
 def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
     server = serve(Script())
     client = connect([server.endpoint], **PATIENT)
-    troubles: list[AttemptError | None] = []
+    errors: list[AttemptError | None] = []
     thread = threading.Thread(
-        target=lambda: troubles.append(send_once(client, server.endpoint, SOON))
+        target=lambda: errors.append(send_once(client, server.endpoint, SOON))
     )
     thread.start()
     assert server.arrived.wait(SOON)
     call = client._call if isinstance(client, Client) else client._inner._call
     close_connection(client, call.channel.subchannel(f"http://{server.endpoint}"))
     thread.join(SOON)
-    (trouble,) = troubles
-    assert trouble is not None
-    assert trouble.cause in (Cause.SERVER_CANCELLED, Cause.BROKEN)
-    assert trouble.may_have_been_applied
+    (error,) = errors
+    assert error is not None
+    assert error.cause in (Cause.SERVER_CANCELLED, Cause.BROKEN)
+    assert error.may_have_been_applied
 
 
 def test_a_deadline_after_sending(serve: Any, connect: Connect) -> None:
     server = serve(Script())
-    trouble = sent_once(server.endpoint, connect, timeout=TIME_TO_SEND)
-    assert trouble.cause is Cause.SERVER_CANCELLED  # DEADLINE_EXCEEDED if time_left were False
-    assert trouble.may_have_been_applied
+    error = sent_once(server.endpoint, connect, timeout=TIME_TO_SEND)
+    assert error.cause is Cause.SERVER_CANCELLED  # DEADLINE_EXCEEDED if time_left were False
+    assert error.may_have_been_applied
 
 
 def test_a_deadline_before_there_is_a_connection(
@@ -273,9 +273,9 @@ def test_a_deadline_before_there_is_a_connection(
     """grpcio uses one message for both cases, so the request counts as possibly sent."""
     server = serve(Script(greets=False))
     client = connect([server.endpoint], connect_timeout=30.0)
-    trouble = send_once(client, server.endpoint, 0.3)
-    assert trouble is not None
-    assert trouble.may_have_been_applied == (transport == "grpcio")
+    error = send_once(client, server.endpoint, 0.3)
+    assert error is not None
+    assert error.may_have_been_applied == (transport == "grpcio")
     assert not server.received
     with pytest.raises(NotSent):  # the client never picks an unconnected subchannel
         client.put("k", "v", timeout=0.3)
@@ -296,9 +296,9 @@ def test_an_answer(case: str, serve: Any, connect: Connect) -> None:
 @pytest.mark.parametrize("status", ["401", "403", "404", "405", "415"])
 def test_a_web_servers_refusal_is_one(status: str, serve: Any, connect: Connect) -> None:
     server = serve(Script((headers((":status", status), ended=True),)))
-    trouble = sent_once(server.endpoint, connect)
-    assert (trouble.cause, trouble.may_have_been_applied) == (Cause.REFUSED, False)
-    assert issubclass(error_class(trouble), Refused)
+    error = sent_once(server.endpoint, connect)
+    assert (error.cause, error.may_have_been_applied) == (Cause.REFUSED, False)
+    assert issubclass(error_class(error), Refused)
 
 
 def test_a_server_that_speaks_of_its_own_upstream(
@@ -306,33 +306,33 @@ def test_a_server_that_speaks_of_its_own_upstream(
 ) -> None:
     """With grpcio, classification relies on messages, so a proxy that imitates one is believed."""
     text = "failed to connect to all addresses; last error: refused"
-    trouble = sent_once(serve(Script((refusal(14, text),))).endpoint, connect)
-    assert trouble.cause is (Cause.NOT_SENT if transport == "grpcio" else Cause.BROKEN)
+    error = sent_once(serve(Script((refusal(14, text),))).endpoint, connect)
+    assert error.cause is (Cause.NOT_SENT if transport == "grpcio" else Cause.BROKEN)
 
 
 # End-to-end behavior
 
 
 @pytest.mark.parametrize("policy", BUILT_IN)
-@pytest.mark.parametrize("case", [*UNREACHED, *TURNED_AWAY, *TAKEN])
-def test_no_policy_has_a_write_carried_out_twice(
+@pytest.mark.parametrize("case", [*UNREACHED, *NOT_PROCESSED, *RECEIVED])
+def test_no_policy_applies_a_write_twice(
     case: str, policy: str, serve: Any, transport: str
 ) -> None:
     """The safety property: at most one request is processed, and NotSent means that none was."""
-    script = UNREACHED.get(case) or TURNED_AWAY.get(case) or TAKEN[case][0]
+    script = UNREACHED.get(case) or NOT_PROCESSED.get(case) or RECEIVED[case][0]
     server = serve(script)
     settings = AT_ONCE if case in UNREACHED else PATIENT
-    timeout = 0.3 if case in UNREACHED else TIME_TO_SEND if case in TURNED_AWAY else SOON
+    timeout = 0.3 if case in UNREACHED else TIME_TO_SEND if case in NOT_PROCESSED else SOON
     with (
         Client([server.endpoint], balancer=policy, **settings) as client,
         pytest.raises(CallError) as caught,
     ):
         client.put("k", "v", timeout=timeout)
     received = server.received[KV_PUT.path]
-    if case in TAKEN:
+    if case in RECEIVED:
         assert (received, type(caught.value) is NotSent) == (1, False)
         assert isinstance(caught.value, OutcomeUnknown)
-    elif case in TURNED_AWAY:
+    elif case in NOT_PROCESSED:
         print(received)
         assert received
         assert isinstance(caught.value, NotSent | TimedOut)  # the last attempt may run out of time

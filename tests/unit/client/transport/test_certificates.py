@@ -41,7 +41,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
     ],
 )
 @pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_a_wrong_file_is_told_by_its_name(
+def test_errors_name_the_bad_file(
     face: Any,
     files: Path,
     ca: str | None,

@@ -60,9 +60,7 @@ def test_every_attempt_has_the_same_time() -> None:
         (Endpoint("unixs:///run/etcd"), "localhost"),
     ],
 )
-def test_a_certificate_for_another_name_is_told_with_the_one_asked_for(
-    endpoint: Endpoint, name: str
-) -> None:
+def test_a_name_mismatch_reports_the_expected_name(endpoint: Endpoint, name: str) -> None:
     asked = channel_setup(Config(), endpoint).server_name
     for words in (
         "Custom verification check failed with error: Hostname Verification Check failed.",

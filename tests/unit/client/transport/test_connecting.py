@@ -12,7 +12,7 @@ import pytest
 
 from etcd_pinwheel import Config, ConfigError, Endpoint, NotSent
 from etcd_pinwheel.client.transport.http2.addresses import interleaved
-from etcd_pinwheel.client.transport.http2.keep_alive import KeepAlive, PingPace, Pulse
+from etcd_pinwheel.client.transport.http2.keep_alive import KeepAlive, KeepAliveAction, PingThrottle
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
 from etcd_pinwheel.client.transport.selection import select_transport
 from etcd_pinwheel.http2.client import GoAway
@@ -41,40 +41,45 @@ def test_the_families_of_addresses_take_turns() -> None:
 
 def test_a_silent_server_is_pinged_and_then_gone() -> None:
     pings = KeepAlive(10.0, 5.0)
-    assert pings.check(0.0, heard_at=0.0, busy_since=None) == (Pulse.WAIT, 10.0)
-    assert pings.check(12.0, heard_at=0.0, busy_since=9.0) == (Pulse.WAIT, 19.0)
-    assert pings.check(19.0, heard_at=12.0, busy_since=9.0) == (Pulse.WAIT, 22.0)
-    assert pings.check(22.0, heard_at=12.0, busy_since=9.0) == (Pulse.PING, 27.0)
-    assert pings.check(24.0, heard_at=12.0, busy_since=9.0) == (Pulse.WAIT, 27.0)
-    assert pings.check(27.0, heard_at=25.0, busy_since=9.0) == (Pulse.WAIT, 35.0)
-    assert pings.check(35.0, heard_at=25.0, busy_since=9.0) == (Pulse.PING, 40.0)
-    assert pings.check(40.0, heard_at=25.0, busy_since=9.0) == (Pulse.GONE, 40.0)
+    assert pings.check(0.0, received_at=0.0, busy_since=None) == (KeepAliveAction.WAIT, 10.0)
+    assert pings.check(12.0, received_at=0.0, busy_since=9.0) == (KeepAliveAction.WAIT, 19.0)
+    assert pings.check(19.0, received_at=12.0, busy_since=9.0) == (KeepAliveAction.WAIT, 22.0)
+    assert pings.check(22.0, received_at=12.0, busy_since=9.0) == (KeepAliveAction.PING, 27.0)
+    assert pings.check(24.0, received_at=12.0, busy_since=9.0) == (KeepAliveAction.WAIT, 27.0)
+    assert pings.check(27.0, received_at=25.0, busy_since=9.0) == (KeepAliveAction.WAIT, 35.0)
+    assert pings.check(35.0, received_at=25.0, busy_since=9.0) == (KeepAliveAction.PING, 40.0)
+    assert pings.check(40.0, received_at=25.0, busy_since=9.0) == (KeepAliveAction.DEAD, 40.0)
 
 
 def test_a_server_that_falls_silent_under_load_is_pinged_soon() -> None:
     """etcd does not count a ping that follows a response."""
     pings = KeepAlive(10.0, 5.0)
-    assert pings.check(3.0, 3.0, 0.0, is_free=True) == (Pulse.WAIT, 3.25)
-    assert pings.check(3.25, 3.0, 0.0, is_free=True) == (Pulse.PING, 8.25)
-    assert pings.check(8.25, 3.5, 0.0, is_free=False) == (Pulse.WAIT, 13.5)
-    assert pings.check(13.5, 13.4, None, is_free=True) == (Pulse.WAIT, 13.75)
-    assert pings.check(13.75, 13.4, None, is_free=True) == (Pulse.WAIT, 23.75)
-    assert KeepAlive(None, 5.0).check(9.0, 0.0, 0.0, is_free=True) == (Pulse.WAIT, math.inf)
+    assert pings.check(3.0, 3.0, 0.0, is_free=True) == (KeepAliveAction.WAIT, 3.25)
+    assert pings.check(3.25, 3.0, 0.0, is_free=True) == (KeepAliveAction.PING, 8.25)
+    assert pings.check(8.25, 3.5, 0.0, is_free=False) == (KeepAliveAction.WAIT, 13.5)
+    assert pings.check(13.5, 13.4, None, is_free=True) == (KeepAliveAction.WAIT, 13.75)
+    assert pings.check(13.75, 13.4, None, is_free=True) == (KeepAliveAction.WAIT, 23.75)
+    assert KeepAlive(None, 5.0).check(9.0, 0.0, 0.0, is_free=True) == (
+        KeepAliveAction.WAIT,
+        math.inf,
+    )
 
 
 def test_a_connection_without_calls_is_not_pinged() -> None:
     pings = KeepAlive(10.0, 5.0)
-    assert [pings.check(now, 0.0, None)[0] for now in (10.0, 20.0, 30.0)] == [Pulse.WAIT] * 3
+    assert [pings.check(now, 0.0, None)[0] for now in (10.0, 20.0, 30.0)] == [
+        KeepAliveAction.WAIT
+    ] * 3
 
 
-def test_who_refuses_pings_gets_fewer(logged: list[dict[str, Any]]) -> None:
-    pace = PingPace()
-    assert pace.seconds("a", 10.0) == 10.0
-    pace.heed("a", GoAway(0, ErrorCode.NO_ERROR, "restarting"))
-    assert pace.seconds("a", 10.0) == 10.0
-    pace.heed("a", GoAway(0, ErrorCode.ENHANCE_YOUR_CALM, "too_many_pings"))
-    assert (pace.seconds("a", 10.0), pace.seconds("b", 10.0)) == (20.0, 10.0)
-    assert pace.seconds("a", None) is None
+def test_too_many_pings_doubles_the_interval(logged: list[dict[str, Any]]) -> None:
+    throttle = PingThrottle()
+    assert throttle.seconds("a", 10.0) == 10.0
+    throttle.on_goaway("a", GoAway(0, ErrorCode.NO_ERROR, "restarting"))
+    assert throttle.seconds("a", 10.0) == 10.0
+    throttle.on_goaway("a", GoAway(0, ErrorCode.ENHANCE_YOUR_CALM, "too_many_pings"))
+    assert (throttle.seconds("a", 10.0), throttle.seconds("b", 10.0)) == (20.0, 10.0)
+    assert throttle.seconds("a", None) is None
     assert [line["event"] for line in logged] == ["pings_refused"]
 
 

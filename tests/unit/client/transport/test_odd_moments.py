@@ -109,7 +109,7 @@ async def test_a_connection_is_closed_if_connecting_is_cancelled_at_its_end(
     async def both(_: Any) -> list[str]:
         return ["first", "second"]
 
-    monkeypatch.setattr(async_dialer, "NEXT_SECONDS", 0.0)
+    monkeypatch.setattr(async_dialer, "ATTEMPT_DELAY_SECONDS", 0.0)
     monkeypatch.setattr(async_dialer, "_addresses", both)
     monkeypatch.setattr(async_dialer, "_connect_to", connect_to)
     setup = connection_setup(Config(), Endpoint("etcd:2379"))

@@ -26,11 +26,11 @@ class Hears:
 
     def __init__(self, session: Http2Session) -> None:
         self._session = session
-        self._heard_at = session.heard_at
+        self._received_at = session.received_at
 
     @property
     def is_settled(self) -> bool:
-        return self._session.heard_at != self._heard_at
+        return self._session.received_at != self._received_at
 
 
 @pytest.fixture
