@@ -26,7 +26,7 @@ from ..runtime import forks
 from ..runtime.async_signals import close_on_signal
 from ..runtime.async_waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
-from . import lazy, recipes
+from . import lazy
 from .drivers.runtime import AsyncRuntime
 from .drivers.streams import AsyncCore
 from .kv import AsyncClientTxn as AsyncClientTxn
@@ -282,7 +282,7 @@ class AsyncClient(AsyncNamespace):
         merge: bool = False,
         start_revision: int = 0,
         max_txn_ops: int = 128,
-    ) -> recipes.AsyncMirrorMaker:
+    ) -> lazy.AsyncMirrorMaker:
         """Return a mirror that copies this cluster's keys to another. ``async with`` starts it.
 
         Each revision becomes one revision of the destination, in order. The mirror stores its
@@ -324,7 +324,7 @@ class AsyncClient(AsyncNamespace):
                 f"dest_prefix must not overlap prefix in one cluster; got {there!r} and {start!r}"
             )
         route = Route(start, there)
-        return recipes.AsyncMirrorMaker(
+        return lazy.AsyncMirrorMaker(
             self._core,
             destination,
             route,
@@ -336,7 +336,7 @@ class AsyncClient(AsyncNamespace):
 
     async def stop_mirror(
         self, dest_prefix: KeyLike = "", *, timeout: float | None = None
-    ) -> recipes.MirrorProgress | None:
+    ) -> lazy.MirrorProgress | None:
         """Permanently stop the mirror into this cluster, wherever it runs.
 
         Call it before this cluster takes over. The mirror can then never write here again.

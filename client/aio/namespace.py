@@ -15,10 +15,8 @@ from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
 from ..operations.lease import to_ttl
 from ..recipes.configuration.values import DEFAULT_ENV, Section
-from ..recipes.lock_queue import LockQueue, prefix_of
-from . import recipes
+from . import lazy
 from .kv import AsyncKV
-from .lease import AsyncLease
 
 T = TypeVar("T")
 V = TypeVar("V")
@@ -50,9 +48,9 @@ class AsyncNamespace(AsyncKV):
 
     async def transact(
         self,
-        function: Callable[[recipes.AsyncTransaction], Awaitable[T]],
+        function: Callable[[lazy.AsyncTransaction], Awaitable[T]],
         *,
-        isolation: recipes.Isolation = "serializable_snapshot",
+        isolation: lazy.Isolation = "serializable_snapshot",
         retry: Retry = "exactly_once",
         timeout: float | None = None,
     ) -> T:
@@ -73,7 +71,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
-        return await recipes.transact(self, function, isolation, retry, timeout)
+        return await lazy.transact(self, function, isolation, retry, timeout)
 
     async def update(
         self,
@@ -100,9 +98,9 @@ class AsyncNamespace(AsyncKV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
-        return await recipes.update(self, key, function, lease, retry, timeout)
+        return await lazy.update(self, key, function, lease, retry, timeout)
 
-    def counter(self, name: KeyLike) -> recipes.AsyncSharedCounter:
+    def counter(self, name: KeyLike) -> lazy.AsyncSharedCounter:
         """Create a handle for a distributed atomic counter.
 
         Args:
@@ -111,13 +109,13 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A counter with ``add()`` and ``value()``.
         """
-        return recipes.AsyncSharedCounter(AsyncKV(self._core), name)
+        return lazy.AsyncSharedCounter(AsyncKV(self._core), name)
 
     @overload
-    def mirror(self, prefix: KeyLike) -> recipes.AsyncMirror[bytes]: ...
+    def mirror(self, prefix: KeyLike) -> lazy.AsyncMirror[bytes]: ...
     @overload
-    def mirror(self, prefix: KeyLike, values: recipes.As[V]) -> recipes.AsyncMirror[V]: ...
-    def mirror(self, prefix: KeyLike, values: Any = bytes) -> recipes.AsyncMirror[Any]:
+    def mirror(self, prefix: KeyLike, values: lazy.As[V]) -> lazy.AsyncMirror[V]: ...
+    def mirror(self, prefix: KeyLike, values: Any = bytes) -> lazy.AsyncMirror[Any]:
         """Create a watch cache: a mapping of the keys under a prefix that stays up to date.
 
         Args:
@@ -131,7 +129,7 @@ class AsyncNamespace(AsyncKV):
         from ..recipes.mirroring.contents import MirroredKeys
         from ..recipes.mirroring.decoding import decoder
 
-        return recipes.AsyncMirror(
+        return lazy.AsyncMirror(
             self._core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values))
         )
 
@@ -148,8 +146,8 @@ class AsyncNamespace(AsyncKV):
         check: Callable[[], object] | None = None,
         check_interval: float = 5.0,
         drain: float = 1.0,
-        layout: recipes.Layout | None = None,
-    ) -> recipes.AsyncRegistration:
+        layout: lazy.Layout | None = None,
+    ) -> lazy.AsyncRegistration:
         """Register this process as an instance of a service.
 
         Args:
@@ -186,7 +184,7 @@ class AsyncNamespace(AsyncKV):
             required_seconds("drain", drain, or_zero=True),
             layout or OwnLayout(),
         )
-        return recipes.AsyncRegistration(self._core, options)
+        return lazy.AsyncRegistration(self._core, options)
 
     def services(
         self,
@@ -194,10 +192,10 @@ class AsyncNamespace(AsyncKV):
         *,
         protected_share: float = 0.5,
         grace: float = 30.0,
-        layout: recipes.Layout | None = None,
+        layout: lazy.Layout | None = None,
         cache_file: PathLike | None = None,
         copy: PathLike | None = None,
-    ) -> recipes.AsyncServices:
+    ) -> lazy.AsyncServices:
         """Discover the live instances of a service.
 
         Args:
@@ -229,16 +227,16 @@ class AsyncNamespace(AsyncKV):
         owner = self._call.full_key(prefix).decode(errors="backslashreplace")
         path = _cache_path(cache_file, copy)
         file = None if path is None else InstanceCacheFile(path, owner)
-        return recipes.AsyncServices(self._core, prefix, contents, file)
+        return lazy.AsyncServices(self._core, prefix, contents, file)
 
     @overload
     def settings(
-        self, app: str, **options: Unpack[recipes.SettingsArguments]
-    ) -> recipes.AsyncLiveSettings[Section]: ...
+        self, app: str, **options: Unpack[lazy.SettingsArguments]
+    ) -> lazy.AsyncLiveSettings[Section]: ...
     @overload
     def settings(
-        self, app: str, model: type[M], **options: Unpack[recipes.SettingsArguments]
-    ) -> recipes.AsyncLiveSettings[M]: ...
+        self, app: str, model: type[M], **options: Unpack[lazy.SettingsArguments]
+    ) -> lazy.AsyncLiveSettings[M]: ...
     def settings(
         self,
         app: str,
@@ -254,7 +252,7 @@ class AsyncNamespace(AsyncKV):
         resolve: Callable[[str], object] | None = None,
         check_interval: float = 300.0,
         report: bool = True,
-    ) -> recipes.AsyncLiveSettings[Any]:
+    ) -> lazy.AsyncLiveSettings[Any]:
         """Load an application's dynamic configuration and keep it up to date.
 
         Args:
@@ -297,7 +295,7 @@ class AsyncNamespace(AsyncKV):
             required_seconds("check_interval", check_interval),
             flag("report", report),
         )
-        return recipes.AsyncLiveSettings(self._core, options)
+        return lazy.AsyncLiveSettings(self._core, options)
 
     def releases(
         self,
@@ -307,7 +305,7 @@ class AsyncNamespace(AsyncKV):
         env: str = DEFAULT_ENV,
         inherits: str | Iterable[str] = (),
         defaults: Mapping[str, Any] | PathLike | None = None,
-    ) -> recipes.AsyncReleases:
+    ) -> lazy.AsyncReleases:
         """Create a handle to publish, inspect and roll back an application's settings.
 
         Args:
@@ -325,9 +323,9 @@ class AsyncNamespace(AsyncKV):
         from ..recipes.configuration.model import StoredModel
 
         shipped = read_defaults(defaults)
-        return recipes.AsyncReleases(self._core, app, env, inherits, shipped, StoredModel(model))
+        return lazy.AsyncReleases(self._core, app, env, inherits, shipped, StoredModel(model))
 
-    def election(self, name: KeyLike) -> recipes.AsyncElection:
+    def election(self, name: KeyLike) -> lazy.AsyncElection:
         """Create a handle for a leader election, compatible with clientv3 and etcdctl.
 
         Args:
@@ -336,14 +334,14 @@ class AsyncNamespace(AsyncKV):
         Returns:
             An election with ``campaign()``, ``leader()`` and ``observe()``.
         """
-        return recipes.AsyncElection(self._core, name)
+        return lazy.AsyncElection(self._core, name)
 
     async def once(
         self,
         name: KeyLike,
-        work: Callable[[recipes.AsyncLeadership], Awaitable[object]],
+        work: Callable[[lazy.AsyncLeadership], Awaitable[object]],
         *,
-        every: recipes.Every = "day",
+        every: lazy.Every = "day",
         period: str | None = None,
         ttl: int = 60,
     ) -> bool:
@@ -377,11 +375,11 @@ class AsyncNamespace(AsyncKV):
         name: KeyLike,
         *,
         ttl: int | None = None,
-        lease: AsyncLease | None = None,
+        lease: lazy.AsyncLease | None = None,
         timeout: float | None = None,
         shared: bool = False,
         value: KeyLike | None = None,
-    ) -> recipes.AsyncLock:
+    ) -> lazy.AsyncLock:
         """Create a fair (FIFO) distributed lock, compatible with clientv3 and etcdctl.
 
         Args:
@@ -399,8 +397,8 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
-        queue = LockQueue.of(name, shared=shared)
-        return recipes.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
+        queue = lazy.LockQueue.of(name, shared=shared)
+        return lazy.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def semaphore(
         self,
@@ -408,10 +406,10 @@ class AsyncNamespace(AsyncKV):
         limit: int,
         *,
         ttl: int | None = None,
-        lease: AsyncLease | None = None,
+        lease: lazy.AsyncLease | None = None,
         timeout: float | None = None,
         value: KeyLike | None = None,
-    ) -> recipes.AsyncLock:
+    ) -> lazy.AsyncLock:
         """Create a distributed semaphore: a lock that several clients can hold at once.
 
         Args:
@@ -428,10 +426,10 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
-        queue = LockQueue.of(name, limit=limit)
-        return recipes.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
+        queue = lazy.LockQueue.of(name, limit=limit)
+        return lazy.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
 
-    def barrier(self, name: KeyLike) -> recipes.AsyncBarrier:
+    def barrier(self, name: KeyLike) -> lazy.AsyncBarrier:
         """Create a handle for a distributed barrier.
 
         Args:
@@ -440,11 +438,11 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A barrier with ``hold()``, ``release()`` and ``wait()``.
         """
-        return recipes.AsyncBarrier(self._core, name)
+        return lazy.AsyncBarrier(self._core, name)
 
     def double_barrier(
         self, name: KeyLike, count: int, *, ttl: int = 10, timeout: float | None = None
-    ) -> recipes.AsyncDoubleBarrier:
+    ) -> lazy.AsyncDoubleBarrier:
         """Create a barrier that several clients enter together and leave together.
 
         Args:
@@ -456,8 +454,8 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A barrier for use in ``async with``.
         """
-        number, prefix = whole_number("count", count, 1), prefix_of(name, ".barrier")
-        return recipes.AsyncDoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
+        number, prefix = whole_number("count", count, 1), lazy.prefix_of(name, ".barrier")
+        return lazy.AsyncDoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
 
     def queue(
         self,
@@ -465,7 +463,7 @@ class AsyncNamespace(AsyncKV):
         *,
         max_attempts: int | None = None,
         retry_delay: float | Callable[[int], float] = 0,
-    ) -> recipes.AsyncJobQueue:
+    ) -> lazy.AsyncJobQueue:
         """Create a handle for a distributed job queue.
 
         The retry options are not stored in etcd, so pass the same values in every worker.
@@ -482,11 +480,9 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: ``name`` is empty, or a retry option is out of range.
         """
-        return recipes.AsyncJobQueue(self._core, name, max_attempts, retry_delay)
+        return lazy.AsyncJobQueue(self._core, name, max_attempts, retry_delay)
 
-    def party(
-        self, name: KeyLike, value: str | None = None, *, ttl: int = 10
-    ) -> recipes.AsyncParty:
+    def party(self, name: KeyLike, value: str | None = None, *, ttl: int = 10) -> lazy.AsyncParty:
         """Join a group and track its members.
 
         Args:
@@ -498,7 +494,7 @@ class AsyncNamespace(AsyncKV):
             A party that joins on entering ``async with``.
         """
         shown = _identity(value).decode()
-        return recipes.AsyncParty(self._core, prefix_of(name, ".party"), shown, to_ttl(ttl))
+        return lazy.AsyncParty(self._core, lazy.prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
 def _cache_path(cache_file: PathLike | None, copy: PathLike | None) -> PathLike | None:

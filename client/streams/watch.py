@@ -18,9 +18,8 @@ from ..interceptors.caller import Caller
 from ..interceptors.namespace import KeyPrefix
 from ..keys import KeyLike, to_range
 from ..results import KeyValue
+from . import DEFAULT_BUFFER_EVENTS
 from .watcher import RawBatch, Watcher
-
-DEFAULT_BUFFER_EVENTS: Final = 4096
 
 
 class EventType(Enum):

@@ -27,7 +27,7 @@ from ..runtime import forks
 from ..runtime.signals import close_on_signal
 from ..runtime.waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
-from . import lazy, recipes
+from . import lazy
 from .drivers.runtime import SyncRuntime
 from .drivers.streams import SyncCore
 from .kv import ClientTxn as ClientTxn
@@ -282,7 +282,7 @@ class Client(Namespace):
         merge: bool = False,
         start_revision: int = 0,
         max_txn_ops: int = 128,
-    ) -> recipes.MirrorMaker:
+    ) -> lazy.MirrorMaker:
         """Return a mirror that copies this cluster's keys to another. ``with`` starts it.
 
         Each revision becomes one revision of the destination, in order. The mirror stores its
@@ -324,7 +324,7 @@ class Client(Namespace):
                 f"dest_prefix must not overlap prefix in one cluster; got {there!r} and {start!r}"
             )
         route = Route(start, there)
-        return recipes.MirrorMaker(
+        return lazy.MirrorMaker(
             self._core,
             destination,
             route,
@@ -336,7 +336,7 @@ class Client(Namespace):
 
     def stop_mirror(
         self, dest_prefix: KeyLike = "", *, timeout: float | None = None
-    ) -> recipes.MirrorProgress | None:
+    ) -> lazy.MirrorProgress | None:
         """Permanently stop the mirror into this cluster, wherever it runs.
 
         Call it before this cluster takes over. The mirror can then never write here again.

@@ -16,10 +16,8 @@ from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
 from ..operations.lease import to_ttl
 from ..recipes.configuration.values import DEFAULT_ENV, Section
-from ..recipes.lock_queue import LockQueue, prefix_of
-from . import recipes
+from . import lazy
 from .kv import KV
-from .lease import Lease
 
 T = TypeVar("T")
 V = TypeVar("V")
@@ -51,9 +49,9 @@ class Namespace(KV):
 
     def transact(
         self,
-        function: Callable[[recipes.Transaction], T],
+        function: Callable[[lazy.Transaction], T],
         *,
-        isolation: recipes.Isolation = "serializable_snapshot",
+        isolation: lazy.Isolation = "serializable_snapshot",
         retry: Retry = "exactly_once",
         timeout: float | None = None,
     ) -> T:
@@ -74,7 +72,7 @@ class Namespace(KV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
-        return recipes.transact(self, function, isolation, retry, timeout)
+        return lazy.transact(self, function, isolation, retry, timeout)
 
     def update(
         self,
@@ -101,9 +99,9 @@ class Namespace(KV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
-        return recipes.update(self, key, function, lease, retry, timeout)
+        return lazy.update(self, key, function, lease, retry, timeout)
 
-    def counter(self, name: KeyLike) -> recipes.SharedCounter:
+    def counter(self, name: KeyLike) -> lazy.SharedCounter:
         """Create a handle for a distributed atomic counter.
 
         Args:
@@ -112,13 +110,13 @@ class Namespace(KV):
         Returns:
             A counter with ``add()`` and ``value()``.
         """
-        return recipes.SharedCounter(KV(self._core), name)
+        return lazy.SharedCounter(KV(self._core), name)
 
     @overload
-    def mirror(self, prefix: KeyLike) -> recipes.Mirror[bytes]: ...
+    def mirror(self, prefix: KeyLike) -> lazy.Mirror[bytes]: ...
     @overload
-    def mirror(self, prefix: KeyLike, values: recipes.As[V]) -> recipes.Mirror[V]: ...
-    def mirror(self, prefix: KeyLike, values: Any = bytes) -> recipes.Mirror[Any]:
+    def mirror(self, prefix: KeyLike, values: lazy.As[V]) -> lazy.Mirror[V]: ...
+    def mirror(self, prefix: KeyLike, values: Any = bytes) -> lazy.Mirror[Any]:
         """Create a watch cache: a mapping of the keys under a prefix that stays up to date.
 
         Args:
@@ -132,7 +130,7 @@ class Namespace(KV):
         from ..recipes.mirroring.contents import MirroredKeys
         from ..recipes.mirroring.decoding import decoder
 
-        return recipes.Mirror(self._core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values)))
+        return lazy.Mirror(self._core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values)))
 
     def register(
         self,
@@ -147,8 +145,8 @@ class Namespace(KV):
         check: Callable[[], object] | None = None,
         check_interval: float = 5.0,
         drain: float = 1.0,
-        layout: recipes.Layout | None = None,
-    ) -> recipes.Registration:
+        layout: lazy.Layout | None = None,
+    ) -> lazy.Registration:
         """Register this process as an instance of a service.
 
         Args:
@@ -185,7 +183,7 @@ class Namespace(KV):
             required_seconds("drain", drain, or_zero=True),
             layout or OwnLayout(),
         )
-        return recipes.Registration(self._core, options)
+        return lazy.Registration(self._core, options)
 
     def services(
         self,
@@ -193,10 +191,10 @@ class Namespace(KV):
         *,
         protected_share: float = 0.5,
         grace: float = 30.0,
-        layout: recipes.Layout | None = None,
+        layout: lazy.Layout | None = None,
         cache_file: PathLike | None = None,
         copy: PathLike | None = None,
-    ) -> recipes.Services:
+    ) -> lazy.Services:
         """Discover the live instances of a service.
 
         Args:
@@ -228,16 +226,16 @@ class Namespace(KV):
         owner = self._call.full_key(prefix).decode(errors="backslashreplace")
         path = _cache_path(cache_file, copy)
         file = None if path is None else InstanceCacheFile(path, owner)
-        return recipes.Services(self._core, prefix, contents, file)
+        return lazy.Services(self._core, prefix, contents, file)
 
     @overload
     def settings(
-        self, app: str, **options: Unpack[recipes.SettingsArguments]
-    ) -> recipes.LiveSettings[Section]: ...
+        self, app: str, **options: Unpack[lazy.SettingsArguments]
+    ) -> lazy.LiveSettings[Section]: ...
     @overload
     def settings(
-        self, app: str, model: type[M], **options: Unpack[recipes.SettingsArguments]
-    ) -> recipes.LiveSettings[M]: ...
+        self, app: str, model: type[M], **options: Unpack[lazy.SettingsArguments]
+    ) -> lazy.LiveSettings[M]: ...
     def settings(
         self,
         app: str,
@@ -253,7 +251,7 @@ class Namespace(KV):
         resolve: Callable[[str], object] | None = None,
         check_interval: float = 300.0,
         report: bool = True,
-    ) -> recipes.LiveSettings[Any]:
+    ) -> lazy.LiveSettings[Any]:
         """Load an application's dynamic configuration and keep it up to date.
 
         Args:
@@ -296,7 +294,7 @@ class Namespace(KV):
             required_seconds("check_interval", check_interval),
             flag("report", report),
         )
-        return recipes.LiveSettings(self._core, options)
+        return lazy.LiveSettings(self._core, options)
 
     def releases(
         self,
@@ -306,7 +304,7 @@ class Namespace(KV):
         env: str = DEFAULT_ENV,
         inherits: str | Iterable[str] = (),
         defaults: Mapping[str, Any] | PathLike | None = None,
-    ) -> recipes.Releases:
+    ) -> lazy.Releases:
         """Create a handle to publish, inspect and roll back an application's settings.
 
         Args:
@@ -324,9 +322,9 @@ class Namespace(KV):
         from ..recipes.configuration.model import StoredModel
 
         shipped = read_defaults(defaults)
-        return recipes.Releases(self._core, app, env, inherits, shipped, StoredModel(model))
+        return lazy.Releases(self._core, app, env, inherits, shipped, StoredModel(model))
 
-    def election(self, name: KeyLike) -> recipes.Election:
+    def election(self, name: KeyLike) -> lazy.Election:
         """Create a handle for a leader election, compatible with clientv3 and etcdctl.
 
         Args:
@@ -335,14 +333,14 @@ class Namespace(KV):
         Returns:
             An election with ``campaign()``, ``leader()`` and ``observe()``.
         """
-        return recipes.Election(self._core, name)
+        return lazy.Election(self._core, name)
 
     def once(
         self,
         name: KeyLike,
-        work: Callable[[recipes.Leadership], object],
+        work: Callable[[lazy.Leadership], object],
         *,
-        every: recipes.Every = "day",
+        every: lazy.Every = "day",
         period: str | None = None,
         ttl: int = 60,
     ) -> bool:
@@ -376,11 +374,11 @@ class Namespace(KV):
         name: KeyLike,
         *,
         ttl: int | None = None,
-        lease: Lease | None = None,
+        lease: lazy.Lease | None = None,
         timeout: float | None = None,
         shared: bool = False,
         value: KeyLike | None = None,
-    ) -> recipes.Lock:
+    ) -> lazy.Lock:
         """Create a fair (FIFO) distributed lock, compatible with clientv3 and etcdctl.
 
         Args:
@@ -398,8 +396,8 @@ class Namespace(KV):
         Raises:
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
-        queue = LockQueue.of(name, shared=shared)
-        return recipes.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
+        queue = lazy.LockQueue.of(name, shared=shared)
+        return lazy.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def semaphore(
         self,
@@ -407,10 +405,10 @@ class Namespace(KV):
         limit: int,
         *,
         ttl: int | None = None,
-        lease: Lease | None = None,
+        lease: lazy.Lease | None = None,
         timeout: float | None = None,
         value: KeyLike | None = None,
-    ) -> recipes.Lock:
+    ) -> lazy.Lock:
         """Create a distributed semaphore: a lock that several clients can hold at once.
 
         Args:
@@ -427,10 +425,10 @@ class Namespace(KV):
         Raises:
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
-        queue = LockQueue.of(name, limit=limit)
-        return recipes.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
+        queue = lazy.LockQueue.of(name, limit=limit)
+        return lazy.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
 
-    def barrier(self, name: KeyLike) -> recipes.Barrier:
+    def barrier(self, name: KeyLike) -> lazy.Barrier:
         """Create a handle for a distributed barrier.
 
         Args:
@@ -439,11 +437,11 @@ class Namespace(KV):
         Returns:
             A barrier with ``hold()``, ``release()`` and ``wait()``.
         """
-        return recipes.Barrier(self._core, name)
+        return lazy.Barrier(self._core, name)
 
     def double_barrier(
         self, name: KeyLike, count: int, *, ttl: int = 10, timeout: float | None = None
-    ) -> recipes.DoubleBarrier:
+    ) -> lazy.DoubleBarrier:
         """Create a barrier that several clients enter together and leave together.
 
         Args:
@@ -455,8 +453,8 @@ class Namespace(KV):
         Returns:
             A barrier for use in ``with``.
         """
-        number, prefix = whole_number("count", count, 1), prefix_of(name, ".barrier")
-        return recipes.DoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
+        number, prefix = whole_number("count", count, 1), lazy.prefix_of(name, ".barrier")
+        return lazy.DoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
 
     def queue(
         self,
@@ -464,7 +462,7 @@ class Namespace(KV):
         *,
         max_attempts: int | None = None,
         retry_delay: float | Callable[[int], float] = 0,
-    ) -> recipes.JobQueue:
+    ) -> lazy.JobQueue:
         """Create a handle for a distributed job queue.
 
         The retry options are not stored in etcd, so pass the same values in every worker.
@@ -481,9 +479,9 @@ class Namespace(KV):
         Raises:
             InvalidArgument: ``name`` is empty, or a retry option is out of range.
         """
-        return recipes.JobQueue(self._core, name, max_attempts, retry_delay)
+        return lazy.JobQueue(self._core, name, max_attempts, retry_delay)
 
-    def party(self, name: KeyLike, value: str | None = None, *, ttl: int = 10) -> recipes.Party:
+    def party(self, name: KeyLike, value: str | None = None, *, ttl: int = 10) -> lazy.Party:
         """Join a group and track its members.
 
         Args:
@@ -495,7 +493,7 @@ class Namespace(KV):
             A party that joins on entering ``with``.
         """
         shown = _identity(value).decode()
-        return recipes.Party(self._core, prefix_of(name, ".party"), shown, to_ttl(ttl))
+        return lazy.Party(self._core, lazy.prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
 def _cache_path(cache_file: PathLike | None, copy: PathLike | None) -> PathLike | None:

@@ -39,12 +39,12 @@ class Docstrings(griffe.Extension):
 
 
 def name_types_as_public(function: griffe.Function) -> None:
-    """Let ``recipes.Lock`` be ``Lock``, as programs import it."""
+    """Let ``lazy.Lock`` be ``Lock``, as applications import it."""
     for each in (function, *(function.overloads or ())):
         for annotated, name in [(each, "returns"), *((p, "annotation") for p in each.parameters)]:
             text = str(getattr(annotated, name) or "")
-            if "recipes." in text:
-                setattr(annotated, name, text.replace("recipes.", ""))
+            if "lazy." in text:
+                setattr(annotated, name, text.replace("lazy.", ""))
 
 
 def markdown(text: str, scope: griffe.Module | griffe.Class) -> str:

@@ -17,7 +17,7 @@ from ...results import RangeResult
 from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import run_blocking, shielded, sleep
-from .. import recipes
+from .. import lazy
 from ..drivers.streams import AsyncCore
 from .live_view import AsyncChanges, AsyncLiveView
 
@@ -102,11 +102,11 @@ class AsyncServices(AsyncLiveView[Instance]):
 
     def grpc_channel(
         self,
-        credentials: recipes.ChannelCredentials | None = None,
+        credentials: lazy.ChannelCredentials | None = None,
         options: Sequence[tuple[str, Any]] = (),
         *,
         authority: str | None = None,
-    ) -> recipes.AsyncServiceChannel:
+    ) -> lazy.AsyncServiceChannel:
         """Create a gRPC channel that balances calls round-robin across the live instances.
 
         Use the channel in ``async with``. While there are no instances, calls raise NoInstances.
@@ -121,9 +121,7 @@ class AsyncServices(AsyncLiveView[Instance]):
             A channel that works with any generated stub.
         """
         service = self._contents.service
-        return recipes.AsyncServiceChannel(
-            self._subscribe, service, credentials, options, authority
-        )
+        return lazy.AsyncServiceChannel(self._subscribe, service, credentials, options, authority)
 
     async def _subscribe(
         self, listener: Callable[[Iterable[Instance]], Awaitable[object]], seconds: float

@@ -18,7 +18,7 @@ from ...results import RangeResult
 from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import run_blocking, shielded, sleep
-from .. import recipes
+from .. import lazy
 from ..drivers.streams import SyncCore
 from .live_view import Changes, LiveView
 
@@ -103,11 +103,11 @@ class Services(LiveView[Instance]):
 
     def grpc_channel(
         self,
-        credentials: recipes.ChannelCredentials | None = None,
+        credentials: lazy.ChannelCredentials | None = None,
         options: Sequence[tuple[str, Any]] = (),
         *,
         authority: str | None = None,
-    ) -> recipes.ServiceChannel:
+    ) -> lazy.ServiceChannel:
         """Create a gRPC channel that balances calls round-robin across the live instances.
 
         Use the channel in ``with``. While there are no instances, calls raise NoInstances.
@@ -122,7 +122,7 @@ class Services(LiveView[Instance]):
             A channel that works with any generated stub.
         """
         service = self._contents.service
-        return recipes.ServiceChannel(self._subscribe, service, credentials, options, authority)
+        return lazy.ServiceChannel(self._subscribe, service, credentials, options, authority)
 
     def _subscribe(
         self, listener: Callable[[Iterable[Instance]], object], seconds: float

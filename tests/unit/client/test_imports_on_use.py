@@ -14,12 +14,14 @@ from types import ModuleType
 import pytest
 
 import etcd_pinwheel
-from etcd_pinwheel.client.aio import recipes as async_recipes
-from etcd_pinwheel.client.sync import recipes
+from etcd_pinwheel.client.aio import lazy as async_lazy
+from etcd_pinwheel.client.sync import lazy
 
 NOT_AT_THE_START = (
     *("asyncio", "difflib", "grpc", "hashlib", "ssl", "structlog", "tempfile", "tomllib"),
     "etcd_pinwheel.client.doctor",
+    "etcd_pinwheel.client.operations.maintenance",
+    "etcd_pinwheel.client.streams.stream",
     "etcd_pinwheel.client.recipes.mirroring",
     "etcd_pinwheel.client.recipes.discovery",
     "etcd_pinwheel.client.recipes.configuration.release",
@@ -40,14 +42,14 @@ def test_a_client_loads_no_recipe_and_no_library_that_it_may_not_need() -> None:
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
-@pytest.mark.parametrize("package", [recipes, async_recipes])
+@pytest.mark.parametrize("package", [lazy, async_lazy])
 def test_type_checkers_see_the_names_that_are_imported_on_use(package: ModuleType) -> None:
     tree = ast.parse(Path(package.__file__ or "").read_text())
     imports = [node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]
     for node in imports:
         for alias in node.names:
             if alias.asname:
-                home = import_module("." * node.level + (node.module or ""), package.__name__)
+                home = import_module("." * node.level + (node.module or ""), package.__package__)
                 assert getattr(package, alias.name) is getattr(home, alias.name)
     with pytest.raises(AttributeError, match="has no attribute 'Locks'"):
         _ = package.Locks
