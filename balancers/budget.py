@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-CREDIT: Final = 1.0
+MAX_TOKENS: Final = 1.0
 """How many calls or probes may stay unanswered before a client sends no more probes. Each client of
 a fleet has this credit, and a larger one kept an overloaded cluster down
 (docs/benchmarks/fleet.md)."""
-SHARE: Final = 0.1
+TOKEN_RATIO: Final = 0.1
 """How many tokens an answer earns. It limits the added load to this share of the successful
 calls."""
 
@@ -31,12 +31,12 @@ class Budget:
     @property
     def exhausted(self) -> bool:
         """Whether less than one token is left."""
-        return self.spent > CREDIT - 1.0
+        return self.spent > MAX_TOKENS - 1.0
 
     def spend(self) -> None:
         """Record a call or probe that was not answered in time."""
-        self.spent = min(self.spent + 1.0, CREDIT)
+        self.spent = min(self.spent + 1.0, MAX_TOKENS)
 
-    def earn(self, tokens: float = SHARE) -> None:
+    def earn(self, tokens: float = TOKEN_RATIO) -> None:
         """Record an answer."""
         self.spent = max(self.spent - tokens, 0.0)

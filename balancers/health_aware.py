@@ -57,17 +57,17 @@ from .api import (
 )
 from .budget import Budget
 from .health_record import (
+    EWMA_WEIGHT,
     FAILURE_WEIGHT,
-    GAIN,
     LATENCY_MULTIPLE,
-    LEAST_LATENCY_SECONDS,
     MAX_LENIENCY,
+    MIN_LATENCY_SECONDS,
     HealthAwareOptions,
     Record,
     Watermark,
 )
 
-MUCH_BETTER: Final = 2.0
+SLOWNESS_RATIO: Final = 2.0
 """How many times as fast one of two members must be for the difference to count."""
 CHECK_SECONDS: Final = 0.05
 """How often answers to calls trigger a check of the members that do not answer."""
@@ -104,7 +104,7 @@ class HealthAware:
         self._last_latency = 0.0
         """The latency of the last answer, from any member."""
         self._next_check = -inf
-        self._wake_at = inf
+        self._timer_at = inf
 
     # The contract of a balancer
 
@@ -122,12 +122,12 @@ class HealthAware:
             case FailedOver(endpoint, failure) if record := self._records.get(endpoint):
                 actions = self._suspect(record, f"failed over: {failure.name.lower()}", now)
             case TimerFired():
-                self._wake_at = inf
+                self._timer_at = inf
                 actions = self._probe_due(now)
             case _:
                 return ()
         self._rebuild_pools()
-        return self._with_wake_up(actions, now)
+        return self._with_timer(actions, now)
 
     def pick(
         self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
@@ -167,20 +167,20 @@ class HealthAware:
             record.in_flight_any = min(in_flight_any, in_flight)
         if failure is not None:
             actions = self._call_failed(record, failure, seconds, now)
-            return self._with_wake_up(actions, now) if actions else ()
+            return self._with_timer(actions, now) if actions else ()
         latency = seconds
-        if now - record.answered_at < self._memory:
-            latency = record.latency + GAIN * (seconds - record.latency)
-        record.latency = latency if latency > LEAST_LATENCY_SECONDS else LEAST_LATENCY_SECONDS
-        record.answered_at = now
+        if now - record.responded_at < self._memory:
+            latency = record.latency + EWMA_WEIGHT * (seconds - record.latency)
+        record.latency = latency if latency > MIN_LATENCY_SECONDS else MIN_LATENCY_SECONDS
+        record.responded_at = now
         record.waiting_since = now if in_flight else inf
         self._last_latency = seconds
         if self._budget.spent:
             self._budget.earn()
         if not in_flight_any:
             record.failures = record.open_failures = 0
-            record.quorum_answer_at = now
-            if record.out and record.read_is_enough and record.hold_until <= now:
+            record.quorum_response_at = now
+            if record.out_reason and record.read_proves_recovery and record.hold_until <= now:
                 self._restore(record, now)
         return () if now < self._next_check else self._check_others(now)
 
@@ -189,9 +189,9 @@ class HealthAware:
             endpoint: EndpointStatus(
                 connected=record.connected,
                 eligible=record in (self._rotation or self._fallback),
-                ejected_until=max(now, record.hold_until) if record.out else None,
-                latency_seconds=record.latency if record.answered_at > -inf else None,
-                reason=record.out,
+                ejected_until=max(now, record.hold_until) if record.out_reason else None,
+                latency_seconds=record.latency if record.responded_at > -inf else None,
+                reason=record.out_reason,
                 ejections=record.times_removed,
             )
             for endpoint, record in self._records.items()
@@ -202,22 +202,22 @@ class HealthAware:
     def _better(self, one: Record, other: Record, now: float) -> Record:
         """Return the better of two records; the first if they are equal."""
         if now < one.warm_at and (
-            one.on_trial or self._draw() * self._options.slow_start < one.warm_at - now
+            one.awaits_first_response or self._draw() * self._options.slow_start < one.warm_at - now
         ):
             return other
-        if now < other.warm_at and other.on_trial:
+        if now < other.warm_at and other.awaits_first_response:
             return one
         cost: float = one.in_flight + 1
-        others: float = other.in_flight + 1
+        other_cost: float = other.in_flight + 1
         if one.open_failures or other.open_failures:
             cost += FAILURE_WEIGHT * one.open_failures
-            others += FAILURE_WEIGHT * other.open_failures
-        latency, others_latency = one.latency, other.latency
-        if latency > MUCH_BETTER * others_latency or others_latency > MUCH_BETTER * latency:
+            other_cost += FAILURE_WEIGHT * other.open_failures
+        latency, other_latency = one.latency, other.latency
+        if latency > SLOWNESS_RATIO * other_latency or other_latency > SLOWNESS_RATIO * latency:
             remembered = now - self._memory
-            if one.answered_at > remembered and other.answered_at > remembered:
-                cost, others = cost * latency, others * others_latency
-        return other if cost > others else one
+            if one.responded_at > remembered and other.responded_at > remembered:
+                cost, other_cost = cost * latency, other_cost * other_latency
+        return other if cost > other_cost else one
 
     def _untried(self, pool: list[Record], tried: Sequence[Endpoint]) -> list[Record]:
         """Return the records on which the call has not failed yet, or others rather than none."""
@@ -226,8 +226,8 @@ class HealthAware:
             return fresh
         if len(pool) > 1:  # it has failed everywhere: avoid the latest endpoint
             return [record for record in pool if record.endpoint != tried[-1]]
-        able = [record for record in self._fallback if record.endpoint not in tried]
-        return able or pool or self._fallback
+        fallback = [record for record in self._fallback if record.endpoint not in tried]
+        return fallback or pool or self._fallback
 
     def _rebuild_pools(self) -> None:
         records = self._records.values()
@@ -248,20 +248,20 @@ class HealthAware:
         silence = self._tolerated_silence()
         match failure:
             case Failure.CANCELLED:
-                record.note_no_answer(now, silence)
+                record.on_no_response(now, silence)
                 return []
             case Failure.REFUSED:
-                record.note_answer(now)
+                record.on_response(now)
                 return []
             case Failure.TIMED_OUT:
-                record.note_no_answer(now, silence)
+                record.on_no_response(now, silence)
                 if seconds < record.silence_limit(
                     silence
                 ):  # its deadline was too short to prove anything
                     return []
                 self._budget.spend()
             case Failure.UNAVAILABLE:
-                record.note_answer(now)
+                record.on_response(now)
             case Failure.NOT_SENT | Failure.BROKEN:
                 record.waiting_since = inf
         record.failures += 1
@@ -298,7 +298,7 @@ class HealthAware:
                 actions += self._suspect(record, f"silent for {silent:.2f} s", now)
         if len(self._rotation) < len(self._records) and self._last_latency <= self._options.silence:
             actions += self._probe_instead_of_calls(now)
-        return self._with_wake_up(actions, now) if actions else ()
+        return self._with_timer(actions, now) if actions else ()
 
     def _probe_instead_of_calls(self, now: float) -> list[Action]:
         """Probe each removed member with the probability that this call had gone there.
@@ -321,12 +321,12 @@ class HealthAware:
 
     def _may_remove(self, record: Record) -> bool:
         """Return whether suspicion may remove it: not the last member, and only a part of all."""
-        if record.out or not record.connected:
+        if record.out_reason or not record.connected:
             return False
         connected = [each for each in self._records.values() if each.connected]
-        most = max(1, int(self._options.max_ejected_share * len(connected)))
-        others_out = sum(1 for each in connected if each.out)
-        return len(self._rotation) > 1 and others_out < most
+        max_removed = max(1, int(self._options.max_ejected_share * len(connected)))
+        others_out = sum(1 for each in connected if each.out_reason)
+        return len(self._rotation) > 1 and others_out < max_removed
 
     def _remove(self, record: Record, reason: str) -> list[Action]:
         """Remove a member, and move its streams if there is another one for them."""
@@ -348,15 +348,19 @@ class HealthAware:
         if now < record.probe_expires_at:  # maybe on an earlier connection
             record.probe_at, record.probe_from = record.probe_expires_at, inf
             return []
-        if not charged and self._budget.exhausted and not self._gets_turn(record, now):
+        if (
+            not charged
+            and self._budget.exhausted
+            and not self._may_probe_without_budget(record, now)
+        ):
             return []
         timeout = max(
             record.leniency * self._options.probe_timeout, LATENCY_MULTIPLE * self._last_latency
         )
         silent = now - record.waiting_since > record.silence_limit(self._tolerated_silence())
-        linearizable = bool(record.out) or silent or record.open_failures > 0
-        brief = linearizable and record.read_is_enough
-        if record.out and record.failed_probes:
+        linearizable = bool(record.out_reason) or silent or record.open_failures > 0
+        brief = linearizable and record.read_proves_recovery
+        if record.out_reason and record.failed_probes:
             timeout *= REMOVED_TIMEOUT_FACTOR
         record.probe = Probe(
             record.endpoint, timeout, fresh_connection=fresh, linearizable=linearizable, brief=brief
@@ -365,7 +369,7 @@ class HealthAware:
         record.probe_at, record.probe_from = record.probe_expires_at, inf
         return [record.probe]
 
-    def _gets_turn(self, record: Record, now: float) -> bool:
+    def _may_probe_without_budget(self, record: Record, now: float) -> bool:
         """Return whether a member may be probed without budget; if not, postpone its probe."""
         if record.probe_at <= now and self._no_probes_until <= now:
             self._no_probes_until = now + self._jittered(self._options.probe_interval)
@@ -373,7 +377,7 @@ class HealthAware:
         # At random times, since the first member that is due gets the turn
         turn = self._no_probes_until + self._options.reprobe_first * self._draw()
         record.probe_at = max(record.probe_at, turn)
-        if record.out:
+        if record.out_reason:
             record.probe_from = min(record.probe_from, now)
         return False
 
@@ -383,14 +387,14 @@ class HealthAware:
             if record.probe_at > now:
                 continue
             interval = self._options.probe_interval
-            next_at = record.quorum_answer_at + interval
+            next_at = record.quorum_response_at + interval
             skipped_until = min(next_at, record.full_probe_at + MAX_SKIPPED_INTERVALS * interval)
-            if not record.out and not record.open_failures and now < skipped_until:
+            if not record.out_reason and not record.open_failures and now < skipped_until:
                 record.probe_at = next_at  # a call has just shown more than a probe would
             elif not record.postponed and self._last_latency > self._options.silence:
                 record.postponed = True  # only once: the members are busy, or always this slow
-                pause = self._options.reprobe_max if record.out else interval
-                record.probe_at = now + self._jittered(pause)
+                delay = self._options.reprobe_max if record.out_reason else interval
+                record.probe_at = now + self._jittered(delay)
             else:
                 if actions and not self._rotation:
                     self._probe_later(record, now)  # only one: the cluster may be overloaded
@@ -400,7 +404,7 @@ class HealthAware:
 
     def _probe_again(self, record: Record, now: float, *, charged: bool = False) -> list[Action]:
         """Probe a member; if it does not answer, on a new connection every second time."""
-        is_odd = record.failed_probes % 2 == 1 and not record.answers_elsewhere
+        is_odd = record.failed_probes % 2 == 1 and not record.new_connection_works
         failed = record.health is not None and not record.health.serving
         return self._probe(record, now, fresh=is_odd and failed, charged=charged)
 
@@ -414,25 +418,25 @@ class HealthAware:
         elif not health.answered:
             self._budget.spend()
         if probe is not None and probe.fresh_connection:
-            record.answers_elsewhere = health.serving
+            record.new_connection_works = health.serving
             return self._probe(record, now) if health.serving else self._probe_later(record, now)
-        if not health.answered and record.quorum_answer_at > record.probe_sent_at:
+        if not health.answered and record.quorum_response_at > record.probe_sent_at:
             # A call was answered meanwhile
-            record.probe_at = record.quorum_answer_at + self._options.probe_interval
+            record.probe_at = record.quorum_response_at + self._options.probe_interval
             return []
         if probe is None or not probe.brief:
             record.full_probe_at = now
         record.health = health
         if health.serving:
             record.open_failures = 0
-            record.note_answer(now)
-        if problem := self._problem_of(health, now):
+            record.on_response(now)
+        if problem := self._unhealthy_reason(health, now):
             return self._found_unhealthy(record, problem, now)
         if health.applied_index:
             self._watermark.observe(health.applied_index, now)
         return self._found_healthy(record, probe is not None and probe.linearizable, now)
 
-    def _problem_of(self, health: Health, now: float) -> str:
+    def _unhealthy_reason(self, health: Health, now: float) -> str:
         """Return why a member cannot be in the rotation; empty if it can."""
         if not health.serving:
             return health.reason or "not serving"
@@ -450,8 +454,8 @@ class HealthAware:
 
     def _found_healthy(self, record: Record, linearizable: bool, now: float) -> list[Action]:
         record.failed_probes = 0
-        record.answers_elsewhere = False
-        if not record.out:
+        record.new_connection_works = False
+        if not record.out_reason:
             record.probe_at = now + self._jittered(self._options.probe_interval)
         elif now < record.hold_until:
             record.probe_at = record.hold_until
@@ -463,7 +467,7 @@ class HealthAware:
 
     def _restore(self, record: Record, now: float) -> None:
         """Return a member to the rotation, after a probe or call has shown that it is healthy."""
-        if record.out.startswith("silent"):  # a false alarm
+        if record.out_reason.startswith("silent"):  # a false alarm
             record.leniency = min(2 * record.leniency, MAX_LENIENCY)
         else:
             record.leniency = 1.0
@@ -474,19 +478,19 @@ class HealthAware:
 
     def _found_unhealthy(self, record: Record, problem: str, now: float) -> list[Action]:
         actions = self._remove(record, problem)
-        if not record.health or record.health.serving or not record.answers_elsewhere:
+        if not record.health or record.health.serving or not record.new_connection_works:
             return [*actions, *self._probe_later(record, now)]
         # The member answers on a new connection but not on this one, so this one is broken
-        record.answers_elsewhere = False
+        record.new_connection_works = False
         return [*actions, Disconnect(record.endpoint), Connect(record.endpoint)]
 
     def _probe_later(self, record: Record, now: float) -> list[Action]:
         options = self._options
-        pause = options.reprobe_first * 2.0 ** min(record.failed_probes, 30)
+        delay = options.reprobe_first * 2.0 ** min(record.failed_probes, 30)
         record.failed_probes += 1
         jitter = self._jittered(1.0)
-        record.probe_from = now + jitter * min(pause, options.reprobe_max)
-        record.probe_at = now + jitter * min(pause, options.probe_interval)
+        record.probe_from = now + jitter * min(delay, options.reprobe_max)
+        record.probe_at = now + jitter * min(delay, options.probe_interval)
         return []
 
     def _jittered(self, seconds: float) -> float:
@@ -496,10 +500,10 @@ class HealthAware:
     # Connections and timers
 
     def _set_endpoints(self, endpoints: tuple[Endpoint, ...]) -> list[Action]:
-        gone = [endpoint for endpoint in self._records if endpoint not in endpoints]
+        removed = [endpoint for endpoint in self._records if endpoint not in endpoints]
         known = self._records
         self._records = {each: known.get(each) or Record(each) for each in endpoints}
-        return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in gone)]
+        return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in removed)]
 
     def _connected(self, record: Record, now: float) -> list[Action]:
         """Use the connection at once, with a slow start if it is not the first.
@@ -510,19 +514,19 @@ class HealthAware:
         if record.connected:
             return []
         if record.hold_until <= now:
-            record.out = ""
+            record.out_reason = ""
         if record.ever_connected:
             record.warm_at = now + self._options.slow_start
             record.leniency = MAX_LENIENCY
         record.up(now)
         first = now + self._options.probe_interval * (1.0 + self._draw())
-        record.probe_at = record.hold_until if record.out else first
+        record.probe_at = record.hold_until if record.out_reason else first
         return []
 
-    def _with_wake_up(self, actions: list[Action], now: float) -> list[Action]:
+    def _with_timer(self, actions: list[Action], now: float) -> list[Action]:
         """Add a WakeAt for the next probe, if it is due before the last WakeAt."""
         due = min((each.probe_at for each in self._records.values() if each.connected), default=inf)
-        if due < self._wake_at:
-            self._wake_at = due
+        if due < self._timer_at:
+            self._timer_at = due
             actions.append(SetBalancerTimer(due))
         return actions

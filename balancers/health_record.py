@@ -9,9 +9,9 @@ from typing import Any, Final
 
 from .api import Endpoint, Health, Probe
 
-GAIN: Final = 0.2
+EWMA_WEIGHT: Final = 0.2
 """The weight of a new answer in the average latency."""
-LEAST_LATENCY_SECONDS: Final = 0.001
+MIN_LATENCY_SECONDS: Final = 0.001
 """Smaller differences are noise, not a reason to prefer a member."""
 LATENCY_MULTIPLE: Final = 4
 """A member is silent only if it takes this many times as long as usual."""
@@ -93,10 +93,10 @@ class Record:
     in_flight_any: int = 0
     """An upper bound of the calls in flight that any member can serve; their answers do not prove
     contact with a quorum. Invariant: at most ``in_flight``."""
-    latency: float = LEAST_LATENCY_SECONDS
-    """The moving average. Invariant: at least ``LEAST_LATENCY_SECONDS``."""
-    answered_at: float = -inf
-    quorum_answer_at: float = -inf
+    latency: float = MIN_LATENCY_SECONDS
+    """The moving average. Invariant: at least ``MIN_LATENCY_SECONDS``."""
+    responded_at: float = -inf
+    quorum_response_at: float = -inf
     """When a call that needs a quorum was last answered."""
     waiting_since: float = inf
     """Since when there are calls in flight but no answers."""
@@ -106,7 +106,7 @@ class Record:
     """Consecutive ones. A successful probe does not reset them: a disk may hang for writes only."""
     open_failures: int = 0
     """Failures since the last answer or successful probe."""
-    out: str = ""
+    out_reason: str = ""
     """Why the endpoint is out of the rotation; empty while it is in it."""
     times_removed: int = 0
     """How often it was removed from the rotation, lost connections aside."""
@@ -132,7 +132,7 @@ class Record:
     """When it last answered a full probe, or was connected."""
     failed_probes: int = 0
     """Consecutive ones."""
-    answers_elsewhere: bool = False
+    new_connection_works: bool = False
     """Whether it answered on a new connection while it did not on its own."""
     postponed: bool = False
     """Whether the probe that is due was postponed because answers are slow."""
@@ -146,7 +146,7 @@ class Record:
         return self.health is None or not (self.health.learner or self.health.corrupt)
 
     @property
-    def read_is_enough(self) -> bool:
+    def read_proves_recovery(self) -> bool:
         """Whether a linearizable read alone would show that it has recovered.
 
         It would not if the member asked not to be used, or if it lagged.
@@ -156,7 +156,7 @@ class Record:
 
     @property
     def in_rotation(self) -> bool:
-        return self.connected and not self.out
+        return self.connected and not self.out_reason
 
     @property
     def serves_any(self) -> bool:
@@ -164,36 +164,40 @@ class Record:
         if not self.connected:
             return False
         health = self.health
-        known_to_answer = health is not None and health.serving and not health.corrupt
-        alone = known_to_answer and health is not None and (health.learner or not health.has_leader)
-        return not self.out or (alone and not self.open_failures and self.waiting_since == inf)
+        is_serving = health is not None and health.serving and not health.corrupt
+        lacks_quorum = (
+            is_serving and health is not None and (health.learner or not health.has_leader)
+        )
+        return not self.out_reason or (
+            lacks_quorum and not self.open_failures and self.waiting_since == inf
+        )
 
     @property
-    def on_trial(self) -> bool:
+    def awaits_first_response(self) -> bool:
         """Whether the first call on its connection is still unanswered; one is enough until
         then."""
-        return self.in_flight > 0 and self.answered_at == -inf
+        return self.in_flight > 0 and self.responded_at == -inf
 
     # Changes
 
     def leave(self, reason: str) -> None:
         """Leave the rotation, or stay out for another reason."""
-        if not self.out:
+        if not self.out_reason:
             self.times_removed += 1
-        self.out = reason
+        self.out_reason = reason
 
     def recover(self) -> None:
         """Return to the rotation. An earlier probe is out of date then."""
-        if self.read_is_enough:
+        if self.read_proves_recovery:
             self.health = None
-        self.out, self.failures, self.failed_probes = "", 0, 0
-        self.drained = self.answers_elsewhere = False
+        self.out_reason, self.failures, self.failed_probes = "", 0, 0
+        self.drained = self.new_connection_works = False
 
-    def note_answer(self, now: float) -> None:
+    def on_response(self, now: float) -> None:
         """Record an answer of any kind."""
         self.waiting_since = now if self.in_flight else inf
 
-    def note_no_answer(self, now: float, silence: float) -> None:
+    def on_no_response(self, now: float, silence: float) -> None:
         """Record a call that ended without an answer; one that ended early proves nothing."""
         if not self.in_flight and now - self.waiting_since < self.silence_limit(silence):
             self.waiting_since = inf
@@ -217,8 +221,8 @@ class Record:
     def _reset_calls(self) -> None:
         self.failures = self.open_failures = self.failed_probes = 0
         self.waiting_since = inf
-        self.answers_elsewhere = self.drained = self.postponed = False
-        self.latency, self.answered_at = LEAST_LATENCY_SECONDS, -inf
+        self.new_connection_works = self.drained = self.postponed = False
+        self.latency, self.responded_at = MIN_LATENCY_SECONDS, -inf
 
 
 @dataclass(slots=True)

@@ -29,7 +29,7 @@ from .api import (
 
 ON_ERROR: Final = ("stay", "switch")
 
-_NOT_ITS_FAULT: Final = frozenset({Failure.REFUSED, Failure.CANCELLED})
+_NOT_ENDPOINT_FAULTS: Final = frozenset({Failure.REFUSED, Failure.CANCELLED})
 """Failures that are not the endpoint's fault."""
 
 
@@ -55,11 +55,11 @@ class PinnedMulti:
     def update(self, event: Event, now: float) -> Sequence[Action]:
         match event:
             case EndpointsChanged(endpoints):
-                gone = [e for e in self._endpoints if e not in endpoints]
+                removed = [e for e in self._endpoints if e not in endpoints]
                 self._endpoints = endpoints
-                for endpoint in gone:
+                for endpoint in removed:
                     self._take_down(endpoint)
-                return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in gone)]
+                return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in removed)]
             case Connected(endpoint):
                 if endpoint in self._endpoints and endpoint not in self._up:
                     self._up.append(endpoint)
@@ -78,7 +78,7 @@ class PinnedMulti:
     def done(
         self, endpoint: Endpoint, failure: Failure | None, seconds: float, now: float
     ) -> Sequence[Action]:
-        if self._switches and failure is not None and failure not in _NOT_ITS_FAULT:
+        if self._switches and failure is not None and failure not in _NOT_ENDPOINT_FAULTS:
             self._move_from(endpoint)
         return ()
 

@@ -41,7 +41,7 @@ from .api import (
     TimerFired,
 )
 
-LEAST_HOLD_SECONDS: Final = 3.0
+MIN_HOLD_SECONDS: Final = 3.0
 """The shortest time that an endpoint stays on the unhealthy list."""
 
 CHECK_SECONDS: Final = 1.0
@@ -55,7 +55,7 @@ class PinnedSingle:
     """
 
     def __init__(self, *, dial_timeout_seconds: Any = 0.0) -> None:
-        self.hold_seconds = max(_seconds(dial_timeout_seconds), LEAST_HOLD_SECONDS)
+        self.hold_seconds = max(_seconds(dial_timeout_seconds), MIN_HOLD_SECONDS)
         """The time between ticks, and the age at which a tick drops an unhealthy entry."""
         self._endpoints: tuple[Endpoint, ...] = ()
         self._dialed: tuple[Endpoint, ...] = ()
@@ -88,9 +88,9 @@ class PinnedSingle:
         return ()
 
     def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
-        return {endpoint: self._standing(endpoint) for endpoint in self._endpoints}
+        return {endpoint: self._status(endpoint) for endpoint in self._endpoints}
 
-    def _standing(self, endpoint: Endpoint) -> EndpointStatus:
+    def _status(self, endpoint: Endpoint) -> EndpointStatus:
         failed_at = self._unhealthy.get(endpoint)
         return EndpointStatus(
             connected=endpoint in self._up,
@@ -210,11 +210,11 @@ class PinnedSingle:
         if idle or self._next_tick is not None or self._first_event_at is None:
             return ()
         ticks = math.floor((now - self._first_event_at) / self.hold_seconds) + 1
-        alarm = self._first_event_at + ticks * self.hold_seconds
-        if alarm - now < 1e-6 * self.hold_seconds:  # rounding gave the tick that is just over
-            alarm += self.hold_seconds
-        self._next_tick = alarm
-        return [SetBalancerTimer(alarm)]
+        tick_at = self._first_event_at + ticks * self.hold_seconds
+        if tick_at - now < 1e-6 * self.hold_seconds:  # rounding gave the tick that is just over
+            tick_at += self.hold_seconds
+        self._next_tick = tick_at
+        return [SetBalancerTimer(tick_at)]
 
 
 def _close(endpoints: Sequence[Endpoint]) -> Sequence[Action]:

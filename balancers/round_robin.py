@@ -38,10 +38,10 @@ class RoundRobin:
     def update(self, event: Event, now: float) -> Sequence[Action]:
         match event:
             case EndpointsChanged(endpoints):
-                gone = [e for e in self._endpoints if e not in endpoints]
+                removed = [e for e in self._endpoints if e not in endpoints]
                 self._endpoints = endpoints
                 self._rotate_over(set(self._ready))
-                return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in gone)]
+                return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in removed)]
             case Connected(endpoint):
                 self._rotate_over({*self._ready, endpoint})
             case Disconnected(endpoint):

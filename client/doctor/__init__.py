@@ -18,7 +18,7 @@ from .observe import Examination
 
 
 @dataclass(frozen=True, slots=True)
-class Examined:
+class Report:
     """What is wrong, and what it was concluded from."""
 
     findings: Sequence[Finding]
@@ -26,14 +26,14 @@ class Examined:
     seen: Observations
 
 
-def examine(etcd: Client, *, with_hashes: bool | None = None) -> Examined:
+def examine(etcd: Client, *, with_hashes: bool | None = None) -> Report:
     """Ask all endpoints of a client how they are, and judge the answers; it changes nothing.
 
     It waits for members that hang, up to their timeouts. ``with_hashes``: whether to compare the
     members' data, which reads all of it; None: unless there is much. Raises DiscoveryFailed.
     """
     seen = Examination(etcd, with_hashes=with_hashes).run()
-    return Examined(judge(etcd.config, seen), seen)
+    return Report(judge(etcd.config, seen), seen)
 
 
 def judge(config: Config, seen: Observations) -> Sequence[Finding]:

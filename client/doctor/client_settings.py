@@ -14,14 +14,14 @@ from .text import Text
 
 MIN_ROUND_TRIPS: Final = 10
 """How many reads a timeout should leave time for: retries, and a slow moment."""
-_SECRET: Final = frozenset({"password", "token", "key", "proxy"})
+_SECRET_SETTINGS: Final = frozenset({"password", "token", "key", "proxy"})
 
 
 def judge(config: Config, seen: Observations) -> Iterator[Finding]:
     """Yield what is wrong with the settings."""
     yield from _endpoints(seen)
     yield from _timeouts(config, seen)
-    yield from _pairs(config)
+    yield from _related_settings(config)
     yield from _user(config, seen)
     if seen.own_certificate_days is not None and seen.own_certificate_days < CERTIFICATE_DAYS:
         yield warning(
@@ -34,12 +34,12 @@ def judge(config: Config, seen: Observations) -> Iterator[Finding]:
 
 def given(config: Config) -> dict[str, Any]:
     """Return the settings that differ from their defaults."""
-    usual = Config()
+    defaults = Config()
     names = [each.name for each in fields(Config)]
     return {
         name: getattr(config, name)
         for name in names
-        if getattr(config, name) != getattr(usual, name)
+        if getattr(config, name) != getattr(defaults, name)
     }
 
 
@@ -52,25 +52,25 @@ def contradictions(sources: Sequence[tuple[str, Mapping[str, Any]]]) -> Iterator
             yield note(
                 "{name} is set in two places: {winner} and {loser}.",
                 "That of {winner} counts."
-                if name in _SECRET
+                if name in _SECRET_SETTINGS
                 else "That of {winner} counts: {value}, not {other}.",
                 name=name,
                 winner=winner,
                 loser=loser,
-                value=_shown(above[name]),
-                other=_shown(below[name]),
+                value=_format_value(above[name]),
+                other=_format_value(below[name]),
             )
 
 
-def _shown(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if isinstance(value, tuple):
         return ",".join(str(getattr(each, "url", each)) for each in value)
     return str(value)
 
 
 def _endpoints(seen: Observations) -> Iterator[Finding]:
-    usual = [each.url for each in Config().endpoints]
-    if [each.url for each in seen.endpoints] == usual and seen.endpoints[0].is_silent:
+    defaults = [each.url for each in Config().endpoints]
+    if [each.url for each in seen.endpoints] == defaults and seen.endpoints[0].is_silent:
         yield note(
             "Only the usual address was asked, on this machine.",
             advice="Give your members: --endpoints HOST:2379,... or the variable "
@@ -99,7 +99,7 @@ def _timeouts(config: Config, seen: Observations) -> Iterator[Finding]:
         )
 
 
-def _pairs(config: Config) -> Iterator[Finding]:
+def _related_settings(config: Config) -> Iterator[Finding]:
     if config.connect_timeout > config.timeout:
         yield note(
             "connect_timeout ({connecting:g} s) is longer than timeout.",
@@ -114,25 +114,25 @@ def _pairs(config: Config) -> Iterator[Finding]:
 
 
 def _user(config: Config, seen: Observations) -> Iterator[Finding]:
-    if seen.refusal and config.token is not None:
+    if seen.auth_error and config.token is not None:
         yield problem(
-            "The cluster refuses the token.", "{reason}", "Get a new one.", reason=seen.refusal
+            "The cluster refuses the token.", "{reason}", "Get a new one.", reason=seen.auth_error
         )
-    elif seen.refusal and config.username is None:
+    elif seen.auth_error and config.username is None:
         yield problem(
             "The cluster asks for a user.",
             "Without one, little can be checked.",
             "Give --user NAME.",
         )
-    elif seen.refusal:
+    elif seen.auth_error:
         yield problem(
             "The cluster refuses the user {user!r}.",
             "{reason}",
             "Check the name and the password.",
             user=config.username or "",
-            reason=seen.refusal,
+            reason=seen.auth_error,
         )
-    if seen.kept_from:
+    if seen.denied_checks:
         yield note(
             "The user {user!r} lacks the role root, so that not everything was checked."
             if config.username
@@ -140,7 +140,7 @@ def _user(config: Config, seen: Observations) -> Iterator[Finding]:
             "Only root is told {facts}.",
             "Ask again as root.",
             user=config.username or "",
-            facts=tuple(seen.kept_from),
+            facts=tuple(seen.denied_checks),
         )
     yield from _secret(config, seen)
 
@@ -156,11 +156,11 @@ def _secret(config: Config, seen: Observations) -> Iterator[Finding]:
             "Turn it on: pinwheel auth enable.",
             secret=secret,
         )
-    if in_the_open := tuple(each.url for each in config.endpoints if each.in_the_open):
+    if plaintext := tuple(each.url for each in config.endpoints if each.in_the_open):
         yield warning(
             "The {secret} is sent unencrypted to {urls}.",
             "Others on the way can read it.",
             "Use TLS: https://.",
             secret=secret,
-            urls=in_the_open,
+            urls=plaintext,
         )

@@ -9,7 +9,7 @@ from typing import Final, LiteralString
 
 from .text import Text, Value
 
-ServiceBase = LiteralString | Text
+Template = LiteralString | Text
 """A part of a finding: a template, written where the finding is made, or a finished text."""
 
 CERTIFICATE_DAYS: Final = 21
@@ -39,30 +39,22 @@ class Finding:
     """What to do; may be empty."""
 
 
-def problem(
-    what: ServiceBase, why: ServiceBase = "", advice: ServiceBase = "", **values: Value
-) -> Finding:
+def problem(what: Template, why: Template = "", advice: Template = "", **values: Value) -> Finding:
     """Make a finding from templates, which share their values."""
     return _finding(Severity.PROBLEM, (what, why, advice), values)
 
 
-def warning(
-    what: ServiceBase, why: ServiceBase = "", advice: ServiceBase = "", **values: Value
-) -> Finding:
+def warning(what: Template, why: Template = "", advice: Template = "", **values: Value) -> Finding:
     """Make a finding from templates, which share their values."""
     return _finding(Severity.WARNING, (what, why, advice), values)
 
 
-def note(
-    what: ServiceBase, why: ServiceBase = "", advice: ServiceBase = "", **values: Value
-) -> Finding:
+def note(what: Template, why: Template = "", advice: Template = "", **values: Value) -> Finding:
     """Make a finding from templates, which share their values."""
     return _finding(Severity.NOTE, (what, why, advice), values)
 
 
-def _finding(
-    severity: Severity, parts: Iterable[ServiceBase], values: Mapping[str, Value]
-) -> Finding:
+def _finding(severity: Severity, parts: Iterable[Template], values: Mapping[str, Value]) -> Finding:
     texts = (part if isinstance(part, Text) else Text(part, **values) for part in parts)
     return Finding(severity, *texts)
 

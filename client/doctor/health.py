@@ -11,7 +11,7 @@ from .findings import Finding, note, problem, warning
 from .observations import Observations
 
 MIB: Final = 1 << 20
-USUAL_QUOTA_BYTES: Final = 2048 * MIB
+DEFAULT_QUOTA_BYTES: Final = 2048 * MIB
 """What etcd has without ``--quota-backend-bytes``; before 3.6 it does not tell its quota."""
 NEAR_QUOTA: Final = 0.8
 WASTED_BYTES: Final = 100 * MIB
@@ -38,10 +38,10 @@ def _leader(seen: Observations) -> Iterator[Finding]:
             "Start the members that are down.",
             reason=seen.read_trouble,
         )
-    alone = tuple(each.name for each, status in seen.answering if not status.leader)
-    if not alone:
+    leaderless = tuple(each.name for each, status in seen.answering if not status.leader)
+    if not leaderless:
         return
-    if len(alone) == len(seen.answering):
+    if len(leaderless) == len(seen.answering):
         yield problem(
             "There is no leader.",
             "No key can be written, and none read unless it may be out of date.",
@@ -50,11 +50,11 @@ def _leader(seen: Observations) -> Iterator[Finding]:
     else:
         yield problem(
             "{names} has no leader; others do."
-            if len(alone) == 1
+            if len(leaderless) == 1
             else "{names} have no leader; others do.",
             "The network between the members is cut.",
             "Check it, and firewalls.",
-            names=alone,
+            names=leaderless,
         )
 
 
@@ -175,7 +175,7 @@ def _has_room(seen: Observations, member_id: int) -> bool:
 
 def _space(seen: Observations) -> Iterator[Finding]:
     for each, status in seen.answering:
-        quota = status.db_size_quota_bytes or USUAL_QUOTA_BYTES
+        quota = status.db_size_quota_bytes or DEFAULT_QUOTA_BYTES
         size, used = status.db_size_bytes, status.db_size_in_use_bytes
         if used > NEAR_QUOTA * quota:
             yield warning(

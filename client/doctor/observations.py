@@ -18,7 +18,7 @@ class EndpointFacts:
     url: str
     trouble: str = ""
     """Why it did not tell its status; empty: it did."""
-    wants_user: bool = False
+    auth_failed: bool = False
     """It answers, but only to a user who may ask."""
     is_for_root: bool = False
     """It answers, and tells its status only to root, as some releases do."""
@@ -46,7 +46,7 @@ class EndpointFacts:
     def is_silent(self) -> bool:
         """Whether nothing answers there, however it is asked."""
         is_about_tls = "certificate" in self.trouble or "TLS" in self.trouble
-        return bool(self.trouble) and not (self.wants_user or self.other_scheme or is_about_tls)
+        return bool(self.trouble) and not (self.auth_failed or self.other_scheme or is_about_tls)
 
     @property
     def is_local(self) -> bool:
@@ -65,7 +65,7 @@ class Observations:
     """The client URLs that members advertise and that nothing accepts connections at, and why."""
     unusable: Mapping[str, str] = field(default_factory=dict)
     """Those that accept connections, and are no use to clients of this cluster, and why."""
-    kept_from: Sequence[str] = ()
+    denied_checks: Sequence[str] = ()
     """What etcd tells only to root, and not to this user."""
     read_trouble: str = ""
     """Why no key could be read with a quorum."""
@@ -76,7 +76,7 @@ class Observations:
     """Whether the cluster asks for users; None: not known."""
     own_certificate_days: float | None = None
     """How long the client's own certificate is still valid."""
-    refusal: str = ""
+    auth_error: str = ""
     """Why it refuses this user, or nobody in particular."""
 
     @property

@@ -34,14 +34,14 @@ from .text import Text
 T = TypeVar("T")
 
 SAMPLES: Final = 5
-HASHED_BYTES: Final = 256 << 20
+MAX_HASHED_BYTES: Final = 256 << 20
 """Hashing reads all keys of a member, so larger stores are only hashed when asked."""
-_NOTHING: Final = "__pinwheel/doctor"
+_PROBE_KEY: Final = "__pinwheel/doctor"
 """A key that does not exist."""
-_NO_USER: Final = ("user name is empty", "invalid user ID or password")
+_AUTH_ERRORS: Final = ("user name is empty", "invalid user ID or password")
 UNKNOWN: Final = "no reason known"
 HANGS: Final = Text("it accepts connections, and does not answer")
-_LOOK_SECONDS: Final = 1.0
+_CONNECT_CHECK_SECONDS: Final = 1.0
 
 
 class Examination:
@@ -52,7 +52,7 @@ class Examination:
         self._etcd = etcd
         self._config = etcd.config
         self._with_hashes = with_hashes
-        self._may_not_hash = False
+        self._hash_denied = False
 
     def run(self) -> Observations:
         """Return what was seen; it changes nothing."""
@@ -60,10 +60,10 @@ class Examination:
         with threads(max(len(endpoints), 4)) as pool:
             facts = list(pool.map(self._endpoint, endpoints))
             found = [each.status for each in facts if each.status is not None]
-            refusal = next((each.trouble for each in facts if each.wants_user), "")
+            auth_error = next((each.trouble for each in facts if each.auth_failed), "")
             own_days = self._own_certificate_days()
             if not found and not any(each.is_for_root for each in facts):
-                return Observations(facts, refusal=refusal, own_certificate_days=own_days)
+                return Observations(facts, auth_error=auth_error, own_certificate_days=own_days)
             members = self._try(lambda: self._etcd.members.list(serializable=True)) or ()
             urls = [url for member in members for url in member.client_urls]
             reasons = [] if self._config.proxy else list(pool.map(self._unreachable, urls))
@@ -72,26 +72,26 @@ class Examination:
             ids = {member.id for member in members}
             problems = list(pool.map(lambda url: self._why_unusable(url, ids), others))
             revision = self._revision(found)
-            facts = list(pool.map(lambda each: self._hashed(each, revision), facts))
+            facts = list(pool.map(lambda each: self._with_hash(each, revision), facts))
         seen = Observations(
             endpoints=facts,
             members=sorted(members, key=lambda member: member.name),
             unreachable=unreachable,
             unusable={url: why for url, why in zip(others, problems, strict=True) if why},
-            refusal=refusal,
+            auth_error=auth_error,
             own_certificate_days=own_days,
         )
         if not found or any(status.leader for status in found):
-            seen = self._with_a_quorum(seen)
-        return replace(seen, kept_from=self._kept_from(facts))
+            seen = self._with_quorum_checks(seen)
+        return replace(seen, denied_checks=self._denied_checks(facts))
 
-    def _with_a_quorum(self, seen: Observations) -> Observations:
+    def _with_quorum_checks(self, seen: Observations) -> Observations:
         """Add what only a cluster with a leader can tell."""
         try:
             seen = replace(seen, read_seconds=_duration(self._read))
         except CallError as error:
-            if _wants_user(error):
-                return replace(seen, refusal=error.text)
+            if _is_auth_error(error):
+                return replace(seen, auth_error=error.text)
             seen = replace(seen, read_trouble=error.text)
         status = self._try(self._etcd.auth.status)
         return replace(
@@ -103,19 +103,19 @@ class Examination:
     def _read(self) -> None:
         """Read with a quorum; a user who may not read this key is told so by a quorum, too."""
         with suppress(PermissionDenied):
-            self._etcd.get(_NOTHING)
+            self._etcd.get(_PROBE_KEY)
 
     def _endpoint(self, endpoint: Endpoint) -> EndpointFacts:
         facts = EndpointFacts(endpoint.url)
-        ask = partial(self._etcd.maintenance.status, endpoint.url)
+        request = partial(self._etcd.maintenance.status, endpoint.url)
         try:
-            status = ask()  # which connects, too, and so takes longer than the next ones
-            facts = replace(facts, seconds=_duration(ask), status=status)
+            status = request()  # which connects, too, and so takes longer than the next ones
+            facts = replace(facts, seconds=_duration(request), status=status)
         except PermissionDenied:
             facts = replace(facts, is_for_root=True)
         except CallError as error:
             facts = replace(
-                facts, trouble=_reason(error, endpoint.url), wants_user=_wants_user(error)
+                facts, trouble=_reason(error, endpoint.url), auth_failed=_is_auth_error(error)
             )
         if self._config.proxy or endpoint.url.startswith("unix"):
             return facts
@@ -123,10 +123,10 @@ class Examination:
 
     def _port(self, facts: EndpointFacts, endpoint: Endpoint) -> EndpointFacts:
         setup = connection_setup(self._config, endpoint)
-        if facts.trouble and not facts.wants_user:
+        if facts.trouble and not facts.auth_failed:
             return replace(facts, other_scheme=probe.other_scheme(setup))
         with suppress(OSError, HTTPException):
-            port = probe.look(setup)
+            port = probe.inspect_port(setup)
             return replace(
                 facts,
                 connect_seconds=port.connect_seconds,
@@ -161,7 +161,7 @@ class Examination:
     def _why_unusable(self, url: str, ids: Collection[int]) -> str:
         """Return why clients cannot use an advertised address; empty: they can."""
         try:
-            config = self._settings_for(url)
+            config = self._config_for(url)
         except ConfigError as error:
             return error.problem
         (endpoint,) = config.endpoints
@@ -179,7 +179,7 @@ class Examination:
             return "" if has_own_tls and "certificate" in reason else reason
         return "" if status.header.member_id in ids else Text("Another cluster answers there")
 
-    def _settings_for(self, url: str) -> Config:
+    def _config_for(self, url: str) -> Config:
         """Return the settings for an advertised address. It may lead anywhere: no password."""
         own = next((each.tls for each in self._config.endpoints if each.tls), None)
         return Config(
@@ -192,55 +192,55 @@ class Examination:
             timeout=self._config.connect_timeout,
         )
 
-    def _kept_from(self, facts: Sequence[EndpointFacts]) -> list[Text]:
+    def _denied_checks(self, facts: Sequence[EndpointFacts]) -> list[Text]:
         """Return what only root is told, of that which this was to find out."""
-        kept = []
+        denied = []
         if any(each.is_for_root for each in facts):
-            kept.append(Text("the status of members"))
-        if self._may_not_hash and len(facts) > 1:
-            kept.append(Text("a hash of their data"))
-        return kept
+            denied.append(Text("the status of members"))
+        if self._hash_denied and len(facts) > 1:
+            denied.append(Text("a hash of their data"))
+        return denied
 
     def _revision(self, found: Sequence[Status]) -> int:
         """Return the revision to compare the data at; 0: not to."""
-        is_small = all(status.db_size_in_use_bytes <= HASHED_BYTES for status in found)
+        is_small = all(status.db_size_in_use_bytes <= MAX_HASHED_BYTES for status in found)
         if not found or self._with_hashes is False or (self._with_hashes is None and not is_small):
             return 0
         return min(status.header.revision for status in found)
 
-    def _hashed(self, facts: EndpointFacts, revision: int) -> EndpointFacts:
+    def _with_hash(self, facts: EndpointFacts, revision: int) -> EndpointFacts:
         if facts.status is None or not revision:
             return facts
         hash_kv = self._etcd.maintenance.hash_kv
         try:
             return replace(facts, hash=hash_kv(facts.url, revision=revision))
         except PermissionDenied:
-            self._may_not_hash = True
+            self._hash_denied = True
         except EtcdError:
             pass
         return facts
 
-    def _try(self, ask: Callable[[], T]) -> T | None:
+    def _try(self, request: Callable[[], T]) -> T | None:
         """Return an answer; None: there is none, or only for other users."""
         try:
-            return ask()
+            return request()
         except EtcdError:
             return None
 
 
-def _duration(ask: Callable[[], object]) -> float:
+def _duration(request: Callable[[], object]) -> float:
     """Return how long a call usually takes, in seconds."""
-    took = []
+    elapsed = []
     for _ in range(SAMPLES):
-        began = time.monotonic()
-        ask()
-        took.append(time.monotonic() - began)
-    return median(took)
+        started = time.monotonic()
+        request()
+        elapsed.append(time.monotonic() - started)
+    return median(elapsed)
 
 
-def _wants_user(error: CallError) -> bool:
+def _is_auth_error(error: CallError) -> bool:
     """Whether a call was refused because of its user, not of the user's rights."""
-    return isinstance(error, Unauthenticated) or any(text in error.text for text in _NO_USER)
+    return isinstance(error, Unauthenticated) or any(text in error.text for text in _AUTH_ERRORS)
 
 
 def _reason(error: CallError, url: str) -> str:
@@ -250,6 +250,6 @@ def _reason(error: CallError, url: str) -> str:
         return HANGS
     parts = urlsplit(url)
     if UNKNOWN in reason and parts.hostname:
-        refused = probe.why_unreachable(parts.hostname, parts.port or 2379, _LOOK_SECONDS)
+        refused = probe.why_unreachable(parts.hostname, parts.port or 2379, _CONNECT_CHECK_SECONDS)
         return refused or HANGS
     return reason

@@ -16,7 +16,7 @@ from typing import TypedDict
 from ..transport.http2.setup import ConnectionSetup
 from .text import Text
 
-_SECONDS_A_DAY = 86400
+_SECONDS_PER_DAY = 86400
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,41 +30,41 @@ class Port:
     """Of etcd; empty: it does not say."""
 
 
-def look(setup: ConnectionSetup) -> Port:
+def inspect_port(setup: ConnectionSetup) -> Port:
     """Connect as the client does, and ask for the version. Raises OSError and HTTPException."""
-    began = time.monotonic()
+    started = time.monotonic()
     with socket.create_connection(setup.host_and_port, setup.connect_seconds) as connection:
         if setup.tls is None:
-            took = time.monotonic() - began
-            return Port(took, certificate_days=None, **_told(setup, connection))
+            elapsed = time.monotonic() - started
+            return Port(elapsed, certificate_days=None, **_version_info(setup, connection))
         setup.tls.set_alpn_protocols(["http/1.1"])
         with setup.tls.wrap_socket(connection, server_hostname=setup.server_name) as secured:
-            took = time.monotonic() - began
-            ends = (secured.getpeercert() or {}).get("notAfter")
+            elapsed = time.monotonic() - started
+            not_after = (secured.getpeercert() or {}).get("notAfter")
             days = None
-            if isinstance(ends, str):
-                days = (ssl.cert_time_to_seconds(ends) - time.time()) / _SECONDS_A_DAY
-            return Port(took, certificate_days=days, **_told(setup, secured))
+            if isinstance(not_after, str):
+                days = (ssl.cert_time_to_seconds(not_after) - time.time()) / _SECONDS_PER_DAY
+            return Port(elapsed, certificate_days=days, **_version_info(setup, secured))
 
 
-class _Told(TypedDict):
+class _VersionInfo(TypedDict):
     clock_ahead_seconds: float | None
     version: str
 
 
-def _told(setup: ConnectionSetup, connection: socket.socket) -> _Told:
+def _version_info(setup: ConnectionSetup, connection: socket.socket) -> _VersionInfo:
     """Return the version there, and how far the clock is ahead: every HTTP answer has the time."""
-    asked = time.time()
-    answer = _version(setup, connection)
-    answered = time.time()
-    date, version = answer.getheader("Date"), ""
+    sent = time.time()
+    response = _version(setup, connection)
+    received = time.time()
+    date, version = response.getheader("Date"), ""
     with suppress(ValueError, KeyError, TypeError):
-        version = str(json.load(answer)["etcdserver"])
+        version = str(json.load(response)["etcdserver"])
     if date is None:
-        return _Told(clock_ahead_seconds=None, version=version)
+        return _VersionInfo(clock_ahead_seconds=None, version=version)
     half_a_second = 0.5  # it has whole seconds, cut off
-    there = parsedate_to_datetime(date).timestamp() + half_a_second
-    return _Told(clock_ahead_seconds=there - (asked + answered) / 2, version=version)
+    server_time = parsedate_to_datetime(date).timestamp() + half_a_second
+    return _VersionInfo(clock_ahead_seconds=server_time - (sent + received) / 2, version=version)
 
 
 def _version(setup: ConnectionSetup, connection: socket.socket) -> HTTPResponse:
@@ -106,5 +106,5 @@ def days_left(pem: bytes) -> float | None:
         from cryptography.x509 import load_pem_x509_certificate
     except ImportError:
         return None
-    ends = load_pem_x509_certificate(pem).not_valid_after_utc
-    return (ends.timestamp() - time.time()) / _SECONDS_A_DAY
+    not_after = load_pem_x509_certificate(pem).not_valid_after_utc
+    return (not_after.timestamp() - time.time()) / _SECONDS_PER_DAY

@@ -14,8 +14,8 @@ from .observations import EndpointFacts, Observations, address_of
 from .text import Text, Value
 
 SLOW_SECONDS: Final = 0.1
-CLOCKS_SECONDS: Final = 2.0
-_ANYWHERE: Final = ("0.0.0.0", "::")
+MAX_CLOCK_SKEW_SECONDS: Final = 2.0
+_WILDCARD_HOSTS: Final = ("0.0.0.0", "::")
 """Hosts to listen at, which clients take for their own machine, if for anything."""
 
 _ADVICE: Final = (
@@ -56,7 +56,7 @@ def _connection(endpoint: EndpointFacts) -> Iterator[Finding]:
     elif endpoint.other_scheme:
         what = Text("{name} cannot be used: no TLS is spoken there.", name=name)
         yield problem(what, "{reason}", "Write http://{name}.", name=name, reason=reason)
-    elif reason and not endpoint.wants_user:
+    elif reason and not endpoint.auth_failed:
         advice = next((advice for words, advice in _ADVICE if words in reason), Text(""))
         yield problem("{name} cannot be reached.", "{reason}", advice, name=name, reason=reason)
     days = endpoint.certificate_days
@@ -96,14 +96,14 @@ def _clusters(seen: Observations) -> Iterator[Finding]:
         tuple(name for _, name in found) for _, found in groupby(ids, key=lambda pair: pair[0])
     ]
     if len(groups) > 1:
-        told: Value = groups[0]
+        listing: Value = groups[0]
         for group in groups[1:]:
-            told = Text("{some}; {others}", some=told, others=group)
+            listing = Text("{some}; {others}", some=listing, others=group)
         yield problem(
             "The endpoints lead to different clusters.",
             "Each has its own keys: {clusters}.",
             "Give only the endpoints of one.",
-            clusters=told,
+            clusters=listing,
         )
 
 
@@ -132,13 +132,13 @@ def _advertised(seen: Observations) -> Iterator[Finding]:
         name = member.name
         fix = Text("Start {name} with another --advertise-client-urls.", name=name)
         local = tuple(url for url in member.client_urls if is_local(url))
-        if anywhere := tuple(url for url in local if urlsplit(url).hostname in _ANYWHERE):
+        if wildcards := tuple(url for url in local if urlsplit(url).hostname in _WILDCARD_HOSTS):
             yield warning(
                 "{name} advertises {urls}, an address only to listen at.",
                 "It stands for all addresses of a machine. {follow}",
                 fix,
                 name=name,
-                urls=anywhere,
+                urls=wildcards,
                 follow=follow,
             )
         elif local and not endpoint.is_local:
@@ -174,7 +174,9 @@ def _clocks(seen: Observations) -> Iterator[Finding]:
         for each in seen.endpoints
         if each.clock_ahead_seconds is not None
     }
-    wrong = {name: seconds for name, seconds in ahead.items() if abs(seconds) > CLOCKS_SECONDS}
+    wrong = {
+        name: seconds for name, seconds in ahead.items() if abs(seconds) > MAX_CLOCK_SKEW_SECONDS
+    }
     if not wrong:
         return
     clocks = tuple(
@@ -184,7 +186,10 @@ def _clocks(seen: Observations) -> Iterator[Finding]:
         for name, seconds in wrong.items()
     )
     why = Text("Certificates and tokens may be refused, and logs do not fit together.")
-    if len(wrong) == len(ahead) and max(wrong.values()) - min(wrong.values()) <= CLOCKS_SECONDS:
+    if (
+        len(wrong) == len(ahead)
+        and max(wrong.values()) - min(wrong.values()) <= MAX_CLOCK_SKEW_SECONDS
+    ):
         yield warning(
             "This machine's clock differs: {clocks}.", why, "Set it by NTP.", clocks=clocks
         )

@@ -23,7 +23,7 @@ class Text(str):
     def __new__(cls, template: LiteralString, /, **values: Value) -> Self:
         used = {name: values[name] for _, name, _, _ in Formatter().parse(template) if name}
         shown = {
-            name: _listed(value) if isinstance(value, tuple) else value
+            name: _join_names(value) if isinstance(value, tuple) else value
             for name, value in used.items()
         }
         text = super().__new__(cls, template.format(**shown))
@@ -35,7 +35,7 @@ class Text(str):
         return (self.template,), self.values
 
 
-def _listed(names: tuple[str, ...]) -> str:
+def _join_names(names: tuple[str, ...]) -> str:
     """Return ``a, b and c``."""
-    *most, last = names
-    return f"{', '.join(most)} and {last}" if most else last
+    *initial, last = names
+    return f"{', '.join(initial)} and {last}" if initial else last

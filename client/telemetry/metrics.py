@@ -19,7 +19,7 @@ class Metric(NamedTuple):
     name: str
     kind: Literal["counter", "gauge", "histogram"]
     labels: tuple[str, ...]
-    meaning: str
+    description: str
 
 
 CALLS: Final = Metric(
@@ -112,7 +112,7 @@ class Meters(Protocol):
         ...
 
 
-class Followed(Protocol):
+class ChannelView(Protocol):
     """The connections of a client."""
 
     @property
@@ -134,13 +134,13 @@ class ClientMetrics(Observer):
 
     def __init__(self, meters: Meters) -> None:
         self._meters = meters
-        self._channel: Callable[[], Followed | None] = lambda: None
+        self._channel: Callable[[], ChannelView | None] = lambda: None
         self._calls: dict[tuple[Rpc[Any, Any], Code], Callable[[float], None]] = {}
         self._attempts: dict[tuple[str, Code], Callable[[float], None]] = {}
-        self._core: dict[object, str] = {}
+        self._streams: dict[object, str] = {}
         self._leases: set[object] = set()
 
-    def follow(self, channel: Followed) -> None:
+    def follow(self, channel: ChannelView) -> None:
         """Read the endpoints' states there, as long as that lives."""
         self._channel = weakref.ref(channel)
 
@@ -150,10 +150,10 @@ class ClientMetrics(Observer):
         if channel is not None and channel.is_forked:
             return
         for url, endpoint in (channel.view() if channel is not None else {}).items():
-            own = _state(endpoint)
+            current = _state(endpoint)
             for state in STATES:
-                yield ENDPOINTS, (url, state), state == own
-        for rpc in tuple(self._core.values()):
+                yield ENDPOINTS, (url, state), state == current
+        for rpc in tuple(self._streams.values()):
             yield STREAMS, (rpc,), 1
         yield LEASES, (), len(self._leases)
 
@@ -183,10 +183,10 @@ class ClientMetrics(Observer):
         self._count(EJECTIONS, endpoint)
 
     def stream_opened(self, stream: object, rpc: str) -> None:
-        self._core[stream] = rpc
+        self._streams[stream] = rpc
 
     def stream_ended(self, stream: object) -> None:
-        self._core.pop(stream, None)
+        self._streams.pop(stream, None)
 
     def stream_moved(self, rpc: str, endpoint: str) -> None:
         self._count(STREAMS_MOVED, rpc, endpoint)
@@ -209,8 +209,10 @@ class ClientMetrics(Observer):
 
 def _state(endpoint: EndpointView) -> str:
     """Return an endpoint's state; a connected one may get no calls from the balancer."""
-    standing = endpoint.standing
-    is_out = bool(standing.reason) or standing.ejected_until is not None
+    status = endpoint.standing
+    is_ejected = bool(status.reason) or status.ejected_until is not None
     return (
-        "ejected" if endpoint.state is ConnectivityState.READY and is_out else endpoint.state.value
+        "ejected"
+        if endpoint.state is ConnectivityState.READY and is_ejected
+        else endpoint.state.value
     )

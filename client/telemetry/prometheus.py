@@ -27,19 +27,19 @@ class PrometheusMeters:
         for metric in METRICS:
             if metric.kind == "histogram":
                 self._metrics[metric] = prometheus_client.Histogram(
-                    metric.name, metric.meaning, metric.labels, registry=None, buckets=BUCKETS
+                    metric.name, metric.description, metric.labels, registry=None, buckets=BUCKETS
                 )
             elif metric.kind == "counter":
                 self._metrics[metric] = prometheus_client.Counter(
-                    metric.name, metric.meaning, metric.labels, registry=None
+                    metric.name, metric.description, metric.labels, registry=None
                 )
         self._clients: set[ref[ClientMetrics]] = set()
 
     def client(self) -> ClientMetrics:
         """Make the metrics of one more client."""
-        made = ClientMetrics(self)
-        self._clients.add(ref(made, self._clients.discard))
-        return made
+        created = ClientMetrics(self)
+        self._clients.add(ref(created, self._clients.discard))
+        return created
 
     def counter(self, metric: Metric, *labels: str) -> Callable[[], None]:
         """Return what counts one more."""
@@ -59,7 +59,7 @@ class PrometheusMeters:
             if metric in self._metrics:
                 yield from self._metrics[metric].describe()
             else:
-                yield GaugeMetricFamily(metric.name, metric.meaning, labels=metric.labels)
+                yield GaugeMetricFamily(metric.name, metric.description, labels=metric.labels)
 
     def collect(self) -> Iterator[Family]:
         """Yield all metrics; the gauges of several clients are added up."""
@@ -72,7 +72,7 @@ class PrometheusMeters:
             if metric in self._metrics:
                 yield from self._metrics[metric].collect()
                 continue
-            family = GaugeMetricFamily(metric.name, metric.meaning, labels=metric.labels)
+            family = GaugeMetricFamily(metric.name, metric.description, labels=metric.labels)
             for (owner, labels), value in gauges.items():
                 if owner is metric:
                     family.add_metric(labels, value)
@@ -88,15 +88,15 @@ def metrics_in(registry: bool | CollectorRegistry) -> ClientMetrics:
     Takes no lock: its holder might not exist in a forked child. Raises ConfigError if the registry
     has other metrics with the same names.
     """
-    chosen = REGISTRY if isinstance(registry, bool) else registry
-    meters = _meters.get(chosen)
+    target = REGISTRY if isinstance(registry, bool) else registry
+    meters = _meters.get(target)
     if meters is None:
-        made = PrometheusMeters()
-        meters = _meters.setdefault(chosen, made)
-        if meters is made:
+        created = PrometheusMeters()
+        meters = _meters.setdefault(target, created)
+        if meters is created:
             try:
-                chosen.register(made)
+                target.register(created)
             except ValueError as error:
-                del _meters[chosen]
+                del _meters[target]
                 raise ConfigError("metrics", str(error)) from error
     return meters.client()

@@ -42,7 +42,7 @@ class CallRecord:
     def add(
         self,
         endpoint: str,
-        pause: str,
+        wait_reason: str,
         started: float,
         ended: float,
         error: BaseException | None = None,
@@ -53,12 +53,12 @@ class CallRecord:
         """
         steps = self.steps
         if endpoint:
-            code, text = (Code.OK, "") if error is None else _judge(error)
+            code, text = (Code.OK, "") if error is None else _status_of(error)
             steps.append(AttemptRecord(started, ended - started, endpoint, code, text))
             return
-        if steps and isinstance(last := steps[-1], WaitRecord) and last.reason == pause:
+        if steps and isinstance(last := steps[-1], WaitRecord) and last.reason == wait_reason:
             started = steps.pop().started
-        steps.append(WaitRecord(started, ended - started, pause))
+        steps.append(WaitRecord(started, ended - started, wait_reason))
 
     @property
     def attempts(self) -> list[AttemptRecord]:
@@ -66,7 +66,7 @@ class CallRecord:
         return [step for step in self.steps if isinstance(step, AttemptRecord)]
 
 
-def _judge(error: BaseException) -> tuple[Code, str]:
+def _status_of(error: BaseException) -> tuple[Code, str]:
     """Return how an attempt ended: as the transport says, or cancelled by its caller."""
     return (error.code, error.text) if isinstance(error, CallFailed) else (Code.CANCELLED, "")
 

@@ -85,29 +85,29 @@ class CallSpan:
         if span.is_recording():
             text = error.text if isinstance(error, CallError) else type(error).__name__
             attempts = record.attempts
-            _describe(span, attempts[-1].endpoint if attempts else "", code_of(error), text)
+            _set_outcome(span, attempts[-1].endpoint if attempts else "", code_of(error), text)
             if len(record.steps) > 1:
                 span.set_attribute(ATTEMPTS, len(attempts))
                 for step in record.steps:
                     self._add_child(step, record.started)
-        span.end(self._moment(record.ended, record.started))
+        span.end(self._timestamp_ns(record.ended, record.started))
 
     def _add_child(self, step: AttemptRecord | WaitRecord, origin: float) -> None:
         name = "attempt" if isinstance(step, AttemptRecord) else step.reason
-        began = self._moment(step.started, origin)
-        child = self._tracer.start_span(name, self._context, start_time=began)
+        started = self._timestamp_ns(step.started, origin)
+        child = self._tracer.start_span(name, self._context, start_time=started)
         if isinstance(step, AttemptRecord):
-            _describe(child, step.endpoint, step.code, step.text)
-        child.end(self._moment(step.started + step.seconds, origin))
+            _set_outcome(child, step.endpoint, step.code, step.text)
+        child.end(self._timestamp_ns(step.started + step.seconds, origin))
 
-    def _moment(self, at: float, origin: float) -> int:
+    def _timestamp_ns(self, at: float, origin: float) -> int:
         """Return a moment of the call as a time of day, in nanoseconds."""
         return self._started_ns + int((at - origin) * 1e9)
 
 
-def _describe(span: Span, endpoint: str, code: Code, text: str) -> None:
+def _set_outcome(span: Span, endpoint: str, code: Code, text: str) -> None:
     """Say which member got a request, if one did, and how it ended."""
-    attributes = {**(_place(endpoint) if endpoint else {}), STATUS_CODE: code.name}
+    attributes = {**(_server_attributes(endpoint) if endpoint else {}), STATUS_CODE: code.name}
     if code is not Code.OK:
         attributes[ERROR_TYPE] = code.name
         span.set_status(Status(StatusCode.ERROR, text))
@@ -115,7 +115,7 @@ def _describe(span: Span, endpoint: str, code: Code, text: str) -> None:
 
 
 @lru_cache
-def _place(url: str) -> Mapping[str, Any]:
+def _server_attributes(url: str) -> Mapping[str, Any]:
     """Return the attributes that name a member."""
     parts = urlsplit(url)
     if parts.port is None:

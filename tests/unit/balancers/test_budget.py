@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.balancers.api import Consistency, Failure, Health, Probed, TimerFired
-from etcd_pinwheel.balancers.budget import CREDIT, SHARE, Budget
+from etcd_pinwheel.balancers.budget import MAX_TOKENS, TOKEN_RATIO, Budget
 from etcd_pinwheel.balancers.health_record import HealthAwareOptions
 
 FIVE = tuple(f"http://m{number}:2379" for number in range(5))
@@ -21,8 +21,8 @@ def test_missing_answers_drain_the_budget_and_answers_fill_it() -> None:
     while not budget.exhausted:
         budget.spend()
         lasted += 1
-    assert lasted == CREDIT
-    for _ in range(round(1 / SHARE) - 1):
+    assert lasted == MAX_TOKENS
+    for _ in range(round(1 / TOKEN_RATIO) - 1):
         budget.earn()
         assert budget.exhausted
     budget.earn()
@@ -36,7 +36,7 @@ def test_a_budget_stays_within_its_bounds() -> None:
     assert budget.spent == 0.0
     for _ in range(1000):
         budget.spend()
-    assert budget.spent == CREDIT
+    assert budget.spent == MAX_TOKENS
 
 
 def overload(stage: Any, seconds: float) -> int:

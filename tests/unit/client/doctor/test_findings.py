@@ -190,9 +190,9 @@ def test_versions():
 
 
 def test_a_downgrade_explains_different_versions():
-    in_flight = DowngradeInfo(enabled=True, target_version="3.5.0")
+    downgrade = DowngradeInfo(enabled=True, target_version="3.5.0")
     versions = [(1, "3.6.1"), (2, "3.6.1"), (3, "3.5.21")]
-    ends = [endpoint(number, version=version, downgrade=in_flight) for number, version in versions]
+    ends = [endpoint(number, version=version, downgrade=downgrade) for number, version in versions]
     severity, text = only(seen(*ends))
     assert severity is Severity.NOTE
     assert text.startswith("The cluster is being downgraded to 3.5.0.")
@@ -243,21 +243,21 @@ def test_different_data():
 
 def test_users():
     config = Config(username="ann", password="x")
-    assert "The cluster asks for a user" in only(seen(refusal="user name is empty"))[1]
-    assert "refuses the user 'ann'. wrong" in only(seen(refusal="wrong"), config)[1]
+    assert "The cluster asks for a user" in only(seen(auth_error="user name is empty"))[1]
+    assert "refuses the user 'ann'. wrong" in only(seen(auth_error="wrong"), config)[1]
     assert "authentication is off" in only(seen(authenticates=False), config)[1]
-    in_the_open = replace(config, endpoints="10.0.0.1:2379")
-    assert (
-        "The password is sent unencrypted to http://10.0.0.1:2379" in only(seen(), in_the_open)[1]
-    )
+    plaintext = replace(config, endpoints="10.0.0.1:2379")
+    assert "The password is sent unencrypted to http://10.0.0.1:2379" in only(seen(), plaintext)[1]
 
 
 def test_a_ready_token():
     config = Config(token="a.b.c")
-    assert "refuses the token. invalid auth" in only(seen(refusal="invalid auth token"), config)[1]
+    assert (
+        "refuses the token. invalid auth" in only(seen(auth_error="invalid auth token"), config)[1]
+    )
     assert "A token is given, but auth" in only(seen(authenticates=False), config)[1]
-    in_the_open = replace(config, endpoints="10.0.0.1:2379")
-    assert "The token is sent unencrypted" in only(seen(), in_the_open)[1]
+    plaintext = replace(config, endpoints="10.0.0.1:2379")
+    assert "The token is sent unencrypted" in only(seen(), plaintext)[1]
 
 
 def test_a_user_who_is_not_told_everything():
@@ -266,14 +266,16 @@ def test_a_user_who_is_not_told_everything():
         EndpointFacts(f"http://10.0.0.{n}:2379", is_for_root=True, page_version="3.6.11")
         for n in (1, 2, 3)
     ]
-    kept = seen(*ends, kept_from=["the status of members", "a hash of their data"])
-    severity, text = only(kept, config)
+    denied = seen(*ends, denied_checks=["the status of members", "a hash of their data"])
+    severity, text = only(denied, config)
     assert severity is Severity.NOTE
     assert text.startswith("The user 'ann' lacks the role root, so that not everything was")
     assert "Only root is told the status of members and a hash of their data." in text
-    assert only(kept)[1].startswith("This user lacks the role root")
+    assert only(denied)[1].startswith("This user lacks the role root")
     local = [member(1, client_urls=("http://0.0.0.0:2379", "http://10.0.0.1:2379")), member(2)]
-    what = {each.what[:40] for each in findings(replace(kept, members=[*local, member(3)]), config)}
+    what = {
+        each.what[:40] for each in findings(replace(denied, members=[*local, member(3)]), config)
+    }
     assert "m1 advertises http://0.0.0.0:2379, an ad" in what, "and it goes on"
 
 
