@@ -1,7 +1,7 @@
-"""Load balancing: the contract of a balancer in :mod:`.api`, and one module for each policy.
+"""Client-side load balancing: the balancer interface (:mod:`.api`) and the built-in policies.
 
-A balancer is a plain object. It opens no connections, reads no clock and has no random numbers of
-its own; a driver provides all of that.
+A balancer is a plain object that does no I/O. Its driver supplies the connections, the clock and
+the random number generator.
 """
 
 from .api import (

@@ -1,32 +1,35 @@
-"""The contract between a balancer and its driver, which owns the connections.
+"""The interface between a balancer and its driver, which owns the connections.
 
-Rule 1: a balancer decides and never waits. The driver reports what happened (an :data:`Event`), and
-the balancer returns what to do about it (:data:`Action`). It has no socket, thread or timer;
-``now`` is an argument, in seconds of one monotonic clock, and random numbers come from the
-``random.Random`` that it was built with. So the same object serves threads, asyncio and
-simulations.
+Rule 1: a balancer never blocks. The driver reports an :data:`Event`, and the balancer returns the
+actions (:data:`Action`) to take. A balancer has no sockets, threads or timers. It receives the time
+as ``now``, in seconds on a monotonic clock, and draws random numbers from the ``random.Random``
+that it was built with. The same object therefore works with threads, asyncio and simulations.
 
-Rule 2: calls to a balancer do not overlap. The driver makes them under its own lock and never waits
+Rule 2: calls to a balancer never overlap. The driver makes them under its own lock and never blocks
 while it holds that lock.
 
-Rule 3: every pick is returned. For each endpoint from :meth:`Balancer.pick` the driver calls
-:meth:`Balancer.done` once, when the call has ended or the stream is open, whatever the outcome.
+Rule 3: every pick is completed. For each endpoint returned by :meth:`Balancer.pick`, the driver
+calls :meth:`Balancer.done` exactly once, whatever the outcome, when the call has ended or the
+stream is open.
 
-Rule 4: actions are requests, executed in order; the result comes back as an event. ``Connect`` has
-no effect on an endpoint that is connected or connecting.
+Rule 4: the driver executes actions in order and reports their results as events. ``Connect`` has no
+effect on an endpoint that is connected or connecting.
 
-What the driver does for one call::
+For each call, the driver runs::
 
-    endpoint = balancer.pick(need, now)      # None: no endpoint can serve it now; wait for an event
-    ... send the call to the endpoint ...
+    endpoint = balancer.pick(need, now)  # None: no endpoint is available, so wait for an event
+    ... send the request to the endpoint ...
     actions = balancer.done(endpoint, failure, seconds, now)
     actions = balancer.update(FailedOver(endpoint, failure), now)  # if the error table says so
 
-The built-in policies use different parts of it. ``pinned_multi`` and ``round_robin`` need Connected
-and Disconnected only (``pinned_multi`` also ``done``, if it switches on errors). ``pinned_single``
-adds FailedOver, Probe (before it pins an endpoint again) and WakeAt (entries of its unhealthy list
-expire). ``health_aware`` uses everything: latencies and failures from ``done``, health from Probe,
-and Drain to move streams off a member that left the rotation.
+The built-in policies use different parts of the interface:
+
+- ``pinned_multi`` and ``round_robin`` need only ``Connected`` and ``Disconnected``.
+  ``pinned_multi`` also uses ``done`` if it switches on errors.
+- ``pinned_single`` adds ``FailedOver``, ``Probe`` (before it pins an endpoint again) and
+  ``SetBalancerTimer`` (to expire entries of its unhealthy list).
+- ``health_aware`` uses everything: latencies and failures from ``done``, health from ``Probe``, and
+  ``Drain`` to move streams off an ejected member.
 """
 
 from __future__ import annotations
@@ -37,33 +40,33 @@ from enum import Enum, auto
 from typing import Protocol, TypeAlias
 
 Endpoint: TypeAlias = str
-"""A member's client address in its normal form, e.g. ``http://10.0.0.1:2379``."""
+"""A member's normalized client URL, such as ``http://10.0.0.1:2379``."""
 
 
 class Consistency(Enum):
-    """What a call needs from the member that serves it."""
+    """The consistency that a call requires of the member that serves it."""
 
     QUORUM = auto()
-    """Contact with the leader: writes, linearizable reads, watches, leases."""
+    """The member must reach the leader: writes, linearizable reads, watches and leases."""
     ANY_MEMBER = auto()
-    """Any member will do, even a learner: serializable reads and Status."""
+    """Any member can serve the call, even a learner: serializable reads and Status."""
 
 
 class Failure(Enum):
-    """How a call failed, as far as a balancer has to know."""
+    """The kind of a call's failure, in as much detail as a balancer needs."""
 
     NOT_SENT = auto()
     """There was no connection."""
     BROKEN = auto()
     """The connection was lost during the call."""
     TIMED_OUT = auto()
-    """No answer before the attempt's deadline, or the member answered "request timed out"."""
+    """The attempt's deadline passed, or the member responded with "request timed out"."""
     UNAVAILABLE = auto()
-    """The member answered that it cannot serve now: no leader, stopping, a learner."""
+    """The member cannot serve the call now: it has no leader, is stopping or is a learner."""
     REFUSED = auto()
-    """The member answered with an error that says nothing about its health."""
+    """The member returned an error that is unrelated to its health."""
     CANCELLED = auto()
-    """The caller canceled the call, which says nothing about the member."""
+    """The caller canceled the call, which says nothing about the member's health."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,19 +74,24 @@ class Health:
     """The result of a probe."""
 
     serving: bool
-    """Whether grpc.health.v1 says SERVING, or the member has no such service. False if there was no
-    answer."""
+    """Whether grpc.health.v1 reports SERVING or the member has no health service. False if the
+    member did not respond."""
     has_leader: bool = True
+    """Whether the member has a leader and passed the linearizable read, if one was sent."""
     learner: bool = False
+    """Whether the member is a learner."""
     corrupt: bool = False
+    """Whether the member has a CORRUPT alarm."""
     raft_term: int = 0
+    """The member's Raft term, or 0 if unknown."""
     applied_index: int = 0
+    """The member's applied Raft index, or 0 if unknown."""
     reason: str = ""
-    """Why the member is not healthy, for people."""
+    """Human-readable reason why the member is unhealthy."""
     answered: bool = True
-    """Whether there was any answer."""
+    """Whether the member responded at all."""
     leads: bool | None = None
-    """Whether the member is the leader; None if the probe did not ask."""
+    """Whether the member is the leader, or None if the probe did not check."""
 
 
 # Events: from the driver to the balancer
@@ -91,25 +99,38 @@ class Health:
 
 @dataclass(frozen=True, slots=True)
 class EndpointsChanged:
-    """The endpoints from now on. This is the first event, and the list is never empty.
+    """Event: the list of endpoints was set or replaced. This is always the first event.
 
-    The balancer should disconnect removed endpoints. The driver does so in any case: calls there
-    end normally, streams move to other endpoints, and Disconnected follows if the balancer had
-    wanted the connection."""
+    The balancer should disconnect removed endpoints, but the driver does so regardless. Their
+    in-flight calls finish normally and their streams move to other endpoints. ``Disconnected``
+    follows if the balancer had requested the connection.
+
+    Args:
+        endpoints: All current endpoints. Never empty.
+    """
 
     endpoints: tuple[Endpoint, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Connected:
-    """The connection to the endpoint is ready for calls."""
+    """Event: a connection is ready for calls.
+
+    Args:
+        endpoint: The connected endpoint.
+    """
 
     endpoint: Endpoint
 
 
 @dataclass(frozen=True, slots=True)
 class Disconnected:
-    """The connection to the endpoint was lost, could not be made, or was closed on request."""
+    """Event: a connection was lost, could not be established, or was closed on request.
+
+    Args:
+        endpoint: The disconnected endpoint.
+        reason: Human-readable cause. Empty by default.
+    """
 
     endpoint: Endpoint
     reason: str = ""
@@ -117,7 +138,12 @@ class Disconnected:
 
 @dataclass(frozen=True, slots=True)
 class Probed:
-    """The result of a :class:`Probe`."""
+    """Event: a :class:`Probe` has finished.
+
+    Args:
+        endpoint: The probed endpoint.
+        health: The probe's result.
+    """
 
     endpoint: Endpoint
     health: Health
@@ -125,7 +151,12 @@ class Probed:
 
 @dataclass(frozen=True, slots=True)
 class FailedOver:
-    """A call failed in such a way that the next one should go to another endpoint."""
+    """Event: a call failed with an error after which calls should go to another endpoint.
+
+    Args:
+        endpoint: The endpoint on which the call failed.
+        failure: The kind of failure.
+    """
 
     endpoint: Endpoint
     failure: Failure
@@ -133,7 +164,7 @@ class FailedOver:
 
 @dataclass(frozen=True, slots=True)
 class TimerFired:
-    """The time of the last :class:`SetBalancerTimer` has come."""
+    """Event: the timer set by the latest :class:`SetBalancerTimer` has expired."""
 
 
 Event: TypeAlias = EndpointsChanged | Connected | Disconnected | Probed | FailedOver | TimerFired
@@ -144,47 +175,70 @@ Event: TypeAlias = EndpointsChanged | Connected | Disconnected | Probed | Failed
 
 @dataclass(frozen=True, slots=True)
 class Connect:
-    """Connect to the endpoint, and reconnect whenever the connection is lost."""
+    """Action: connect to an endpoint, and reconnect whenever the connection is lost.
+
+    Args:
+        endpoint: The endpoint to connect to.
+    """
 
     endpoint: Endpoint
 
 
 @dataclass(frozen=True, slots=True)
 class Disconnect:
-    """Close the connection to the endpoint, with everything on it, and do not reconnect."""
+    """Action: close the connection to an endpoint and do not reconnect.
+
+    Args:
+        endpoint: The endpoint to disconnect from.
+        graceful: Let the connection's calls and streams finish instead of aborting them. The
+            connection accepts no new calls, ``Disconnected`` follows immediately, and a later
+            ``Connect`` opens a new connection without waiting for the old one.
+    """
 
     endpoint: Endpoint
     graceful: bool = False
-    """Let the calls and streams on the connection end first. It takes no new ones: Disconnected
-    follows at once, and a later Connect makes a new connection at once."""
 
 
 @dataclass(frozen=True, slots=True)
 class Drain:
-    """Move long-lived streams (watches, keep-alives) off the endpoint; leave its calls there."""
+    """Action: move long-lived streams (watches, keep-alives) off an endpoint. Unary calls stay.
+
+    Args:
+        endpoint: The endpoint to move the streams from.
+    """
 
     endpoint: Endpoint
 
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """Check the member's health; the result is :class:`Probed`."""
+    """Action: check a member's health. The result arrives as :class:`Probed`.
+
+    Args:
+        endpoint: The endpoint to probe.
+        timeout_seconds: Timeout for each request of the probe, in seconds.
+        fresh_connection: Use a new connection instead of the endpoint's existing one.
+        linearizable: Also send a linearizable read, which proves that the member can reach a
+            quorum. A partitioned member keeps reporting a healthy status for a while.
+        brief: Send only the linearizable read, at a third of the cost. This matters when thousands
+            of clients probe a member that has just recovered. The read cannot detect a member that
+            reports NOT_SERVING.
+    """
 
     endpoint: Endpoint
     timeout_seconds: float
     fresh_connection: bool = False
-    """Use a new connection instead of the endpoint's own."""
     linearizable: bool = False
-    """Also send a linearizable read. A member that answers it is in contact with a quorum now; a
-    status alone may come from a member that has not noticed yet that it is cut off."""
     brief: bool = False
-    """Send only that read, which costs a third: thousands of clients may probe a member that has
-    just come back. It shows everything but whether the member asks not to be used."""
 
 
 @dataclass(frozen=True, slots=True)
 class SetBalancerTimer:
-    """Send :class:`TimerFired` at this time. A later WakeAt replaces an earlier one."""
+    """Action: schedule a :class:`TimerFired` event, replacing any timer that was set before.
+
+    Args:
+        time: When the timer expires, in seconds on the same clock as ``now``.
+    """
 
     time: float
 
@@ -194,45 +248,80 @@ Action: TypeAlias = Connect | Disconnect | Drain | Probe | SetBalancerTimer
 
 @dataclass(frozen=True, slots=True)
 class EndpointStatus:
-    """The status of one endpoint in the balancer; for people and metrics, not for decisions."""
+    """Snapshot of a balancer's view of one endpoint, for display and metrics only."""
 
     connected: bool
+    """Whether the endpoint is connected."""
     eligible: bool
-    """Whether the next call that needs a quorum may go there."""
+    """Whether the next call that requires a quorum may be sent to the endpoint."""
     pinned: bool = False
+    """Whether a pinned policy sends all calls to the endpoint."""
     ejected_until: float | None = None
+    """Earliest end of the ejection, in seconds on the balancer's clock, or None if not ejected."""
     latency_seconds: float | None = None
+    """Moving average of the endpoint's latency, or None if it is not measured."""
     reason: str = ""
+    """Why the endpoint is ejected. Empty if it is not."""
     ejections: int = 0
-    """How often the endpoint was ejected since it was added."""
+    """Number of ejections since the endpoint was added."""
 
 
 class Balancer(Protocol):
-    """Decides which endpoint gets the next call, and which connections to keep."""
+    """Interface of a load balancer, which picks endpoints for calls and manages connections."""
 
     def update(self, event: Event, now: float) -> Sequence[Action]:
-        """Record an event; return what to do about it, in order. Never raises."""
+        """Handle an event from the driver. This method must not raise.
+
+        Args:
+            event: The event to handle.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
+        """
         ...
 
     def pick(
         self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
     ) -> Endpoint | None:
-        """Return the endpoint for a call, or None if no endpoint can serve it now.
+        """Choose the endpoint for a call.
 
-        ``tried`` are the endpoints on which this call has failed already, the latest last. A policy
-        may avoid them, but must return one of them if there is no other.
+        Args:
+            need: The consistency that the call requires.
+            now: Monotonic time in seconds.
+            tried: Endpoints on which this call has already failed, most recent last. A policy may
+                avoid them, but must return one of them if there is no other.
+
+        Returns:
+            The endpoint, or None if no endpoint can serve the call now.
         """
         ...
 
     def done(
         self, endpoint: Endpoint, failure: Failure | None, seconds: float, now: float
     ) -> Sequence[Action]:
-        """Record how a picked call ended and how long it took. Runs on every call, so it is
-        cheap."""
+        """Record the outcome of a picked call. This method runs for every call, so keep it cheap.
+
+        Args:
+            endpoint: The endpoint that :meth:`pick` returned.
+            failure: The kind of failure, or None if the call succeeded.
+            seconds: The duration of the attempt, in seconds.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
+        """
         ...
 
     def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
-        """Return the status of every endpoint."""
+        """Report the status of every endpoint.
+
+        Args:
+            now: Monotonic time in seconds.
+
+        Returns:
+            The status of each endpoint.
+        """
         ...
 
 

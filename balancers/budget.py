@@ -1,32 +1,31 @@
-"""Limits the load that a client adds to members that do not answer, as gRPC throttles retries."""
+"""Token bucket that limits extra load on unresponsive members, like gRPC's retry throttling."""
 
 from __future__ import annotations
 
 from typing import Final
 
 MAX_TOKENS: Final = 1.0
-"""How many calls or probes may stay unanswered before a client sends no more probes. Each client of
-a fleet has this credit, and a larger one kept an overloaded cluster down
+"""Number of calls or probes that may time out before the client stops probing. Every client in a
+fleet has this many tokens, and a larger value keeps an overloaded cluster from recovering
 (docs/benchmarks/fleet.md)."""
 TOKEN_RATIO: Final = 0.1
-"""How many tokens an answer earns. It limits the added load to this share of the successful
-calls."""
+"""Tokens earned per response. Extra load is limited to this fraction of the successful calls."""
 
 
 class Budget:
-    """A token bucket that answers fill and missing answers drain (gRFC A6); it needs no clock.
+    """Token bucket that responses refill and timeouts drain (gRFC A6). It needs no clock.
 
-    When almost nothing is answered, almost nothing is added, so an overload ends when its cause
-    does. It has no lock of its own: where several threads use it, a lost count does no harm.
+    When almost nothing succeeds, the client adds almost no load, so an overload ends with its
+    cause. There is no lock, because an update that is lost between threads is harmless.
 
-    Invariant: 0 <= spent <= CREDIT.
+    Invariant: 0 <= spent <= MAX_TOKENS.
     """
 
     __slots__ = ("spent",)
 
     def __init__(self) -> None:
         self.spent = 0.0
-        """How many tokens are missing. While it is 0, there is no need to call ``earn``."""
+        """Number of missing tokens. Callers may skip ``earn`` while it is 0."""
 
     @property
     def exhausted(self) -> bool:
@@ -34,9 +33,9 @@ class Budget:
         return self.spent > MAX_TOKENS - 1.0
 
     def spend(self) -> None:
-        """Record a call or probe that was not answered in time."""
+        """Record a call or probe that timed out."""
         self.spent = min(self.spent + 1.0, MAX_TOKENS)
 
     def earn(self, tokens: float = TOKEN_RATIO) -> None:
-        """Record an answer."""
+        """Record a response."""
         self.spent = max(self.spent - tokens, 0.0)

@@ -1,31 +1,32 @@
-"""``health_aware``: each call goes to the less busy and faster one of two healthy members.
+"""The ``health_aware`` policy: send each call to the less loaded of two healthy members.
 
-This policy models no release of etcd's client. It keeps a connection to every endpoint, and a
-:class:`.health_record.Record` of each, fed by the outcomes of calls and by probes.
+This policy does not model any release of etcd's client. It keeps a connection to every endpoint and
+a :class:`.health_record.Record` for each, fed by call outcomes and probes.
 
-Rule 1: picks. The *rotation* is all endpoints that are connected and healthy. A pick draws two of
-them at random and takes the one with fewer calls in flight (power of two choices). If one is more
-than twice as slow as the other, its calls weigh as much more as it is slower; smaller differences
-do not count, so similar members share evenly. A member that has answered nothing for a while has no
-known latency and is tried again.
+Rule 1: picks. The *rotation* is the set of connected, healthy endpoints. A pick draws two of them
+at random and takes the one with fewer in-flight calls (power of two choices). If one is more than
+twice as slow as the other, in-flight calls are weighted by latency. Smaller differences are
+ignored, so similar members share the load evenly. A member's latency expires after a while without
+responses, so a slow member is tried again.
 
-Rule 2: removal. A member leaves the rotation on suspicion (several calls in a row failed, a call
-failed over, or it is silent while others answer) or on the result of a probe (no answer, not
-serving, no leader, learner, corrupt, lagging). Suspicion may remove only a part of the endpoints.
+Rule 2: ejection. A member leaves the rotation on suspicion or after a failed probe. Suspicion means
+consecutive failed calls, a failover, or silence while other members respond, and it can eject only
+a fraction of the endpoints. A probe fails if the member is unresponsive, not serving, leaderless, a
+learner, corrupt or lagging.
 
-Rule 3: return. A removed member is back with its first answer to a call or probe that needs a
-quorum, and then its share grows (slow start). It is probed about as often as it would get calls.
-Only a member that is ejected repeatedly stays out for a minimum time. A member that lost its
-connection serves as soon as it is connected again, with one call at a time until its first answer.
+Rule 3: recovery. An ejected member returns after its first successful quorum call or linearizable
+probe, and its share then ramps up (slow start). It is probed about as often as it would receive
+calls. Only a member that is ejected repeatedly stays out for a minimum time. A member that lost its
+connection serves as soon as it reconnects, one call at a time until its first response.
 
-Rule 4: more trouble, fewer probes. If the other members are slow too, or almost nothing is
-answered, the cause is an overload or the client itself, and probes would prolong it. So a member
-counts as late only if it takes several times as long as the last answer did, routine probes wait
-while answers are slow, and calls and probes without an answer use up a budget that answers fill
-(budget.py). Without budget, one member is probed each ``probe_interval``, and each member once when
-it is ejected.
+Rule 4: overload protection. If the other members are slow too, or almost nothing succeeds, the
+cause is an overload or the client itself, and probes would prolong it. A member therefore counts as
+late only after several times the latest response's latency, and routine probes are postponed while
+responses are slow. Timed-out calls and probes drain a budget that responses refill (budget.py).
+While the budget is exhausted, one member is probed per ``probe_interval``, and each member is
+probed once when it is ejected.
 
-Rule 5: always an endpoint. If the rotation is empty, all connected endpoints serve.
+Rule 5: fallback. If the rotation is empty, all connected endpoints serve calls.
 """
 
 from __future__ import annotations
@@ -68,21 +69,26 @@ from .health_record import (
 )
 
 SLOWNESS_RATIO: Final = 2.0
-"""How many times as fast one of two members must be for the difference to count."""
+"""Latency affects a pick only if one member is more than this many times as slow as the other."""
 CHECK_SECONDS: Final = 0.05
-"""How often answers to calls trigger a check of the members that do not answer."""
+"""Minimum interval between the checks for silent members that responses trigger."""
 REMOVED_TIMEOUT_FACTOR: Final = 10.0
-"""The factor for a probe's timeout after a failed one. No call waits for it, and a busy member
-would still work on a probe that has timed out, and then on the next."""
+"""Multiplier for the probe timeout after a failed probe. No call waits for that probe, and a busy
+member would still have to process a timed-out probe in addition to the next one."""
 MAX_SKIPPED_INTERVALS: Final = 6
-"""How many times in a row answered calls replace the probe. No call shows that a store is
-corrupt."""
+"""Maximum number of consecutive routine probes that successful calls may replace. Only a probe
+detects a corrupt store."""
 _QUORUM: Final = Consistency.QUORUM
-"""A constant, since Python 3.11 takes ten times as long to look up a member of an Enum."""
+"""Cached because looking up an Enum member takes ten times as long on Python 3.11."""
 
 
 class HealthAware:
-    """Sends calls to healthy members, and probes the others until they recover."""
+    """Balancer that sends calls to healthy members and probes the others until they recover.
+
+    Args:
+        random: Source of randomness for picks and jitter.
+        options: Tuning options. None uses the defaults.
+    """
 
     def __init__(self, random: Random, options: HealthAwareOptions | None = None) -> None:
         self._random = random
@@ -91,24 +97,33 @@ class HealthAware:
         self._memory = self._options.latency_memory
         self._records: dict[Endpoint, Record] = {}
         self._rotation: list[Record] = []
-        """For calls that need a quorum. Invariant: the records with ``in_rotation``."""
+        """Pool for quorum calls. Invariant: the records with ``in_rotation``."""
         self._any: list[Record] = []
-        """For other calls. Invariant: the records with ``serves_any``."""
+        """Pool for ``ANY_MEMBER`` calls. Invariant: the records with ``serves_any``."""
         self._fallback: list[Record] = []
-        """For calls that find no other endpoint. Invariant: all are connected."""
+        """Pool of last resort. Invariant: all records are connected."""
         self._watermark = Watermark(self._options.max_lag)
         self._budget = Budget()
-        """For probes. Calls and probes without an answer use it up."""
+        """Probe budget, drained by calls and probes that time out."""
         self._no_probes_until = -inf
-        """When the next probe may be sent without budget."""
+        """When the next probe may be sent despite an exhausted budget."""
         self._last_latency = 0.0
-        """The latency of the last answer, from any member."""
+        """Latency of the latest successful call to any member."""
         self._next_check = -inf
         self._timer_at = inf
 
-    # The contract of a balancer
+    # Balancer interface
 
     def update(self, event: Event, now: float) -> Sequence[Action]:
+        """Handle an event from the driver.
+
+        Args:
+            event: The event to handle. Events for unknown endpoints are ignored.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
+        """
         match event:
             case EndpointsChanged(endpoints):
                 actions = self._set_endpoints(endpoints)
@@ -132,6 +147,17 @@ class HealthAware:
     def pick(
         self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
     ) -> Endpoint | None:
+        """Choose the less loaded of two random healthy endpoints.
+
+        Args:
+            need: The consistency that the call requires.
+            now: Monotonic time in seconds.
+            tried: Endpoints on which this call has already failed, most recent last. They are
+                avoided if possible.
+
+        Returns:
+            The endpoint, or None if none is connected.
+        """
         needs_quorum = need is _QUORUM
         pool = self._rotation if needs_quorum else self._any
         if tried or not pool:
@@ -157,6 +183,17 @@ class HealthAware:
     def done(
         self, endpoint: Endpoint, failure: Failure | None, seconds: float, now: float
     ) -> Sequence[Action]:
+        """Record the outcome of a call, which may eject or restore a member.
+
+        Args:
+            endpoint: The endpoint that :meth:`pick` returned.
+            failure: The kind of failure, or None if the call succeeded.
+            seconds: The duration of the attempt, in seconds.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
+        """
         record = self._records.get(endpoint)
         if record is None:
             return ()
@@ -185,6 +222,14 @@ class HealthAware:
         return () if now < self._next_check else self._check_others(now)
 
     def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
+        """Report the status of every endpoint.
+
+        Args:
+            now: Monotonic time in seconds.
+
+        Returns:
+            The status of each endpoint, including its latency and ejection reason.
+        """
         return {
             endpoint: EndpointStatus(
                 connected=record.connected,
@@ -200,7 +245,7 @@ class HealthAware:
     # Picks
 
     def _better(self, one: Record, other: Record, now: float) -> Record:
-        """Return the better of two records; the first if they are equal."""
+        """Return the record with the lower cost, or the first one on a tie."""
         if now < one.warm_at and (
             one.awaits_first_response or self._draw() * self._options.slow_start < one.warm_at - now
         ):
@@ -220,11 +265,11 @@ class HealthAware:
         return other if cost > other_cost else one
 
     def _untried(self, pool: list[Record], tried: Sequence[Endpoint]) -> list[Record]:
-        """Return the records on which the call has not failed yet, or others rather than none."""
+        """Return the records on which the call has not failed yet, or else the next best ones."""
         fresh = [record for record in pool if record.endpoint not in tried]
         if fresh:
             return fresh
-        if len(pool) > 1:  # it has failed everywhere: avoid the latest endpoint
+        if len(pool) > 1:  # the call has failed everywhere, so avoid only the latest endpoint
             return [record for record in pool if record.endpoint != tried[-1]]
         fallback = [record for record in self._fallback if record.endpoint not in tried]
         return fallback or pool or self._fallback
@@ -236,10 +281,10 @@ class HealthAware:
         connected = [record for record in records if record.connected]
         self._fallback = [record for record in connected if record.may_reach_quorum] or connected
 
-    # Outcomes of calls
+    # Call outcomes
 
     def _tolerated_silence(self) -> float:
-        """Return how long any member may be silent: longer while the others are slow, too."""
+        """Return the base silence limit in seconds, which grows while all members are slow."""
         return max(self._options.silence, LATENCY_MULTIPLE * self._last_latency)
 
     def _call_failed(
@@ -255,10 +300,8 @@ class HealthAware:
                 return []
             case Failure.TIMED_OUT:
                 record.on_no_response(now, silence)
-                if seconds < record.silence_limit(
-                    silence
-                ):  # its deadline was too short to prove anything
-                    return []
+                if seconds < record.silence_limit(silence):
+                    return []  # the deadline was too short to prove anything
                 self._budget.spend()
             case Failure.UNAVAILABLE:
                 record.on_response(now)
@@ -285,9 +328,9 @@ class HealthAware:
         return [*self._remove(record, reason), *self._probe(record, now, charged=True)]
 
     def _check_others(self, now: float) -> Sequence[Action]:
-        """Find silent members, and removed ones that may have recovered.
+        """Look for silent members and for ejected members that may have recovered.
 
-        This runs after an answer, which shows that the client itself works.
+        This runs only after a response, which proves that the client itself is not stalled.
         """
         self._next_check = now + CHECK_SECONDS
         actions: list[Action] = []
@@ -301,9 +344,9 @@ class HealthAware:
         return self._with_timer(actions, now) if actions else ()
 
     def _probe_instead_of_calls(self, now: float) -> list[Action]:
-        """Probe each removed member with the probability that this call had gone there.
+        """Probe each ejected member with the probability that it would have received this call.
 
-        So a fleet of any size sends a member that recovers no more probes than it will send calls.
+        A fleet of any size thus sends a recovering member no more probes than it will send calls.
         """
         actions: list[Action] = []
         for record in self._records.values():
@@ -312,7 +355,7 @@ class HealthAware:
         return actions
 
     def _suspect(self, record: Record, reason: str, now: float) -> list[Action]:
-        """Remove a member until a probe shows more; its streams stay."""
+        """Take a member out of the rotation until a probe decides, without draining its streams."""
         if not self._may_remove(record):
             return self._probe(record, now)
         record.leave(reason)
@@ -320,7 +363,7 @@ class HealthAware:
         return self._probe(record, now)
 
     def _may_remove(self, record: Record) -> bool:
-        """Return whether suspicion may remove it: not the last member, and only a part of all."""
+        """Return whether suspicion may eject the member, given the limits on ejections."""
         if record.out_reason or not record.connected:
             return False
         connected = [each for each in self._records.values() if each.connected]
@@ -329,7 +372,7 @@ class HealthAware:
         return len(self._rotation) > 1 and others_out < max_removed
 
     def _remove(self, record: Record, reason: str) -> list[Action]:
-        """Remove a member, and move its streams if there is another one for them."""
+        """Take a member out of the rotation and drain its streams if another one can take them."""
         record.leave(reason)
         self._rebuild_pools()
         if record.drained or not self._rotation:
@@ -342,10 +385,10 @@ class HealthAware:
     def _probe(
         self, record: Record, now: float, *, fresh: bool = False, charged: bool = False
     ) -> list[Action]:
-        """Probe a member now, unless a probe is pending; with a read if its health is in doubt."""
+        """Probe a member unless a probe is pending. A suspect member gets a linearizable read."""
         if not record.connected:
             return []
-        if now < record.probe_expires_at:  # maybe on an earlier connection
+        if now < record.probe_expires_at:  # pending, possibly on an earlier connection
             record.probe_at, record.probe_from = record.probe_expires_at, inf
             return []
         if (
@@ -370,11 +413,11 @@ class HealthAware:
         return [record.probe]
 
     def _may_probe_without_budget(self, record: Record, now: float) -> bool:
-        """Return whether a member may be probed without budget; if not, postpone its probe."""
+        """Claim the one probe per interval that needs no budget, or else postpone the probe."""
         if record.probe_at <= now and self._no_probes_until <= now:
             self._no_probes_until = now + self._jittered(self._options.probe_interval)
             return True
-        # At random times, since the first member that is due gets the turn
+        # Randomized, because the first member that is due claims the probe
         turn = self._no_probes_until + self._options.reprobe_first * self._draw()
         record.probe_at = max(record.probe_at, turn)
         if record.out_reason:
@@ -390,20 +433,20 @@ class HealthAware:
             next_at = record.quorum_response_at + interval
             skipped_until = min(next_at, record.full_probe_at + MAX_SKIPPED_INTERVALS * interval)
             if not record.out_reason and not record.open_failures and now < skipped_until:
-                record.probe_at = next_at  # a call has just shown more than a probe would
+                record.probe_at = next_at  # a recent call proved more than a probe would
             elif not record.postponed and self._last_latency > self._options.silence:
-                record.postponed = True  # only once: the members are busy, or always this slow
+                record.postponed = True  # only once, in case the members are always this slow
                 delay = self._options.reprobe_max if record.out_reason else interval
                 record.probe_at = now + self._jittered(delay)
             else:
                 if actions and not self._rotation:
-                    self._probe_later(record, now)  # only one: the cluster may be overloaded
+                    self._probe_later(record, now)  # one at a time, in case of an overload
                     continue
                 actions += self._probe_again(record, now)
         return actions
 
     def _probe_again(self, record: Record, now: float, *, charged: bool = False) -> list[Action]:
-        """Probe a member; if it does not answer, on a new connection every second time."""
+        """Probe a member again, on a new connection every other time if it is unresponsive."""
         is_odd = record.failed_probes % 2 == 1 and not record.new_connection_works
         failed = record.health is not None and not record.health.serving
         return self._probe(record, now, fresh=is_odd and failed, charged=charged)
@@ -421,7 +464,7 @@ class HealthAware:
             record.new_connection_works = health.serving
             return self._probe(record, now) if health.serving else self._probe_later(record, now)
         if not health.answered and record.quorum_response_at > record.probe_sent_at:
-            # A call was answered meanwhile
+            # A call succeeded after the probe was sent
             record.probe_at = record.quorum_response_at + self._options.probe_interval
             return []
         if probe is None or not probe.brief:
@@ -437,7 +480,7 @@ class HealthAware:
         return self._found_healthy(record, probe is not None and probe.linearizable, now)
 
     def _unhealthy_reason(self, health: Health, now: float) -> str:
-        """Return why a member cannot be in the rotation; empty if it can."""
+        """Return why a member must stay out of the rotation, or an empty string if it need not."""
         if not health.serving:
             return health.reason or "not serving"
         if health.corrupt:
@@ -480,7 +523,7 @@ class HealthAware:
         actions = self._remove(record, problem)
         if not record.health or record.health.serving or not record.new_connection_works:
             return [*actions, *self._probe_later(record, now)]
-        # The member answers on a new connection but not on this one, so this one is broken
+        # The member responds on a new connection, so the existing connection is broken
         record.new_connection_works = False
         return [*actions, Disconnect(record.endpoint), Connect(record.endpoint)]
 
@@ -494,7 +537,7 @@ class HealthAware:
         return []
 
     def _jittered(self, seconds: float) -> float:
-        """Return the pause with jitter."""
+        """Return the delay with jitter of up to 40% in either direction."""
         return seconds * self._random.uniform(0.6, 1.4)
 
     # Connections and timers
@@ -506,10 +549,10 @@ class HealthAware:
         return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in removed)]
 
     def _connected(self, record: Record, now: float) -> list[Action]:
-        """Use the connection at once, with a slow start if it is not the first.
+        """Start using a connection immediately, with a slow start after a reconnect.
 
-        There is no probe: a restarted etcd serves clients only after it has reached its leader, and
-        the probes of a fleet would add to the load of its new connections.
+        No probe is sent. A restarted etcd serves clients only after it has reached its leader, and
+        a fleet's probes would add to the load of its reconnects.
         """
         if record.connected:
             return []
@@ -524,7 +567,7 @@ class HealthAware:
         return []
 
     def _with_timer(self, actions: list[Action], now: float) -> list[Action]:
-        """Add a WakeAt for the next probe, if it is due before the last WakeAt."""
+        """Append a SetBalancerTimer if the next probe is due before the current timer expires."""
         due = min((each.probe_at for each in self._records.values() if each.connected), default=inf)
         if due < self._timer_at:
             self._timer_at = due

@@ -1,4 +1,4 @@
-"""The options of ``health_aware``, and what it knows about one endpoint."""
+"""Options and per-endpoint state of the ``health_aware`` policy."""
 
 from __future__ import annotations
 
@@ -10,146 +10,169 @@ from typing import Any, Final
 from .api import Endpoint, Health, Probe
 
 EWMA_WEIGHT: Final = 0.2
-"""The weight of a new answer in the average latency."""
+"""Weight of a new sample in the moving average of the latency."""
 MIN_LATENCY_SECONDS: Final = 0.001
-"""Smaller differences are noise, not a reason to prefer a member."""
+"""Latencies below this floor are noise and must not make one member preferable to another."""
 LATENCY_MULTIPLE: Final = 4
-"""A member is silent only if it takes this many times as long as usual."""
+"""A member counts as silent only after this multiple of its usual latency."""
 FAILURE_WEIGHT: Final = 4
-"""An open failure weighs as much as this many calls in flight."""
+"""Each unresolved failure costs as much as this many in-flight calls."""
 MAX_LENIENCY: Final = 4.0
+"""Upper bound of ``Record.leniency``."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class HealthAwareOptions:
-    """The options of the policy; times are in seconds."""
+    """Options of the ``health_aware`` policy. All values must be positive.
+
+    Args:
+        probe_interval: Seconds between routine probes of a member. A successful quorum call defers
+            the probe. Calls detect problems sooner than probes do, and frequent probes from ten
+            thousand idle clients are a significant load (docs/benchmarks/fleet.md).
+        probe_timeout: Timeout for each request of a probe, in seconds.
+        reprobe_first: Initial backoff between probes of an ejected member, in seconds. It doubles
+            after each failed probe.
+        reprobe_max: Maximum of that backoff while the client makes calls, in seconds. An idle
+            client backs off up to ``probe_interval``.
+        trial_within: Ignored. A member serves calls as soon as it reconnects.
+        silence: Seconds for which a member with in-flight calls may send no response while other
+            members do respond.
+        eject_after: Number of consecutive failures that eject a member.
+        max_ejected_share: Fraction of the connected endpoints that failed calls may eject, up to 1.
+            One endpoint can always be ejected, but never the last one.
+        hold_first: Minimum duration of a member's second ejection within ``forgiven_after``, in
+            seconds, even if its probes succeed. It doubles with each further ejection. The first
+            ejection has no minimum.
+        hold_max: Upper bound of that minimum duration, in seconds.
+        forgiven_after: Seconds without an ejection after which earlier ones no longer count.
+        slow_start: Seconds over which a recovered member ramps up to its full share of calls.
+        latency_memory: Seconds for which a member's latency stays valid after its last response.
+        max_lag: A member lags if it has not yet applied what another member had applied this many
+            seconds ago.
+
+    Raises:
+        ValueError: An option has the wrong type or is out of range.
+    """
 
     probe_interval: float = 20.0
-    """How often a member is probed, unless it has answered a call that needs a quorum. Calls find a
-    problem sooner, and more probes from ten thousand idle clients are a load
-    (docs/benchmarks/fleet.md)."""
     probe_timeout: float = 1.0
-    """The timeout of each request of a probe."""
     reprobe_first: float = 0.25
-    """The first pause before a member that is out of the rotation is probed again; it doubles."""
     reprobe_max: float = 2.0
-    """The longest such pause for a client that makes calls; for an idle one it is
-    ``probe_interval``."""
     trial_within: float = 2.0
-    """Has no effect any more: a member serves as soon as it is connected again."""
     silence: float = 0.25
-    """How long a member with calls in flight may send no answer while others do."""
     eject_after: int = 2
-    """The number of consecutive failures that eject a member."""
     max_ejected_share: float = 0.5
-    """The share of the endpoints that failed calls may remove: at least one, but never all."""
     hold_first: float = 1.0
-    """How long a member stays out after its second ejection within ``forgiven_after``, even if its
-    probes succeed. It doubles with each ejection, up to ``hold_max``; there is none after the
-    first."""
     hold_max: float = 30.0
     forgiven_after: float = 60.0
     slow_start: float = 1.0
-    """The time in which the share of a recovered member grows to its full size."""
     latency_memory: float = 2.0
-    """How long a latency counts after the last answer."""
     max_lag: float = 5.0
-    """A member lags if it has not yet applied what another one had applied this long ago."""
 
     def __post_init__(self) -> None:
         for option in fields(self):
             value = getattr(self, option.name)
             if option.name == "eject_after":
                 if type(value) is not int or value < 1:
-                    raise ValueError(f"eject_after: a whole number from 1 on, not {value!r}")
+                    raise ValueError(f"eject_after must be a positive integer; got {value!r}")
             elif isinstance(value, bool) or not isinstance(value, int | float):
-                raise ValueError(f"{option.name}: a number is needed, not {value!r}")
+                raise ValueError(f"{option.name} must be a number; got {value!r}")
             elif not (value > 0 and isfinite(value)):
-                raise ValueError(f"{option.name}: a positive number is needed, not {value!r}")
+                raise ValueError(f"{option.name} must be positive and finite; got {value!r}")
         if self.max_ejected_share > 1:
-            raise ValueError(f"max_ejected_share: at most 1, not {self.max_ejected_share!r}")
+            raise ValueError(f"max_ejected_share must be at most 1; got {self.max_ejected_share!r}")
 
     @classmethod
     def of(cls, options: Mapping[str, Any]) -> HealthAwareOptions:
-        """Read them from a configuration table. Raises ValueError, which names the option."""
+        """Build the options from a mapping, such as the ``balancer_options`` setting.
+
+        Args:
+            options: Values by option name. Omitted options keep their defaults.
+
+        Returns:
+            The validated options.
+
+        Raises:
+            ValueError: An option is unknown or invalid. The message names it.
+        """
         known = [option.name for option in fields(cls)]
         for name in options:
             if name not in known:
-                others = ", ".join(known)
-                raise ValueError(f"health_aware has no option {name!r}; there are: {others}")
+                valid = ", ".join(known)
+                raise ValueError(f"health_aware has no option {name!r}; valid options: {valid}")
         return cls(**options)
 
 
 @dataclass(slots=True, eq=False)
 class Record:
-    """The state of one endpoint, from calls and probes. A time that is not set is infinite."""
+    """State of one endpoint, fed by calls and probes. Unset timestamps are infinite."""
 
     endpoint: Endpoint
     connected: bool = False
     ever_connected: bool = False
     in_flight: int = 0
-    """Picks without a ``done``. If the endpoint was removed and added again, ``done`` may also come
-    for an older pick. Invariant: not below 0."""
+    """Picks without a ``done``. If the endpoint was removed and added again, ``done`` may also
+    arrive for an older pick. Invariant: never negative."""
     in_flight_any: int = 0
-    """An upper bound of the calls in flight that any member can serve; their answers do not prove
-    contact with a quorum. Invariant: at most ``in_flight``."""
+    """Upper bound of the in-flight ``ANY_MEMBER`` calls, whose responses do not prove contact with
+    a quorum. Invariant: at most ``in_flight``."""
     latency: float = MIN_LATENCY_SECONDS
-    """The moving average. Invariant: at least ``MIN_LATENCY_SECONDS``."""
+    """Moving average in seconds. Invariant: at least ``MIN_LATENCY_SECONDS``."""
     responded_at: float = -inf
     quorum_response_at: float = -inf
-    """When a call that needs a quorum was last answered."""
+    """When a quorum call last succeeded."""
     waiting_since: float = inf
-    """Since when there are calls in flight but no answers."""
+    """Start of the current period with calls in flight but no responses."""
     leniency: float = 1.0
-    """A factor for the accepted silence; it grows when a silent member turns out to be healthy."""
+    """Multiplier for the silence limit and probe timeout. It grows after each false alarm."""
     failures: int = 0
-    """Consecutive ones. A successful probe does not reset them: a disk may hang for writes only."""
+    """Consecutive failures. A successful probe keeps them, as a disk may hang for writes only."""
     open_failures: int = 0
-    """Failures since the last answer or successful probe."""
+    """Failures since the last successful quorum call or probe."""
     out_reason: str = ""
-    """Why the endpoint is out of the rotation; empty while it is in it."""
+    """Why the endpoint is out of the rotation. Empty while it is in the rotation."""
     times_removed: int = 0
-    """How often it was removed from the rotation, lost connections aside."""
+    """Number of removals from the rotation, not counting lost connections."""
     ejections: int = 0
-    """Ejections that still count; see ``forgiven_after``."""
+    """Recent ejections, which determine the hold time. See ``forgiven_after``."""
     ejected_at: float = -inf
     hold_until: float = -inf
-    """Until when a successful probe does not bring it back."""
+    """Until this time, even a successful probe does not return the endpoint to the rotation."""
     warm_at: float = -inf
-    """When its slow start ends."""
+    """When the slow start ends."""
     health: Health | None = None
     """The result of the last probe."""
     probe_at: float = inf
     """When the next probe is due."""
     probe_from: float = inf
-    """From when on calls to other members may trigger that probe earlier."""
+    """Earliest time at which calls to other members may trigger that probe ahead of schedule."""
     probe: Probe | None = None
     """The pending probe."""
     probe_sent_at: float = -inf
     probe_expires_at: float = -inf
     """When the pending probe counts as lost."""
     full_probe_at: float = -inf
-    """When it last answered a full probe, or was connected."""
+    """When the last full probe finished or the connection was established."""
     failed_probes: int = 0
-    """Consecutive ones."""
+    """Consecutive failed probes."""
     new_connection_works: bool = False
-    """Whether it answered on a new connection while it did not on its own."""
+    """Whether the member responded on a new connection but not on the existing one."""
     postponed: bool = False
-    """Whether the probe that is due was postponed because answers are slow."""
+    """Whether the due probe has been postponed because responses are slow."""
     drained: bool = False
 
-    # Its role
+    # Eligibility
 
     @property
     def may_reach_quorum(self) -> bool:
-        """Whether it is worth a try for calls that need a quorum."""
+        """Whether the member is a candidate for quorum calls."""
         return self.health is None or not (self.health.learner or self.health.corrupt)
 
     @property
     def read_proves_recovery(self) -> bool:
-        """Whether a linearizable read alone would show that it has recovered.
+        """Whether a linearizable read is enough to prove that the member has recovered.
 
-        It would not if the member asked not to be used, or if it lagged.
+        It is not enough if the member reported NOT_SERVING or was lagging.
         """
         health = self.health
         return health is None or not health.answered or (health.serving and not health.has_leader)
@@ -160,7 +183,7 @@ class Record:
 
     @property
     def serves_any(self) -> bool:
-        """Whether to send it calls that any member can serve."""
+        """Whether the member should receive ``ANY_MEMBER`` calls."""
         if not self.connected:
             return False
         health = self.health
@@ -174,36 +197,35 @@ class Record:
 
     @property
     def awaits_first_response(self) -> bool:
-        """Whether the first call on its connection is still unanswered; one is enough until
-        then."""
+        """Whether the connection's first call is in flight. Picks avoid adding a second one."""
         return self.in_flight > 0 and self.responded_at == -inf
 
-    # Changes
+    # Transitions
 
     def leave(self, reason: str) -> None:
-        """Leave the rotation, or stay out for another reason."""
+        """Leave the rotation, or replace the reason if the endpoint is already out."""
         if not self.out_reason:
             self.times_removed += 1
         self.out_reason = reason
 
     def recover(self) -> None:
-        """Return to the rotation. An earlier probe is out of date then."""
+        """Return to the rotation and discard a probe result that is now stale."""
         if self.read_proves_recovery:
             self.health = None
         self.out_reason, self.failures, self.failed_probes = "", 0, 0
         self.drained = self.new_connection_works = False
 
     def on_response(self, now: float) -> None:
-        """Record an answer of any kind."""
+        """Record a response of any kind."""
         self.waiting_since = now if self.in_flight else inf
 
     def on_no_response(self, now: float, silence: float) -> None:
-        """Record a call that ended without an answer; one that ended early proves nothing."""
+        """Record a call that ended without a response. A call that ended early proves nothing."""
         if not self.in_flight and now - self.waiting_since < self.silence_limit(silence):
             self.waiting_since = inf
 
     def silence_limit(self, silence: float) -> float:
-        """Return how long it may be silent."""
+        """Return how many seconds the member may stay silent."""
         return self.leniency * max(silence, LATENCY_MULTIPLE * self.latency)
 
     def up(self, now: float) -> None:
@@ -227,7 +249,7 @@ class Record:
 
 @dataclass(slots=True)
 class Watermark:
-    """The highest applied index that all members should have reached by now."""
+    """Tracker of the applied index that all members should have reached by now."""
 
     lag_seconds: float
     _old: tuple[float, int] = (inf, 0)
@@ -247,5 +269,5 @@ class Watermark:
             self._old, self._new = self._new, (now, applied_index)
 
     def reset(self) -> None:
-        """Start again: the cluster was restored, or it is another one."""
+        """Forget the index, because the cluster was restored from a snapshot or replaced."""
         self._old = self._new = inf, 0

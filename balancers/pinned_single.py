@@ -1,18 +1,19 @@
-"""``pinned_single``: a single connection, to the endpoint that connected first, the pin.
+"""The ``pinned_single`` policy: keep a single connection, to the first endpoint that connects.
 
-Models clientv3 on grpc 1.7 (etcd 3.2.10 to 3.3.13)::
+This policy models clientv3 on grpc 1.7 (etcd 3.2.10 to 3.3.13)::
 
                   an endpoint connects: pin it and close the others
       NO PIN  ------------------------------------------------------------>  PINNED
     (dials all <-----------------------------------------------------------
        live       the connection is lost, or a call fails over:
-    endpoints)    the endpoint is unhealthy from now on
+    endpoints)    mark the endpoint unhealthy
 
 An endpoint is *live* if it is not on the unhealthy list, or if all endpoints are. A timer ticks
-every :attr:`PinnedSingle.hold_seconds` and drops the entries that are at least that old. The model
-includes the weaknesses: a member that recovers at once is still not used for the hold time, and one
-that is cut off from its peers stays pinned until a call fails on it. (etcd's client design notes,
-"clientv3-grpc1.7", and the code of its releases.)
+every :attr:`PinnedSingle.hold_seconds` and drops the entries that are at least that old.
+
+The model keeps the original's weaknesses. A member that recovers immediately still goes unused for
+the hold time, and a partitioned member stays pinned until a call fails on it. The sources are
+etcd's client design notes ("clientv3-grpc1.7") and the released code.
 """
 
 from __future__ import annotations
@@ -42,52 +43,96 @@ from .api import (
 )
 
 MIN_HOLD_SECONDS: Final = 3.0
-"""The shortest time that an endpoint stays on the unhealthy list."""
+"""Minimum time that an endpoint stays on the unhealthy list."""
 
 CHECK_SECONDS: Final = 1.0
 """The timeout of a health check."""
 
 
 class PinnedSingle:
-    """Sends all calls to the pinned endpoint, which has the only connection.
+    """Balancer that keeps one connection and sends every call to that pinned endpoint.
 
-    ``dial_timeout_seconds`` is clientv3's DialTimeout. Here it only sets the hold time.
+    Args:
+        dial_timeout_seconds: clientv3's DialTimeout, in seconds. It only sets
+            :attr:`hold_seconds`, which is never less than 3.
+
+    Raises:
+        TypeError: ``dial_timeout_seconds`` is not a number.
+        ValueError: ``dial_timeout_seconds`` is negative or not finite.
     """
 
     def __init__(self, *, dial_timeout_seconds: Any = 0.0) -> None:
         self.hold_seconds = max(_seconds(dial_timeout_seconds), MIN_HOLD_SECONDS)
-        """The time between ticks, and the age at which a tick drops an unhealthy entry."""
+        """Seconds between ticks, and the age at which a tick drops an unhealthy entry."""
         self._endpoints: tuple[Endpoint, ...] = ()
         self._dialed: tuple[Endpoint, ...] = ()
-        """The endpoints to be connected. Invariant: only the pin, if there is one."""
+        """The endpoints being dialed or connected. Invariant: only the pin, if there is one."""
         self._up: set[Endpoint] = set()
         """The connected endpoints. Invariant: a subset of ``_dialed``."""
         self._pin: Endpoint | None = None
         self._unhealthy: dict[Endpoint, float] = {}
         """The time of each endpoint's last failure. Invariant: a subset of the endpoints."""
         self._times_unhealthy: dict[Endpoint, int] = {}
-        """How often each became unhealthy. Invariant: a subset of the endpoints."""
+        """How often each endpoint became unhealthy. Invariant: keys are current endpoints."""
         self._checking: set[Endpoint] = set()
         """The endpoints whose health check is pending."""
         self._first_event_at: float | None = None
         self._next_tick: float | None = None
-        """The time of the next tick; None if a tick would change nothing."""
+        """The time of the next tick, or None if a tick would change nothing."""
 
     def update(self, event: Event, now: float) -> Sequence[Action]:
+        """Handle an event from the driver, which may pin or unpin an endpoint.
+
+        Args:
+            event: The event to handle.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
+        """
         actions = self._react(event, now)
         return [*actions, *self._request_tick(now)]
 
     def pick(
         self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
     ) -> Endpoint | None:
+        """Choose the pinned endpoint.
+
+        Args:
+            need: Ignored.
+            now: Ignored.
+            tried: Ignored.
+
+        Returns:
+            The pinned endpoint, or None if no endpoint is pinned.
+        """
         return self._pin
 
     def done(
         self, endpoint: Endpoint, failure: Failure | None, seconds: float, now: float
     ) -> Sequence[Action]:
+        """Ignore the outcome of a call. A failed call moves the pin only through ``FailedOver``.
+
+        Args:
+            endpoint: Ignored.
+            failure: Ignored.
+            seconds: Ignored.
+            now: Ignored.
+
+        Returns:
+            No actions.
+        """
         return ()
 
     def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
+        """Report the status of every endpoint.
+
+        Args:
+            now: Ignored.
+
+        Returns:
+            The status of each endpoint. Endpoints on the unhealthy list count as ejected.
+        """
         return {endpoint: self._status(endpoint) for endpoint in self._endpoints}
 
     def _status(self, endpoint: Endpoint) -> EndpointStatus:
@@ -117,7 +162,7 @@ class PinnedSingle:
                 return self._tick(now)
 
     def _change(self, endpoints: tuple[Endpoint, ...], now: float) -> Sequence[Action]:
-        """Clear the unhealthy list; dial again unless the pin is still an endpoint."""
+        """Clear the unhealthy list, and redial unless the pinned endpoint is still listed."""
         if self._first_event_at is None:
             self._first_event_at = now
         changed = set(endpoints) != set(self._endpoints)
@@ -130,7 +175,7 @@ class PinnedSingle:
         return () if self._pin in endpoints else self._redial()
 
     def _connected(self, endpoint: Endpoint, now: float) -> Sequence[Action]:
-        if endpoint not in self._dialed:  # it is being closed
+        if endpoint not in self._dialed:  # the connection is being closed
             return ()
         self._up.add(endpoint)
         failed_at = self._unhealthy.get(endpoint)
@@ -150,14 +195,14 @@ class PinnedSingle:
         return self._dial_live()
 
     def _failed_over(self, endpoint: Endpoint, now: float) -> Sequence[Action]:
-        """Switch if the endpoint is the pin, so only the first of several failed calls does."""
+        """Switch only if the endpoint is pinned, so that concurrent failures switch once."""
         if endpoint not in self._endpoints:
             return ()
         self._mark_unhealthy(endpoint, now)
         return self._redial() if endpoint == self._pin else ()
 
     def _health_checked(self, endpoint: Endpoint, health: Health, now: float) -> Sequence[Action]:
-        """Pin the endpoint if it serves. Its leader is not checked: a weakness of this policy."""
+        """Pin the endpoint if it is serving. Like clientv3, do not check that it has a leader."""
         if endpoint not in self._checking:
             return ()
         self._checking.discard(endpoint)
@@ -211,7 +256,7 @@ class PinnedSingle:
             return ()
         ticks = math.floor((now - self._first_event_at) / self.hold_seconds) + 1
         tick_at = self._first_event_at + ticks * self.hold_seconds
-        if tick_at - now < 1e-6 * self.hold_seconds:  # rounding gave the tick that is just over
+        if tick_at - now < 1e-6 * self.hold_seconds:  # rounding gave the tick that just fired
             tick_at += self.hold_seconds
         self._next_tick = tick_at
         return [SetBalancerTimer(tick_at)]
@@ -223,7 +268,7 @@ def _close(endpoints: Sequence[Endpoint]) -> Sequence[Action]:
 
 def _seconds(value: Any) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise TypeError(f"dial_timeout_seconds: a number of seconds is needed, not {value!r}")
+        raise TypeError(f"dial_timeout_seconds must be a number; got {value!r}")
     if not 0 <= value < math.inf:
-        raise ValueError(f"dial_timeout_seconds: 0 or more seconds are needed, not {value!r}")
+        raise ValueError(f"dial_timeout_seconds must be non-negative and finite; got {value!r}")
     return float(value)

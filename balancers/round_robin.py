@@ -1,8 +1,8 @@
-"""``round_robin``: each call goes to the next connected endpoint.
+"""The ``round_robin`` policy: send each call to the next connected endpoint.
 
-Models clientv3 on grpc 1.23 and later. Only the connection counts: latency, health, leadership and
-failed calls change nothing. (etcd's client design notes, "clientv3-grpc1.23"; grpc-go's
-balancer/roundrobin.)
+This policy models clientv3 on grpc 1.23 and later. Only connectivity matters: latency, health,
+leadership and failed calls have no effect. The sources are etcd's client design notes
+("clientv3-grpc1.23") and grpc-go's balancer/roundrobin.
 """
 
 from __future__ import annotations
@@ -26,7 +26,11 @@ from .api import (
 
 
 class RoundRobin:
-    """Keeps a connection to every endpoint and rotates over those that are ready."""
+    """Balancer that connects to every endpoint and rotates over those that are ready.
+
+    Args:
+        random: Source of randomness for the starting position of the rotation.
+    """
 
     def __init__(self, random: Random) -> None:
         self._random = random
@@ -36,6 +40,15 @@ class RoundRobin:
         self._next = 0
 
     def update(self, event: Event, now: float) -> Sequence[Action]:
+        """Track endpoints and connections.
+
+        Args:
+            event: The event to handle.
+            now: Ignored.
+
+        Returns:
+            The connects and disconnects for a change of endpoints, and otherwise no actions.
+        """
         match event:
             case EndpointsChanged(endpoints):
                 removed = [e for e in self._endpoints if e not in endpoints]
@@ -53,6 +66,16 @@ class RoundRobin:
     def pick(
         self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
     ) -> Endpoint | None:
+        """Choose the next connected endpoint.
+
+        Args:
+            need: Ignored.
+            now: Ignored.
+            tried: Ignored.
+
+        Returns:
+            The endpoint, or None if none is connected.
+        """
         if not self._ready:
             return None
         self._next += 1
@@ -61,9 +84,28 @@ class RoundRobin:
     def done(
         self, endpoint: Endpoint, failure: Failure | None, seconds: float, now: float
     ) -> Sequence[Action]:
+        """Ignore the outcome of a call.
+
+        Args:
+            endpoint: Ignored.
+            failure: Ignored.
+            seconds: Ignored.
+            now: Ignored.
+
+        Returns:
+            No actions.
+        """
         return ()
 
     def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
+        """Report the status of every endpoint.
+
+        Args:
+            now: Ignored.
+
+        Returns:
+            The status of each endpoint. Every connected endpoint is eligible.
+        """
         return {
             endpoint: EndpointStatus(
                 connected=endpoint in self._ready, eligible=endpoint in self._ready
@@ -72,7 +114,7 @@ class RoundRobin:
         }
 
     def _rotate_over(self, ready: set[Endpoint]) -> None:
-        """Start a new rotation, at random as in grpc-go, so that clients do not synchronize."""
+        """Restart the rotation at a random position, as grpc-go does, to desynchronize clients."""
         rotation = [endpoint for endpoint in self._endpoints if endpoint in ready]
         if rotation != self._ready:
             self._ready = rotation

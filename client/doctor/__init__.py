@@ -1,7 +1,8 @@
-"""``doctor``: what is wrong with a cluster, or with the settings of its clients.
+"""Diagnostics for a cluster and its client settings, used by ``pinwheel doctor`` and the console.
 
-observe.py asks the cluster. What it has seen (observations.py) is judged by plain functions: about
-endpoints (reaching.py), members (health.py) and settings (client_settings.py).
+observe.py queries the cluster and returns plain data (observations.py). Pure functions turn that
+data into findings about endpoints (reaching.py), members (health.py) and settings
+(client_settings.py).
 """
 
 from __future__ import annotations
@@ -19,25 +20,35 @@ from .observe import Examination
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """What is wrong, and what it was concluded from."""
+    """The doctor's findings and the observations that they are based on."""
 
     findings: Sequence[Finding]
-    """The worst ones first."""
+    """Sorted by severity, most severe first."""
     seen: Observations
 
 
 def examine(etcd: Client, *, with_hashes: bool | None = None) -> Report:
-    """Ask all endpoints of a client how they are, and judge the answers; it changes nothing.
+    """Query all of a client's endpoints and diagnose the cluster, without modifying it.
 
-    It waits for members that hang, up to their timeouts. ``with_hashes``: whether to compare the
-    members' data, which reads all of it; None: unless there is much. Raises DiscoveryFailed.
+    Unresponsive members delay the result until their requests time out.
+
+    Args:
+        etcd: The client whose endpoints and settings are checked.
+        with_hashes: Whether to compare hashes of the members' data, which reads all of it. None
+            compares them unless a member stores more than 256 MiB.
+
+    Returns:
+        The findings and the underlying observations.
+
+    Raises:
+        DiscoveryFailed: The client has no endpoints and could not discover any.
     """
     seen = Examination(etcd, with_hashes=with_hashes).run()
     return Report(judge(etcd.config, seen), seen)
 
 
 def judge(config: Config, seen: Observations) -> Sequence[Finding]:
-    """Return what is wrong with a cluster, and with a client's settings for it; the worst first."""
+    """Return the findings for a cluster and a client's settings, most severe first."""
     return by_severity(
         [*reaching.judge(seen), *health.judge(seen), *client_settings.judge(config, seen)]
     )

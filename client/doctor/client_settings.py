@@ -1,4 +1,4 @@
-"""Judges the client's settings, by themselves and against what was measured. No I/O."""
+"""Checks of the client's settings, on their own and against the measurements. No I/O."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from .observations import Observations
 from .text import Text
 
 MIN_ROUND_TRIPS: Final = 10
-"""How many reads a timeout should leave time for: retries, and a slow moment."""
+"""Number of reads that should fit into the timeout, to allow for retries and latency spikes."""
 _SECRET_SETTINGS: Final = frozenset({"password", "token", "key", "proxy"})
 
 
 def judge(config: Config, seen: Observations) -> Iterator[Finding]:
-    """Yield what is wrong with the settings."""
+    """Yield the findings about the client's settings."""
     yield from _endpoints(seen)
     yield from _timeouts(config, seen)
     yield from _related_settings(config)
@@ -44,7 +44,7 @@ def given(config: Config) -> dict[str, Any]:
 
 
 def contradictions(sources: Sequence[tuple[str, Mapping[str, Any]]]) -> Iterator[Finding]:
-    """Yield the settings that have different values in several places; the first one wins."""
+    """Yield a note for each setting on which two sources disagree. The earlier source wins."""
     for (winner, above), (loser, below) in combinations(sources, 2):
         for name in sorted(above.keys() & below.keys()):
             if above[name] == below[name]:

@@ -1,4 +1,4 @@
-"""What the doctor has to say."""
+"""Findings: the doctor's diagnostic messages."""
 
 from __future__ import annotations
 
@@ -10,47 +10,47 @@ from typing import Final, LiteralString
 from .text import Text, Value
 
 Template = LiteralString | Text
-"""A part of a finding: a template, written where the finding is made, or a finished text."""
+"""One part of a finding: a literal template, or a text that is already formatted."""
 
 CERTIFICATE_DAYS: Final = 21
-"""A certificate that ends sooner has to be renewed now."""
+"""A certificate that expires in fewer days than this triggers a warning."""
 
 
 class Severity(StrEnum):
-    """How bad it is."""
+    """Severity of a finding."""
 
     PROBLEM = "problem"
-    """Something does not work."""
+    """Something is broken."""
     WARNING = "warning"
-    """Something will not work, once one more thing happens."""
+    """Something is at risk of breaking."""
     NOTE = "note"
-    """Worth to know; nothing has to be done."""
+    """For information only. No action is required."""
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """Something that is wrong, in words for people who do not know etcd well."""
+    """A diagnostic message, worded for users who are not etcd experts."""
 
     severity: Severity
     what: Text
     why: Text
-    """What follows from it, or what is behind it; may be empty."""
+    """The consequence or the cause. May be empty."""
     advice: Text
-    """What to do; may be empty."""
+    """The suggested fix. May be empty."""
 
 
 def problem(what: Template, why: Template = "", advice: Template = "", **values: Value) -> Finding:
-    """Make a finding from templates, which share their values."""
+    """Build a problem from templates that share ``values``."""
     return _finding(Severity.PROBLEM, (what, why, advice), values)
 
 
 def warning(what: Template, why: Template = "", advice: Template = "", **values: Value) -> Finding:
-    """Make a finding from templates, which share their values."""
+    """Build a warning from templates that share ``values``."""
     return _finding(Severity.WARNING, (what, why, advice), values)
 
 
 def note(what: Template, why: Template = "", advice: Template = "", **values: Value) -> Finding:
-    """Make a finding from templates, which share their values."""
+    """Build a note from templates that share ``values``."""
     return _finding(Severity.NOTE, (what, why, advice), values)
 
 
@@ -60,17 +60,17 @@ def _finding(severity: Severity, parts: Iterable[Template], values: Mapping[str,
 
 
 def by_severity(findings: Iterable[Finding]) -> list[Finding]:
-    """Return the worst ones first."""
+    """Sort findings by severity, most severe first."""
     return sorted(findings, key=lambda each: list(Severity).index(each.severity))
 
 
 def needs_action(findings: Sequence[Finding]) -> bool:
-    """Whether anything is wrong: notes do not count."""
+    """Return whether any finding is more severe than a note."""
     return any(each.severity is not Severity.NOTE for each in findings)
 
 
 def left(days: float) -> Text:
-    """Return a short time in words."""
+    """Format a remaining time in days, or in hours if it is less than two days."""
     if days >= 2:
         return Text("{days} days", days=round(days))
     return Text("{hours} hours", hours=round(max(days, 0) * 24))

@@ -1,4 +1,4 @@
-"""Judges the members, and what they store. No I/O."""
+"""Checks of the members and their storage. No I/O."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from .observations import Observations
 
 MIB: Final = 1 << 20
 DEFAULT_QUOTA_BYTES: Final = 2048 * MIB
-"""What etcd has without ``--quota-backend-bytes``; before 3.6 it does not tell its quota."""
+"""etcd's default ``--quota-backend-bytes``. Before 3.6, etcd does not report its quota."""
 NEAR_QUOTA: Final = 0.8
 WASTED_BYTES: Final = 100 * MIB
 LAG_ENTRIES: Final = 1000
 
 
 def judge(seen: Observations) -> Iterator[Finding]:
-    """Yield what is wrong with the members."""
+    """Yield the findings about the members."""
     yield from _leader(seen)
     yield from _quorum(seen)
     yield from _learners(seen)
@@ -165,7 +165,7 @@ def _alarms(seen: Observations) -> Iterator[Finding]:
 
 
 def _has_room(seen: Observations, member_id: int) -> bool:
-    """Whether a member would accept writes; not known before etcd 3.6."""
+    """Return whether a member is well below its quota. Always False before etcd 3.6."""
     return any(
         status.db_size_bytes < NEAR_QUOTA * status.db_size_quota_bytes
         for _, status in seen.answering

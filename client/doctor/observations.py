@@ -1,4 +1,4 @@
-"""What was seen of a cluster, as data."""
+"""Data that the doctor collects about a cluster."""
 
 from __future__ import annotations
 
@@ -13,29 +13,29 @@ from ..operations.members import Member
 
 @dataclass(frozen=True, slots=True)
 class EndpointFacts:
-    """What an endpoint has answered."""
+    """Observations of one endpoint."""
 
     url: str
     trouble: str = ""
-    """Why it did not tell its status; empty: it did."""
+    """Why the status request failed. Empty if it succeeded."""
     auth_failed: bool = False
-    """It answers, but only to a user who may ask."""
+    """Whether the member responded but requires valid credentials."""
     is_for_root: bool = False
-    """It answers, and tells its status only to root, as some releases do."""
+    """Whether the member responded but reports its status only to root, as some releases do."""
     page_version: str = ""
-    """What its page /version says; empty: not known."""
+    """The version reported by ``/version``. Empty if unknown."""
     other_scheme: str = ""
-    """``http`` or ``https``, if that is what is spoken there, and not the URL's."""
+    """``http`` or ``https`` if the port uses that scheme instead of the URL's."""
     status: Status | None = None
     seconds: float | None = None
-    """How long a status takes."""
+    """Median latency of a status request."""
     connect_seconds: float | None = None
     clock_ahead_seconds: float | None = None
-    """How far the member's clock is ahead of this machine's; it tells only whole seconds."""
+    """How far the member's clock is ahead of the local clock, with a resolution of one second."""
     certificate_days: float | None = None
-    """How long its certificate is still valid."""
+    """Days until the member's certificate expires."""
     hash: HashKV | None = None
-    """Of its keys, at the same revision as the others'."""
+    """Hash of the member's keys, taken at the same revision on all members."""
 
     @property
     def name(self) -> str:
@@ -44,49 +44,49 @@ class EndpointFacts:
 
     @property
     def is_silent(self) -> bool:
-        """Whether nothing answers there, however it is asked."""
+        """Whether the endpoint is unresponsive, as opposed to failing on auth or TLS."""
         is_about_tls = "certificate" in self.trouble or "TLS" in self.trouble
         return bool(self.trouble) and not (self.auth_failed or self.other_scheme or is_about_tls)
 
     @property
     def is_local(self) -> bool:
-        """Whether it is on this machine."""
+        """Whether the endpoint is on this machine."""
         return is_local(self.url)
 
 
 @dataclass(frozen=True, slots=True)
 class Observations:
-    """All that was seen."""
+    """Observations of a whole cluster."""
 
     endpoints: Sequence[EndpointFacts]
     members: Sequence[Member] = ()
-    """Empty: nobody could tell."""
+    """Empty if the member list could not be read."""
     unreachable: Mapping[str, str] = field(default_factory=dict)
-    """The client URLs that members advertise and that nothing accepts connections at, and why."""
+    """Advertised client URLs that accept no connections, with the reason for each."""
     unusable: Mapping[str, str] = field(default_factory=dict)
-    """Those that accept connections, and are no use to clients of this cluster, and why."""
+    """Advertised client URLs that accept connections but are unusable, with the reason for each."""
     denied_checks: Sequence[str] = ()
-    """What etcd tells only to root, and not to this user."""
+    """Descriptions of the data that only root may read, if this user was denied access."""
     read_trouble: str = ""
-    """Why no key could be read with a quorum."""
+    """Why the linearizable read failed."""
     alarms: Sequence[Alarm] = ()
     read_seconds: float | None = None
-    """How long a read takes that needs a quorum."""
+    """Median latency of a linearizable read."""
     authenticates: bool | None = None
-    """Whether the cluster asks for users; None: not known."""
+    """Whether authentication is enabled, or None if unknown."""
     own_certificate_days: float | None = None
-    """How long the client's own certificate is still valid."""
+    """Days until the client's own certificate expires."""
     auth_error: str = ""
-    """Why it refuses this user, or nobody in particular."""
+    """The cluster's error message if it rejected the credentials or found them missing."""
 
     @property
     def clusters(self) -> set[int]:
-        """The ids of the clusters that the endpoints belong to."""
+        """The IDs of the clusters that the endpoints belong to."""
         return {status.header.cluster_id for _, status in self.answering}
 
     @property
     def answering(self) -> list[tuple[EndpointFacts, Status]]:
-        """The endpoints that have told their status, one for each member."""
+        """The endpoints that reported their status, one per member."""
         found = {
             each.status.header.member_id: (each, each.status)
             for each in reversed(self.endpoints)
@@ -96,7 +96,7 @@ class Observations:
 
     @property
     def known(self) -> list[tuple[EndpointFacts, Member]]:
-        """The endpoints that answer, with the member that each leads to."""
+        """The responsive endpoints, each paired with its member."""
         by_id = {member.id: member for member in self.members}
         by_address = {address_of(url): each for each in self.members for url in each.client_urls}
         found = [(each, by_id.get(status.header.member_id)) for each, status in self.answering]
@@ -104,7 +104,7 @@ class Observations:
         return [(each, member) for each, member in found if member is not None]
 
     def member_name(self, member_id: int) -> str:
-        """Return a member's name, or else its address or id."""
+        """Return a member's name, falling back to its address and then its ID."""
         for member in self.members:
             if member.id == member_id and member.name:
                 return member.name
@@ -114,7 +114,7 @@ class Observations:
         )
 
     def is_up(self, member: Member) -> bool:
-        """Whether a member answers, or at least accepts connections."""
+        """Return whether a member responds or at least accepts connections."""
         if any(status.header.member_id == member.id for _, status in self.answering):
             return True
         addresses = {address_of(url) for url in member.client_urls}

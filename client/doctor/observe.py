@@ -1,4 +1,4 @@
-"""Asks a cluster for everything that the doctor judges."""
+"""Collection of the doctor's observations from a live cluster."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ T = TypeVar("T")
 
 SAMPLES: Final = 5
 MAX_HASHED_BYTES: Final = 256 << 20
-"""Hashing reads all keys of a member, so larger stores are only hashed when asked."""
+"""Hashing reads all of a member's keys, so larger stores are hashed only on request."""
 _PROBE_KEY: Final = "__pinwheel/doctor"
 """A key that does not exist."""
 _AUTH_ERRORS: Final = ("user name is empty", "invalid user ID or password")
@@ -45,17 +45,21 @@ _CONNECT_CHECK_SECONDS: Final = 1.0
 
 
 class Examination:
-    """Asks all endpoints of a client, at the same time."""
+    """One run of the doctor, which queries all of a client's endpoints concurrently.
+
+    Args:
+        etcd: The client whose endpoints are queried.
+        with_hashes: Whether to hash the members' data. None does so up to ``MAX_HASHED_BYTES``.
+    """
 
     def __init__(self, etcd: Client, *, with_hashes: bool | None) -> None:
-        """``with_hashes``: whether to compare the data; None: unless there is much."""
         self._etcd = etcd
         self._config = etcd.config
         self._with_hashes = with_hashes
         self._hash_denied = False
 
     def run(self) -> Observations:
-        """Return what was seen; it changes nothing."""
+        """Collect the observations without modifying the cluster."""
         endpoints = self._config.endpoints or self._etcd.sync_endpoints()
         with threads(max(len(endpoints), 4)) as pool:
             facts = list(pool.map(self._endpoint, endpoints))
@@ -86,7 +90,7 @@ class Examination:
         return replace(seen, denied_checks=self._denied_checks(facts))
 
     def _with_quorum_checks(self, seen: Observations) -> Observations:
-        """Add what only a cluster with a leader can tell."""
+        """Add the observations that require a leader."""
         try:
             seen = replace(seen, read_seconds=_duration(self._read))
         except CallError as error:
@@ -101,7 +105,7 @@ class Examination:
         )
 
     def _read(self) -> None:
-        """Read with a quorum; a user who may not read this key is told so by a quorum, too."""
+        """Send a linearizable read. Even a permission error proves that a quorum responded."""
         with suppress(PermissionDenied):
             self._etcd.get(_PROBE_KEY)
 
@@ -109,7 +113,7 @@ class Examination:
         facts = EndpointFacts(endpoint.url)
         request = partial(self._etcd.maintenance.status, endpoint.url)
         try:
-            status = request()  # which connects, too, and so takes longer than the next ones
+            status = request()  # not timed, because the first request also connects
             facts = replace(facts, seconds=_duration(request), status=status)
         except PermissionDenied:
             facts = replace(facts, is_for_root=True)
@@ -137,7 +141,7 @@ class Examination:
         return facts
 
     def _own_certificate_days(self) -> float | None:
-        """Return when the first of the client's certificates ends; endpoints may have their own."""
+        """Return the days until the earliest expiry of any endpoint's client certificate."""
         used = filter(None, map(self._config.tls_of, self._config.endpoints))
         pems = {read_certificates(tls).cert for tls in used}
         days = [probe.days_left(pem) for pem in pems if pem is not None]
@@ -152,14 +156,14 @@ class Examination:
         )
 
     def _others(self, facts: Sequence[EndpointFacts], urls: Iterable[str]) -> list[str]:
-        """Return the advertised URLs that are no endpoint, nor lead to this machine from others."""
+        """Return the advertised URLs to test: not endpoints, nor local URLs of a remote cluster."""
         given = {each.url for each in facts}
         here = any(each.is_local for each in facts)
         others = {url for url in urls if url.startswith("http")} - given
         return sorted(url for url in others if here or not is_local(url))
 
     def _why_unusable(self, url: str, ids: Collection[int]) -> str:
-        """Return why clients cannot use an advertised address; empty: they can."""
+        """Return why clients cannot use an advertised URL, or an empty string if they can."""
         try:
             config = self._config_for(url)
         except ConfigError as error:
@@ -175,12 +179,12 @@ class Examination:
             if not config.proxy and (scheme := probe.other_scheme(setup)):
                 return Text("It is {scheme}:// that is spoken there", scheme=scheme)
             reason = _reason(error, endpoint.url)
-            has_own_tls = endpoint.tls is not None  # another endpoint's, so it may not fit here
+            has_own_tls = endpoint.tls is not None  # borrowed from another endpoint, may not match
             return "" if has_own_tls and "certificate" in reason else reason
         return "" if status.header.member_id in ids else Text("Another cluster answers there")
 
     def _config_for(self, url: str) -> Config:
-        """Return the settings for an advertised address. It may lead anywhere: no password."""
+        """Return the config for an advertised URL, without credentials: the URL is untrusted."""
         own = next((each.tls for each in self._config.endpoints if each.tls), None)
         return Config(
             endpoints=(Endpoint(url, own if url.startswith("https") else None),),
@@ -193,7 +197,7 @@ class Examination:
         )
 
     def _denied_checks(self, facts: Sequence[EndpointFacts]) -> list[Text]:
-        """Return what only root is told, of that which this was to find out."""
+        """Return descriptions of the data that could not be read because it requires root."""
         denied = []
         if any(each.is_for_root for each in facts):
             denied.append(Text("the status of members"))
@@ -202,7 +206,7 @@ class Examination:
         return denied
 
     def _revision(self, found: Sequence[Status]) -> int:
-        """Return the revision to compare the data at; 0: not to."""
+        """Return the revision at which to compare hashes, or 0 to skip the comparison."""
         is_small = all(status.db_size_in_use_bytes <= MAX_HASHED_BYTES for status in found)
         if not found or self._with_hashes is False or (self._with_hashes is None and not is_small):
             return 0
@@ -221,7 +225,7 @@ class Examination:
         return facts
 
     def _try(self, request: Callable[[], T]) -> T | None:
-        """Return an answer; None: there is none, or only for other users."""
+        """Return a request's result, or None if it fails or is denied."""
         try:
             return request()
         except EtcdError:
@@ -229,7 +233,7 @@ class Examination:
 
 
 def _duration(request: Callable[[], object]) -> float:
-    """Return how long a call usually takes, in seconds."""
+    """Return the median duration of a request, in seconds."""
     elapsed = []
     for _ in range(SAMPLES):
         started = time.monotonic()
@@ -239,12 +243,12 @@ def _duration(request: Callable[[], object]) -> float:
 
 
 def _is_auth_error(error: CallError) -> bool:
-    """Whether a call was refused because of its user, not of the user's rights."""
+    """Return whether a call failed authentication, as opposed to authorization."""
     return isinstance(error, Unauthenticated) or any(text in error.text for text in _AUTH_ERRORS)
 
 
 def _reason(error: CallError, url: str) -> str:
-    """Return why an endpoint did not answer, without its address."""
+    """Return why an endpoint did not respond, without the address prefix."""
     reason = error.reasons.get(url, error.text).removeprefix(f"{urlsplit(url).netloc}: ")
     if NO_SETTINGS in reason:  # the connect timeout expired just before the call's deadline
         return HANGS

@@ -1,4 +1,4 @@
-"""Looks at a port without the client: its certificate, its clock, and whether it speaks TLS."""
+"""Socket-level probes of a port's certificate, clock and use of TLS, bypassing the client."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ _SECONDS_PER_DAY = 86400
 
 @dataclass(frozen=True, slots=True)
 class Port:
-    """What a port has shown."""
+    """The result of probing a port."""
 
     connect_seconds: float
     clock_ahead_seconds: float | None
     certificate_days: float | None
     version: str
-    """Of etcd; empty: it does not say."""
+    """The etcd version. Empty if the server does not report one."""
 
 
 def inspect_port(setup: ConnectionSetup) -> Port:
-    """Connect as the client does, and ask for the version. Raises OSError and HTTPException."""
+    """Connect as the client does and request ``/version``. May raise OSError or HTTPException."""
     started = time.monotonic()
     with socket.create_connection(setup.host_and_port, setup.connect_seconds) as connection:
         if setup.tls is None:
@@ -53,7 +53,7 @@ class _VersionInfo(TypedDict):
 
 
 def _version_info(setup: ConnectionSetup, connection: socket.socket) -> _VersionInfo:
-    """Return the version there, and how far the clock is ahead: every HTTP answer has the time."""
+    """Return the server's version, and its clock offset according to the Date header."""
     sent = time.time()
     response = _version(setup, connection)
     received = time.time()
@@ -62,7 +62,7 @@ def _version_info(setup: ConnectionSetup, connection: socket.socket) -> _Version
         version = str(json.load(response)["etcdserver"])
     if date is None:
         return _VersionInfo(clock_ahead_seconds=None, version=version)
-    half_a_second = 0.5  # it has whole seconds, cut off
+    half_a_second = 0.5  # the Date header is truncated to whole seconds
     server_time = parsedate_to_datetime(date).timestamp() + half_a_second
     return _VersionInfo(clock_ahead_seconds=server_time - (sent + received) / 2, version=version)
 
@@ -75,7 +75,7 @@ def _version(setup: ConnectionSetup, connection: socket.socket) -> HTTPResponse:
 
 
 def other_scheme(setup: ConnectionSetup) -> str:
-    """Return ``http`` or ``https`` if the port speaks that, and not what the setup says."""
+    """Return ``http`` or ``https`` if the port uses that scheme instead of the configured one."""
     try:
         with socket.create_connection(setup.host_and_port, setup.connect_seconds) as connection:
             if setup.tls is not None:
@@ -90,7 +90,7 @@ def other_scheme(setup: ConnectionSetup) -> str:
 
 
 def why_unreachable(host: str, port: int, seconds: float) -> str:
-    """Return why a port accepts no connections; empty: it does."""
+    """Return why a port accepts no connections, or an empty string if it does."""
     try:
         socket.create_connection((host, port), seconds).close()
     except TimeoutError:
@@ -101,7 +101,7 @@ def why_unreachable(host: str, port: int, seconds: float) -> str:
 
 
 def days_left(pem: bytes) -> float | None:
-    """Return how long a certificate is still valid; None: cryptography is not installed."""
+    """Return the days until a certificate expires, or None if cryptography is not installed."""
     try:
         from cryptography.x509 import load_pem_x509_certificate
     except ImportError:

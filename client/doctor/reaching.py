@@ -1,4 +1,4 @@
-"""Judges how the endpoints can be reached. No I/O."""
+"""Checks of endpoint connectivity, advertised URLs and clock skew. No I/O."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .text import Text, Value
 SLOW_SECONDS: Final = 0.1
 MAX_CLOCK_SKEW_SECONDS: Final = 2.0
 _WILDCARD_HOSTS: Final = ("0.0.0.0", "::")
-"""Hosts to listen at, which clients take for their own machine, if for anything."""
+"""Wildcard listen addresses. Clients treat them as localhost, if they accept them at all."""
 
 _ADVICE: Final = (
     ("refused", Text("Nothing listens there: start the member, or correct the address.")),
@@ -33,11 +33,11 @@ _ADVICE: Final = (
     ("No route", Text("Check the network between here and there.")),
     ("closed the connection", Text("Perhaps it is the port for other members, or wants TLS.")),
 )
-"""What to do about a reason that has these words."""
+"""Advice for a connection error, keyed by a fragment of its message. The first match wins."""
 
 
 def judge(seen: Observations) -> Iterator[Finding]:
-    """Yield what is wrong on the way to the members."""
+    """Yield the findings about connectivity to the members."""
     for each in seen.endpoints:
         yield from _connection(each)
         yield from _port(each, seen)
@@ -115,7 +115,7 @@ def _missing(seen: Observations) -> Iterator[Finding]:
         return member.id in answering or any(address_of(url) in given for url in member.client_urls)
 
     missing = [member for member in seen.members if member.client_urls and not is_given(member)]
-    silent = sum(bool(each.trouble) for each in seen.endpoints)  # each may be one of them
+    silent = sum(bool(each.trouble) for each in seen.endpoints)  # each may be a missing member
     if len(missing) > silent:
         yield warning(
             "The endpoints do not include {members}.",

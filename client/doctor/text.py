@@ -1,4 +1,4 @@
-"""Texts that can be said in other languages, too."""
+"""Translatable messages."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from string import Formatter
 from typing import LiteralString, Self
 
 Value = str | float | tuple[str, ...]
-"""What a template has a place for: a text, a number, or several texts to be listed."""
+"""A template argument: a string, a number, or a tuple of strings that is rendered as a list."""
 
 
 class Text(str):
-    """An English text that remembers its template and the values in it.
+    """An English message that keeps its template and arguments, so that it can be translated.
 
-    Values may be such texts themselves. ``Text("Use {names}.", names=("a", "b"))`` is the text
-    ``Use a and b.``, to everything that expects a ``str``.
+    Arguments may themselves be ``Text`` objects. To code that expects a ``str``,
+    ``Text("Use {names}.", names=("a", "b"))`` is the string ``Use a and b.``
     """
 
     template: str
@@ -31,11 +31,11 @@ class Text(str):
         return text
 
     def __getnewargs_ex__(self) -> tuple[tuple[str], Mapping[str, Value]]:
-        """Return what pickle and copy make it of again."""
+        """Return the constructor arguments for pickle and copy."""
         return (self.template,), self.values
 
 
 def _join_names(names: tuple[str, ...]) -> str:
-    """Return ``a, b and c``."""
+    """Join names as ``a, b and c``."""
     *initial, last = names
     return f"{', '.join(initial)} and {last}" if initial else last

@@ -1,6 +1,6 @@
-"""Metrics and traces of a client, for those who ask for them.
+"""Opt-in metrics and tracing.
 
-Begin with record.py, which says what is known of a call, and observer.py, which lists all that a
-client reports. metrics.py decides what is counted; prometheus.py and spans.py hand it on, and are
-the only modules that import the two libraries.
+Start with record.py, which holds the data recorded for a call, and observer.py, which lists the
+events that a client reports. metrics.py defines the metrics. prometheus.py and spans.py export to
+Prometheus and OpenTelemetry, and are the only modules that import those libraries.
 """

@@ -1,4 +1,4 @@
-"""What a client's settings say about metrics and traces; the libraries are imported only then."""
+"""Selection of metrics and tracing from the config. Each library is imported only if enabled."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def select_metrics(config: Config) -> ClientMetrics | None:
-    """Return what counts for a client; None: nothing does. Raises ConfigError."""
+    """Return a client's metrics, or None if they are disabled. May raise ConfigError."""
     if config.metrics is False:
         return None
     try:
@@ -25,7 +25,7 @@ def select_metrics(config: Config) -> ClientMetrics | None:
 
 
 def select_tracing(config: Config) -> Tracing | None:
-    """Return what makes a client's spans; None: nothing does. Raises ConfigError."""
+    """Return a client's span factory, or None if tracing is disabled. May raise ConfigError."""
     if config.tracing is False:
         return None
     try:
@@ -36,4 +36,4 @@ def select_tracing(config: Config) -> Tracing | None:
 
 
 def _missing(setting: str, package: str) -> ConfigError:
-    return ConfigError(setting, f"{package} is needed: {install(setting)}")
+    return ConfigError(setting, f"{package} is not installed; run: {install(setting)}")

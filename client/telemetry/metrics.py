@@ -1,4 +1,4 @@
-"""What is counted, and under which name."""
+"""Metric definitions, and the observer that updates them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .record import AttemptRecord, CallRecord, code_of
 
 
 class Metric(NamedTuple):
-    """One metric of the client."""
+    """Definition of a client metric."""
 
     name: str
     kind: Literal["counter", "gauge", "histogram"]
@@ -26,62 +26,62 @@ CALLS: Final = Metric(
     "etcd_client_call_duration_seconds",
     "histogram",
     ("rpc", "code"),
-    "Duration of calls, retries and pauses included, by the status code that they ended with.",
+    "Duration of calls, including retries and backoff, by final status code.",
 )
 ATTEMPTS: Final = Metric(
     "etcd_client_attempt_duration_seconds",
     "histogram",
     ("endpoint", "code"),
-    "Duration of single requests to a member; a call that is retried has several.",
+    "Duration of individual attempts. A retried call has several.",
 )
 RETRIES: Final = Metric(
     "etcd_client_retries_total",
     "counter",
     ("rpc", "code"),
-    "Requests that were sent again, by the status code of the attempt before.",
+    "Number of retries, by the status code of the previous attempt.",
 )
 FAILOVERS: Final = Metric(
     "etcd_client_failovers_total",
     "counter",
     ("endpoint",),
-    "Calls that failed on this endpoint, and went on to another one.",
+    "Number of attempts that failed on this endpoint and were retried on another.",
 )
 EJECTIONS: Final = Metric(
     "etcd_client_endpoint_ejections_total",
     "counter",
     ("endpoint",),
-    "How often the balancer stopped sending calls to the endpoint.",
+    "Number of times the balancer ejected the endpoint.",
 )
 ENDPOINTS: Final = Metric(
     "etcd_client_endpoints",
     "gauge",
     ("endpoint", "state"),
-    "Clients that see the endpoint in this state.",
+    "Number of clients that see the endpoint in this state.",
 )
 STREAMS: Final = Metric(
     "etcd_client_streams",
     "gauge",
     ("rpc",),
-    "Open streams: of watches, of leases that are kept alive, and of snapshots.",
+    "Number of open watch, lease keep-alive and snapshot streams.",
 )
 STREAMS_MOVED: Final = Metric(
     "etcd_client_streams_moved_total",
     "counter",
     ("rpc", "endpoint"),
-    "Streams that broke or had to leave this endpoint, and were opened again.",
+    "Number of streams that broke or were drained on this endpoint and were reopened.",
 )
-LEASES: Final = Metric("etcd_client_leases", "gauge", (), "Leases that are kept alive.")
+LEASES: Final = Metric("etcd_client_leases", "gauge", (), "Number of leases being kept alive.")
 LEASES_LOST: Final = Metric(
     "etcd_client_leases_lost_total",
     "counter",
     ("reason",),
-    "Leases that were kept alive, and ended without the program's doing.",
+    "Number of kept-alive leases that ended without the application ending them.",
 )
 LOCKS_LOST: Final = Metric(
     "etcd_client_locks_lost_total",
     "counter",
     ("reason",),
-    "Locks and leaderships that were held, and lost without the program's doing.",
+    "Number of locks and leaderships that were lost without the application releasing them.",
 )
 METRICS: Final = (
     CALLS,
@@ -101,23 +101,23 @@ STATES: Final = (*(state.value for state in ConnectivityState), "ejected")
 
 
 class Meters(Protocol):
-    """Where the numbers go; all clients of a registry share it."""
+    """Metrics backend, shared by all clients that use the same registry."""
 
     def counter(self, metric: Metric, *labels: str) -> Callable[[], None]:
-        """Return what counts one more."""
+        """Return a function that increments the counter."""
         ...
 
     def timer(self, metric: Metric, *labels: str) -> Callable[[float], None]:
-        """Return what adds a duration in seconds to a histogram."""
+        """Return a function that records a duration in seconds in the histogram."""
         ...
 
 
 class ChannelView(Protocol):
-    """The connections of a client."""
+    """The part of a client's channel that the gauges read."""
 
     @property
     def is_forked(self) -> bool:
-        """Whether this is a forked child, whose parent uses the client."""
+        """Whether this process is a forked child and the client belongs to its parent."""
         ...
 
     def view(self) -> Mapping[str, EndpointView]:
@@ -126,10 +126,10 @@ class ChannelView(Protocol):
 
 
 class ClientMetrics(Observer):
-    """Counts what one client does.
+    """Observer that updates the metrics for one client.
 
-    Gauges are read at each scrape, from the client itself: so a client that was closed, or
-    dropped, leaves none behind.
+    Gauges are read from the client at each scrape, so a closed or garbage-collected client leaves
+    no stale values behind.
     """
 
     def __init__(self, meters: Meters) -> None:
@@ -141,11 +141,11 @@ class ClientMetrics(Observer):
         self._leases: set[object] = set()
 
     def follow(self, channel: ChannelView) -> None:
-        """Read the endpoints' states there, as long as that lives."""
+        """Read endpoint states from this channel, without keeping it alive."""
         self._channel = weakref.ref(channel)
 
     def readings(self) -> Iterator[tuple[Metric, tuple[str, ...], int]]:
-        """Yield the present values of the gauges; in a forked child, those of its own clients."""
+        """Yield the current gauge values. A client inherited through a fork yields none."""
         channel = self._channel()
         if channel is not None and channel.is_forked:
             return
@@ -208,7 +208,7 @@ class ClientMetrics(Observer):
 
 
 def _state(endpoint: EndpointView) -> str:
-    """Return an endpoint's state; a connected one may get no calls from the balancer."""
+    """Return an endpoint's ``state`` label. A connected endpoint may still be ejected."""
     status = endpoint.standing
     is_ejected = bool(status.reason) or status.ejected_until is not None
     return (

@@ -1,4 +1,4 @@
-"""What a client reports to those who measure it."""
+"""Instrumentation hooks that a client calls."""
 
 from __future__ import annotations
 
@@ -6,35 +6,34 @@ from .record import CallRecord
 
 
 class Observer:
-    """Is told what a client does. This one ignores it, and stands where nobody measures.
+    """Receiver of client events. This no-op base class is used when metrics are disabled.
 
-    Methods are called in the middle of the client's work, on any thread: they neither wait nor
-    raise.
+    The client calls these methods inline, on any thread, so they must not block or raise.
     """
 
     def call_ended(self, record: CallRecord, error: BaseException | None) -> None:
-        """Handle a call that ended; ``error``: what it raised."""
+        """Handle the end of a call. ``error`` is the exception that it raised, if any."""
 
     def ejected(self, endpoint: str) -> None:
-        """Handle an endpoint that the balancer gives no more calls."""
+        """Handle the balancer's ejection of an endpoint."""
 
     def stream_opened(self, stream: object, rpc: str) -> None:
-        """Handle a stream that was put on a connection."""
+        """Handle a stream that was opened on a connection."""
 
     def stream_ended(self, stream: object) -> None:
-        """Handle the end of a stream; also of one that was never opened."""
+        """Handle the end of a stream, including one that was never opened."""
 
     def stream_moved(self, rpc: str, endpoint: str) -> None:
-        """Handle a stream that broke or had to leave its endpoint, and is opened again."""
+        """Handle a stream that broke or was drained on ``endpoint`` and is being reopened."""
 
     def lease_kept(self, lease: object) -> None:
-        """Handle a lease that is kept alive from now on."""
+        """Handle the start of a lease's keep-alive."""
 
     def lease_ended(self, lease: object) -> None:
-        """Handle a lease that is no longer kept alive, for whatever reason; maybe twice."""
+        """Handle the end of a lease's keep-alive, for any reason. May be called twice."""
 
     def lease_lost(self, reason: str) -> None:
-        """Handle a lease that ended without the program's doing."""
+        """Handle a lease that ended without the application ending it."""
 
     def lock_lost(self, reason: str) -> None:
-        """Handle the same for a lock that was held, or a leadership."""
+        """Handle a lock or leadership that was lost without the application releasing it."""

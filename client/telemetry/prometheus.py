@@ -1,4 +1,4 @@
-"""Hands the metrics on to prometheus_client."""
+"""Metrics backend for prometheus_client."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from ..errors import ConfigError
 from .metrics import METRICS, ClientMetrics, Metric
 
 BUCKETS: Final = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10)
-"""Upper limits in seconds: a local read takes half a millisecond, a call by default at most 5 s."""
+"""Bucket bounds in seconds. A local read takes 0.5 ms, and the default call timeout is 5 s."""
 
 
 class PrometheusMeters:
-    """The metrics of all clients with the same registry: one collector there."""
+    """Collector for the metrics of all clients that share a registry."""
 
     def __init__(self) -> None:
         self._metrics: dict[Metric, Any] = {}
@@ -36,25 +36,25 @@ class PrometheusMeters:
         self._clients: set[ref[ClientMetrics]] = set()
 
     def client(self) -> ClientMetrics:
-        """Make the metrics of one more client."""
+        """Create and track the metrics of a new client."""
         created = ClientMetrics(self)
         self._clients.add(ref(created, self._clients.discard))
         return created
 
     def counter(self, metric: Metric, *labels: str) -> Callable[[], None]:
-        """Return what counts one more."""
+        """Return a function that increments the counter."""
         increment: Callable[[], None] = self._metrics[metric].labels(*labels).inc
         return increment
 
     def timer(self, metric: Metric, *labels: str) -> Callable[[float], None]:
-        """Return what adds a duration in seconds to a histogram."""
+        """Return a function that records a duration in seconds in the histogram."""
         observe: Callable[[float], None] = self._metrics[metric].labels(*labels).observe
         return observe
 
-    # For the registry
+    # Collector interface
 
     def describe(self) -> Iterator[Family]:
-        """Yield all metrics without values, so that the registry can refuse a name used twice."""
+        """Yield all metrics without samples, so that the registry can reject duplicate names."""
         for metric in METRICS:
             if metric in self._metrics:
                 yield from self._metrics[metric].describe()
@@ -62,7 +62,7 @@ class PrometheusMeters:
                 yield GaugeMetricFamily(metric.name, metric.description, labels=metric.labels)
 
     def collect(self) -> Iterator[Family]:
-        """Yield all metrics; the gauges of several clients are added up."""
+        """Yield all metrics, with gauges summed over the clients."""
         gauges: Counter[tuple[Metric, tuple[str, ...]]] = Counter()
         for reference in tuple(self._clients):
             if (client := reference()) is not None:
@@ -83,10 +83,12 @@ _meters: Final[WeakKeyDictionary[CollectorRegistry, PrometheusMeters]] = WeakKey
 
 
 def metrics_in(registry: bool | CollectorRegistry) -> ClientMetrics:
-    """Make the metrics of one client, in this registry; True: in the default one.
+    """Create a client's metrics in a registry. True selects the default registry.
 
-    Takes no lock: its holder might not exist in a forked child. Raises ConfigError if the registry
-    has other metrics with the same names.
+    This function takes no lock, because the thread holding it might not exist in a forked child.
+
+    Raises:
+        ConfigError: The registry already has other metrics with the same names.
     """
     target = REGISTRY if isinstance(registry, bool) else registry
     meters = _meters.get(target)

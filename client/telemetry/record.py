@@ -1,4 +1,4 @@
-"""What happened to one call: its attempts and the pauses between them."""
+"""Timeline of a call: its attempts and the waits between them."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ class AttemptRecord(NamedTuple):
     endpoint: str
     code: Code
     text: str = ""
-    """Why it failed, in the words of the server or of the transport."""
+    """The error message from the server or the transport, if the attempt failed."""
 
 
 class WaitRecord(NamedTuple):
-    """A time in which the call was not being carried out."""
+    """A period during which the call had no request in flight."""
 
     started: float
     seconds: float
@@ -30,7 +30,7 @@ class WaitRecord(NamedTuple):
 
 
 class CallRecord:
-    """The steps of one call, in order. Times are those of the call's own clock, in seconds."""
+    """The steps of one call, in order. Times are in seconds on the call's clock."""
 
     __slots__ = ("ended", "rpc", "started", "steps")
 
@@ -47,9 +47,9 @@ class CallRecord:
         ended: float,
         error: BaseException | None = None,
     ) -> None:
-        """Record a request to an endpoint, or else a pause with this reason.
+        """Record an attempt on ``endpoint``, or a wait if ``endpoint`` is empty.
 
-        One that goes on is one pause, however often the call has looked up.
+        Consecutive waits with the same reason are merged, however often the call woke up.
         """
         steps = self.steps
         if endpoint:
@@ -62,12 +62,12 @@ class CallRecord:
 
     @property
     def attempts(self) -> list[AttemptRecord]:
-        """Its requests."""
+        """The call's attempts, without its waits."""
         return [step for step in self.steps if isinstance(step, AttemptRecord)]
 
 
 def _status_of(error: BaseException) -> tuple[Code, str]:
-    """Return how an attempt ended: as the transport says, or cancelled by its caller."""
+    """Return a failed attempt's code and message. Any other exception counts as a cancellation."""
     return (error.code, error.text) if isinstance(error, CallFailed) else (Code.CANCELLED, "")
 
 

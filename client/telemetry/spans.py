@@ -1,7 +1,7 @@
-"""Makes spans of calls, for OpenTelemetry.
+"""OpenTelemetry spans for calls.
 
-The attributes follow its semantic conventions for RPC, version 1.45.0. Keys, values and credentials
-are never among them.
+Attributes follow version 1.45.0 of the semantic conventions for RPC. They never include keys,
+values or credentials.
 """
 
 from __future__ import annotations
@@ -33,20 +33,23 @@ ERROR_TYPE: Final = "error.type"
 ADDRESS: Final = "server.address"
 PORT: Final = "server.port"
 ATTEMPTS: Final = "etcd_pinwheel.attempts"
-"""How many requests a call took, if it had to wait or was retried."""
+"""Number of attempts, set only if the call waited or was retried."""
 
 _HEADER: Final = re.compile(r"[a-z0-9_.-]+=[\x20-\x7e]*")
 
 
 class Tracing:
-    """Makes the spans of one client."""
+    """Span factory for one client.
+
+    Args:
+        provider: The tracer provider. None uses the global provider, even if it is set later.
+    """
 
     def __init__(self, provider: TracerProvider | None) -> None:
-        """``provider``: None: the global one, also if it is set later."""
         self._tracer = trace.get_tracer("etcd_pinwheel", __version__, provider, SCHEMA_URL)
 
     def begin(self, record: CallRecord) -> CallSpan:
-        """Begin the span of a call, as a child of the current span."""
+        """Start a call's span as a child of the current span."""
         started = time.time_ns()
         attributes = {SYSTEM: "grpc", METHOD: record.rpc.path[1:]}
         span = self._tracer.start_span(
@@ -56,9 +59,9 @@ class Tracing:
 
 
 class CallSpan:
-    """The span of one call. Until it ends, it is the current one.
+    """The span of one call, which is the current span until it ends.
 
-    A call that is answered at once is one span. Otherwise each attempt and each pause is a child.
+    A call with a single step is a single span. Otherwise each attempt and wait gets a child span.
     """
 
     def __init__(self, tracer: trace.Tracer, span: Span, started_ns: int) -> None:
@@ -71,15 +74,16 @@ class CallSpan:
         self.metadata = tuple(
             (name.lower(), value)
             for name, value in carrier.items()
-            if _HEADER.fullmatch(f"{name.lower()}={value}")  # others would make the call fail
+            if _HEADER.fullmatch(f"{name.lower()}={value}")  # invalid metadata would fail the call
         )
-        """What passes the context on to the server."""
-        # Last: if anything above raises, there is no object that could detach it.
+        """gRPC metadata that propagates the trace context to the server."""
+        # Attach last: if the constructor raised afterwards, nothing could detach the context.
         self._token: Token[Context] = contexts.attach(self._context)
 
     def end(self, record: CallRecord, error: BaseException | None) -> None:
-        """End the span with what is known of the call now."""
-        if not isinstance(error, GeneratorExit):  # a dropped call ends anywhere, not in its context
+        """End the span with the call's outcome and steps."""
+        # An abandoned call is finalized in an arbitrary context, where the token is not valid.
+        if not isinstance(error, GeneratorExit):
             contexts.detach(self._token)
         span = self._span
         if span.is_recording():
@@ -101,12 +105,12 @@ class CallSpan:
         child.end(self._timestamp_ns(step.started + step.seconds, origin))
 
     def _timestamp_ns(self, at: float, origin: float) -> int:
-        """Return a moment of the call as a time of day, in nanoseconds."""
+        """Convert a time on the call's clock to nanoseconds since the epoch."""
         return self._started_ns + int((at - origin) * 1e9)
 
 
 def _set_outcome(span: Span, endpoint: str, code: Code, text: str) -> None:
-    """Say which member got a request, if one did, and how it ended."""
+    """Set a span's status, and its server attributes if a request was sent."""
     attributes = {**(_server_attributes(endpoint) if endpoint else {}), STATUS_CODE: code.name}
     if code is not Code.OK:
         attributes[ERROR_TYPE] = code.name
@@ -116,7 +120,7 @@ def _set_outcome(span: Span, endpoint: str, code: Code, text: str) -> None:
 
 @lru_cache
 def _server_attributes(url: str) -> Mapping[str, Any]:
-    """Return the attributes that name a member."""
+    """Return the span attributes that identify a member."""
     parts = urlsplit(url)
     if parts.port is None:
         return {ADDRESS: parts.path}  # a unix socket

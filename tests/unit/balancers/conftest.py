@@ -71,7 +71,7 @@ class Stage:
         return requested
 
     def run(self, seconds: float) -> None:
-        """Let time pass; probes are answered at once with the health that members have."""
+        """Let time pass; probes complete immediately with the current health."""
         until = self.now + seconds
         self._answer_all()
         while self.wake_at is not None and self.wake_at <= until:

@@ -1,4 +1,4 @@
-"""health_aware: the limit on probes of members that do not answer."""
+"""health_aware: the limit on probes of unresponsive members."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from etcd_pinwheel.balancers.budget import MAX_TOKENS, TOKEN_RATIO, Budget
 from etcd_pinwheel.balancers.health_record import HealthAwareOptions
 
 FIVE = tuple(f"http://m{number}:2379" for number in range(5))
-UNANSWERED = Health(serving=False, reason="Deadline Exceeded", answered=False)
+NO_RESPONSE = Health(serving=False, reason="Deadline Exceeded", answered=False)
 
 
 def test_missing_answers_drain_the_budget_and_answers_fill_it() -> None:
@@ -41,7 +41,7 @@ def test_a_budget_stays_within_its_bounds() -> None:
 
 def overload(stage: Any, seconds: float) -> int:
     """Let every call and probe time out, with a call every 2 s; return the number of probes."""
-    stage.health |= dict.fromkeys(stage.health, UNANSWERED)
+    stage.health |= dict.fromkeys(stage.health, NO_RESPONSE)
     asked, ends = 0, stage.now + seconds
     while stage.now < ends:
         picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
@@ -52,7 +52,7 @@ def overload(stage: Any, seconds: float) -> int:
             stage.send(TimerFired())
         for probe in stage.probes():
             asked += 1
-            stage.send(Probed(probe.endpoint, UNANSWERED))
+            stage.send(Probed(probe.endpoint, NO_RESPONSE))
     return asked
 
 

@@ -26,7 +26,7 @@ Stage = Callable[..., Any]
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 HEALTHY = Health(serving=True, raft_term=2, applied_index=10)
-UNANSWERED = Health(serving=False, reason="Deadline Exceeded", answered=False)
+NO_RESPONSE = Health(serving=False, reason="Deadline Exceeded", answered=False)
 NO_LEADER = Health(serving=True, has_leader=False)
 LEARNER = Health(serving=True, learner=True)
 CORRUPT = Health(serving=True, corrupt=True)
@@ -123,7 +123,7 @@ def test_a_retry_avoids_endpoints_that_have_failed(make_stage: Stage, stage: Any
 def test_two_failures_in_a_row_eject(stage: Any, failure: Failure) -> None:
     stage.fail_at(A, failure)
     assert stage.reason(A) == ""
-    stage.health[A] = UNANSWERED
+    stage.health[A] = NO_RESPONSE
     stage.executed.clear()
     stage.fail_at(A, failure)
     assert stage.reason(A) == f"2 calls in a row failed: {failure.name.lower()}"
@@ -153,7 +153,7 @@ def test_a_short_deadline_is_no_failure(stage: Any) -> None:
 
 
 def test_serializable_answers_do_not_clear_failures(stage: Any) -> None:
-    """A member that is cut off from its peers answers these and nothing else."""
+    """A member that is partitioned serves only these calls."""
     stage.fail_at(A, Failure.TIMED_OUT)
     assert stage.call(need=Consistency.ANY_MEMBER, tried=[B, C]) == A
     stage.fail_at(A, Failure.TIMED_OUT)
@@ -188,19 +188,19 @@ def test_a_silent_member_is_removed_and_probed(stage: Any) -> None:
     assert stage.reason(A).startswith("silent for 0.")
     assert Drain(A) not in stage.executed, "streams stay until a probe fails"
     assert stage.probes()[-1] == Probe(A, 1.0, linearizable=True)
-    stage.health[A] = UNANSWERED
+    stage.health[A] = NO_RESPONSE
     stage.answer(A)
     assert Drain(A) in stage.executed
     assert stage.reason(A) == "Deadline Exceeded"
 
 
 def test_few_calls_are_lost_on_a_member_that_hangs(make_stage: Stage) -> None:
-    """The design allows 1 % of 1500 calls and the reads beside them: 30 calls."""
+    """The design allows 1 % of 1500 calls and the concurrent reads: 30 calls."""
     for seed in range(20):
         stage = make_stage(A, B, C, seed=seed)
-        stage.health[A] = UNANSWERED
+        stage.health[A] = NO_RESPONSE
         lost = 0
-        for _ in range(200):  # a call every 5 ms, answered 4 ms later
+        for _ in range(200):  # a call every 5 ms, with a latency of 4 ms
             picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
             stage.now += 0.005
             if picked == A:
@@ -239,7 +239,7 @@ def test_a_false_alarm_raises_the_silence_limit(stage: Any) -> None:
 
 def test_a_hung_member_is_found_without_calls(stage: Any) -> None:
     """With only a stream open, or one call, the next probe finds it."""
-    stage.health[A] = UNANSWERED
+    stage.health[A] = NO_RESPONSE
     stage.run(7.0)
     assert stage.reason(A) == "Deadline Exceeded"
     assert Drain(A) in stage.executed

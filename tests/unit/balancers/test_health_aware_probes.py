@@ -29,7 +29,7 @@ Stage = Callable[..., Any]
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 HEALTHY = Health(serving=True, raft_term=2, applied_index=10)
-UNANSWERED = Health(serving=False, reason="Deadline Exceeded", answered=False)
+NO_RESPONSE = Health(serving=False, reason="Deadline Exceeded", answered=False)
 NO_LEADER = Health(serving=True, has_leader=False)
 LEARNER = Health(serving=True, learner=True)
 CORRUPT = Health(serving=True, corrupt=True)
@@ -41,7 +41,7 @@ CORRUPT = Health(serving=True, corrupt=True)
 @pytest.mark.parametrize(
     ("health", "reason", "serves_any"),
     [
-        (UNANSWERED, "Deadline Exceeded", False),
+        (NO_RESPONSE, "Deadline Exceeded", False),
         (NO_LEADER, "no leader", True),
         (LEARNER, "a learner", True),
         (CORRUPT, "corrupt", False),
@@ -63,7 +63,7 @@ def test_unhealthy_members_leave_until_a_probe_succeeds(
 
 
 def test_a_removed_member_is_probed_soon_then_less_often(stage: Any) -> None:
-    stage.health[A] = UNANSWERED
+    stage.health[A] = NO_RESPONSE
     stage.send(FailedOver(A, Failure.BROKEN))
     stage.run(1.0)
     assert 2 <= stage.probed.count(A) <= 6
@@ -79,7 +79,7 @@ def test_a_removed_member_is_probed_as_often_as_it_would_get_calls(
     options = HealthAwareOptions(probe_interval=20.0)
     for seconds_between_calls, least, most in ((0.02, 25, 55), (2.0, 4, 15), (None, 2, 7)):
         stage = make_stage(A, B, C, options=options)
-        stage.health[A] = UNANSWERED
+        stage.health[A] = NO_RESPONSE
         stage.send(FailedOver(A, Failure.BROKEN))
         stage.run(10.0)
         stage.probed.clear()
@@ -96,7 +96,7 @@ def test_a_client_with_few_calls_sends_fewer_probes_than_calls(make_stage: Stage
     asked = 0
     for seed in range(20):
         stage = make_stage(A, B, C, options=HealthAwareOptions(probe_interval=1000.0), seed=seed)
-        stage.health[A] = UNANSWERED
+        stage.health[A] = NO_RESPONSE
         stage.send(FailedOver(A, Failure.BROKEN))
         stage.run(200.0)
         stage.probed.clear()
@@ -111,7 +111,7 @@ def test_a_client_with_few_calls_sends_fewer_probes_than_calls(make_stage: Stage
 @pytest.mark.parametrize(
     ("health", "brief"),
     [
-        (UNANSWERED, True),
+        (NO_RESPONSE, True),
         (NO_LEADER, True),
         (Health(serving=False, reason="says that it is not serving"), False),
         (LEARNER, False),
@@ -250,7 +250,7 @@ def test_a_member_that_connects_and_hangs_costs_one_or_two_calls(make_stage: Sta
     """etcd#10816: a hung member returned to the rotation whenever TCP connected."""
     for seed in range(10):
         stage = make_stage(A, B, C, options=HealthAwareOptions(), seed=seed)
-        stage.health[A] = UNANSWERED
+        stage.health[A] = NO_RESPONSE
         stage.send(Disconnected(A, "reset"))
         stage.send(Connected(A))
         lost = 0
@@ -277,13 +277,13 @@ def test_a_pending_probe_of_an_earlier_connection_causes_no_busy_loop(stage: Any
 
 
 def test_an_answered_call_brings_a_member_back(stage: Any) -> None:
-    """After an outage of all members, the first answer ends it, without any pause."""
+    """After an outage of all members, the first response ends it without delay."""
     for endpoint in (A, B, C):
-        stage.health[endpoint] = UNANSWERED
+        stage.health[endpoint] = NO_RESPONSE
     stage.run(60.0)
     assert all(stage.reason(each) for each in (A, B, C))
     picked = {stage.call(need=Consistency.ANY_MEMBER)}
-    assert all(stage.reason(each) for each in picked), "any member can answer this call"
+    assert all(stage.reason(each) for each in picked), "any member can serve this call"
     stage.now += 0.01
     picked = {stage.call()}
     assert not any(stage.reason(each) for each in picked)
@@ -295,14 +295,14 @@ def test_a_later_answer_outweighs_a_lost_probe(stage: Any) -> None:
     stage.now += 0.5
     assert stage.call(tried=[B, C]) == A
     stage.now += 0.5
-    stage.send(Probed(A, UNANSWERED))
+    stage.send(Probed(A, NO_RESPONSE))
     assert stage.reason(A) == ""
 
 
 def test_if_all_are_unhealthy_one_is_probed_at_a_time(stage: Any) -> None:
     """Probes of all members that time out can keep an overloaded cluster down."""
     for endpoint in (A, B, C):
-        stage.health[endpoint] = UNANSWERED
+        stage.health[endpoint] = NO_RESPONSE
     stage.run(30.0)
     stage.probed.clear()
     stage.run(100.0)
@@ -341,7 +341,7 @@ def test_the_share_of_a_recovered_member_grows(make_stage: Stage) -> None:
 
 
 def test_only_repeated_ejections_have_a_hold_time_and_it_grows(stage: Any) -> None:
-    """No fixed penalty: grpc 1.7's balancer refused a recovered member for 5 s."""
+    """No fixed penalty: grpc 1.7's balancer avoided a recovered member for 5 s."""
     held = []
     for _ in range(6):
         stage.fail_at(A, Failure.TIMED_OUT)
@@ -396,7 +396,7 @@ def test_a_dead_connection_to_a_live_member_is_replaced(stage: Any) -> None:
         for probe in stage.probes():
             own = probe.endpoint == A and not probe.fresh_connection
             asked += [probe.fresh_connection] if probe.endpoint == A else []
-            stage.send(Probed(probe.endpoint, UNANSWERED if own else HEALTHY))
+            stage.send(Probed(probe.endpoint, NO_RESPONSE if own else HEALTHY))
     assert asked == [False, True, False], "its own connection, a new one, and its own again"
     assert stage.executed[stage.executed.index(Disconnect(A)) + 1] == Connect(A)
 

@@ -1,4 +1,4 @@
-"""pinned_multi: the behaviour of clientv3 on grpc 1.0, each point with its test.
+"""pinned_multi: the behavior of clientv3 on grpc 1.0, each point with its test.
 
 - Every endpoint is passed to gRPC once and stays: it_connects_to_every_endpoint
 - The first endpoint that connects is the pin: the_first_to_connect_is_the_pin
@@ -210,5 +210,5 @@ def test_switch_the_only_connected_endpoint_stays_the_pin() -> None:
 
 
 def test_a_bad_option() -> None:
-    with pytest.raises(ValueError, match="on_error is one of stay, switch, not 'move'"):
+    with pytest.raises(ValueError, match="on_error must be one of 'stay', 'switch'; got 'move'"):
         PinnedMulti(Random(0), on_error="move")

@@ -1,4 +1,4 @@
-"""pinned_single: the behaviour of clientv3 on grpc 1.7, point by point.
+"""pinned_single: the behavior of clientv3 on grpc 1.7, point by point.
 
 The sections are the pin cycle, the live list, the unhealthy list, mayPin and SetEndpoints. Which
 errors switch the pin (of reads, of writes, a caller's short deadline), what is retried, tokens and
@@ -44,7 +44,7 @@ def close(endpoint: str) -> Disconnect:
 
 
 class Stage:
-    """A policy and its clock; WakeAt is kept apart from the other actions."""
+    """A policy and its clock; SetBalancerTimer is kept apart from the other actions."""
 
     def __init__(self, *endpoints: str, dial_timeout_seconds: float = 0.0) -> None:
         self.now = 100.0
@@ -252,7 +252,7 @@ def test_rounding_does_not_change_the_interval_of_ticks(hold: float) -> None:
     stage = Stage(A, B, dial_timeout_seconds=hold)
     times = [stage.now]
     for _ in range(40):
-        stage.tick()  # no endpoint connects, so ticks go on
+        stage.tick()  # no endpoint connects, so ticks continue
         times.append(stage.now)
     gaps = [after - before for before, after in pairwise(times)]
     assert gaps == pytest.approx([hold] * 40)
@@ -391,7 +391,7 @@ def test_a_failed_health_check_restarts_the_hold_time() -> None:
 
 
 def test_may_pin_a_member_without_a_leader() -> None:
-    """A known weakness: a member that is cut off from its peers reports that it serves."""
+    """A known weakness: a partitioned member reports that it serves."""
     stage = refused(age=HOLD)
     stage.up(C)
     stage.send(Probed(C, Health(serving=True, has_leader=False, reason="no leader")))

@@ -1,4 +1,4 @@
-"""round_robin: the behaviour of clientv3 on grpc 1.23 and later, each point with its test.
+"""round_robin: the behavior of clientv3 on grpc 1.23 and later, each point with its test.
 
 - One subconnection per endpoint, all connected at once: it_connects_to_every_endpoint
 - The picker rotates over those that are READY: it_rotates_in_order, it_spreads_calls_evenly
