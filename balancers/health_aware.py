@@ -338,7 +338,7 @@ class HealthAware:
         for record in self._rotation:
             silent = now - record.waiting_since
             if silent > record.silence_limit(silence):
-                actions += self._suspect(record, f"silent for {silent:.2f} s", now)
+                actions += self._suspect(record, f"silent for {silent:.2f} s", now, silent=True)
         if len(self._rotation) < len(self._records) and self._last_latency <= self._options.silence:
             actions += self._probe_instead_of_calls(now)
         return self._with_timer(actions, now) if actions else ()
@@ -354,11 +354,13 @@ class HealthAware:
                 actions += self._probe_again(record, now, charged=True)
         return actions
 
-    def _suspect(self, record: Record, reason: str, now: float) -> list[Action]:
+    def _suspect(
+        self, record: Record, reason: str, now: float, *, silent: bool = False
+    ) -> list[Action]:
         """Take a member out of the rotation until a probe decides, without draining its streams."""
         if not self._may_remove(record):
             return self._probe(record, now)
-        record.leave(reason)
+        record.leave(reason, silent=silent)
         self._rebuild_pools()
         return self._probe(record, now)
 
@@ -510,7 +512,7 @@ class HealthAware:
 
     def _restore(self, record: Record, now: float) -> None:
         """Return a member to the rotation, after a probe or call has shown that it is healthy."""
-        if record.out_reason.startswith("silent"):  # a false alarm
+        if record.out_for_silence:  # a false alarm
             record.leniency = min(2 * record.leniency, MAX_LENIENCY)
         else:
             record.leniency = 1.0

@@ -131,6 +131,8 @@ class Record:
     """Failures since the last successful quorum call or probe."""
     out_reason: str = ""
     """Why the endpoint is out of the rotation. Empty while it is in the rotation."""
+    out_for_silence: bool = False
+    """Whether that reason is silence alone. Meaningful only while out of the rotation."""
     times_removed: int = 0
     """Number of removals from the rotation, not counting lost connections."""
     ejections: int = 0
@@ -202,11 +204,11 @@ class Record:
 
     # Transitions
 
-    def leave(self, reason: str) -> None:
+    def leave(self, reason: str, *, silent: bool = False) -> None:
         """Leave the rotation, or replace the reason if the endpoint is already out."""
         if not self.out_reason:
             self.times_removed += 1
-        self.out_reason = reason
+        self.out_reason, self.out_for_silence = reason, silent
 
     def recover(self) -> None:
         """Return to the rotation and discard a probe result that is now stale."""

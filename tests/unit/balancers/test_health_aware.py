@@ -20,6 +20,7 @@ from etcd_pinwheel.balancers.api import (
     Failure,
     Health,
     Probe,
+    Probed,
 )
 
 Stage = Callable[..., Any]
@@ -235,6 +236,23 @@ def test_a_false_alarm_raises_the_silence_limit(stage: Any) -> None:
     gaps = [after - before for before, after in pairwise(times)]
     assert gaps[0] > 0.4
     assert min(gaps[1:]) > 0.9, "a second, four times the first limit"
+
+
+@pytest.mark.parametrize("probe_error", [None, "Deadline Exceeded", "silent proxy"])
+def test_only_a_false_alarm_skips_the_slow_start(stage: Any, probe_error: str | None) -> None:
+    """A failed probe confirms the suspicion, whatever its error message says."""
+    stage.hang(A)
+    while not stage.reason(A):
+        stage.call(seconds=0.01, tried=[A])
+    if probe_error is None:
+        stage.answer(A)
+    else:
+        stage.send(Probed(A, Health(serving=False, reason=probe_error, answered=False)))
+        stage.execute(stage.balancer.done(A, None, 0.3, stage.now))
+    assert stage.reason(A) == ""
+    record = stage.balancer._records[A]
+    in_slow_start = record.warm_at > stage.now
+    assert (record.leniency, in_slow_start) == ((1.0, True) if probe_error else (2.0, False))
 
 
 def test_a_hung_member_is_found_without_calls(stage: Any) -> None:
