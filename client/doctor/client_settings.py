@@ -25,9 +25,9 @@ def judge(config: Config, seen: Observations) -> Iterator[Finding]:
     yield from _user(config, seen)
     if seen.own_certificate_days is not None and seen.own_certificate_days < CERTIFICATE_DAYS:
         yield warning(
-            "This client's certificate is valid for only {time}.",
-            "Then no member accepts it.",
-            "Renew it; clients read it again.",
+            "This client's certificate expires in {time}.",
+            "Once it expires, members will reject it.",
+            "Renew it. Clients reload it automatically.",
             time=left(seen.own_certificate_days),
         )
 
@@ -51,9 +51,9 @@ def contradictions(sources: Sequence[tuple[str, Mapping[str, Any]]]) -> Iterator
                 continue
             yield note(
                 "{name} is set in two places: {winner} and {loser}.",
-                "That of {winner} counts."
+                "The value from {winner} applies."
                 if name in _SECRET_SETTINGS
-                else "That of {winner} counts: {value}, not {other}.",
+                else "The value from {winner} applies: {value}, not {other}.",
                 name=name,
                 winner=winner,
                 loser=loser,
@@ -72,9 +72,8 @@ def _endpoints(seen: Observations) -> Iterator[Finding]:
     defaults = [each.url for each in Config().endpoints]
     if [each.url for each in seen.endpoints] == defaults and seen.endpoints[0].is_silent:
         yield note(
-            "Only the usual address was asked, on this machine.",
-            advice="Give your members: --endpoints HOST:2379,... or the variable "
-            "ETCDCTL_ENDPOINTS.",
+            "Only the default endpoint on localhost was checked.",
+            advice="Specify your members with --endpoints HOST:2379,... or ETCDCTL_ENDPOINTS.",
         )
 
 
@@ -103,42 +102,42 @@ def _related_settings(config: Config) -> Iterator[Finding]:
     if config.connect_timeout > config.timeout:
         yield note(
             "connect_timeout ({connecting:g} s) is longer than timeout.",
-            "A call gives up after {seconds:g} s, before the attempt to connect does.",
+            "Calls time out after {seconds:g} s, before the connection attempt does.",
             connecting=config.connect_timeout,
             seconds=config.timeout,
         )
     if config.retry_backoff_first > config.retry_backoff_max:
         yield warning(
-            "retry_backoff_first is longer than retry_backoff_max.", "The shorter one counts."
+            "retry_backoff_first is longer than retry_backoff_max.", "The shorter one applies."
         )
 
 
 def _user(config: Config, seen: Observations) -> Iterator[Finding]:
     if seen.auth_error and config.token is not None:
         yield problem(
-            "The cluster refuses the token.", "{reason}", "Get a new one.", reason=seen.auth_error
+            "The cluster rejected the token.", "{reason}", "Get a new one.", reason=seen.auth_error
         )
     elif seen.auth_error and config.username is None:
         yield problem(
-            "The cluster asks for a user.",
-            "Without one, little can be checked.",
-            "Give --user NAME.",
+            "The cluster requires authentication.",
+            "Most checks cannot run without credentials.",
+            "Pass --user NAME.",
         )
     elif seen.auth_error:
         yield problem(
-            "The cluster refuses the user {user!r}.",
+            "The cluster rejected user {user!r}.",
             "{reason}",
-            "Check the name and the password.",
+            "Check the username and password.",
             user=config.username or "",
             reason=seen.auth_error,
         )
     if seen.denied_checks:
         yield note(
-            "The user {user!r} lacks the role root, so that not everything was checked."
+            "User {user!r} lacks the root role, so some checks were skipped."
             if config.username
-            else "This user lacks the role root, so that not everything was checked.",
-            "Only root is told {facts}.",
-            "Ask again as root.",
+            else "This user lacks the root role, so some checks were skipped.",
+            "Only root can read {facts}.",
+            "Run the checks again as root.",
             user=config.username or "",
             facts=tuple(seen.denied_checks),
         )
@@ -151,15 +150,15 @@ def _secret(config: Config, seen: Observations) -> Iterator[Finding]:
     secret = Text("password") if config.token is None else Text("token")
     if seen.authenticates is False:
         yield warning(
-            "A {secret} is given, but authentication is off.",
-            "Everybody who can reach the cluster can read and write all of it.",
+            "A {secret} is configured, but authentication is off.",
+            "Anyone who can reach the cluster can read and write all keys.",
             "Turn it on: pinwheel auth enable.",
             secret=secret,
         )
     if plaintext := tuple(each.url for each in config.endpoints if each.in_the_open):
         yield warning(
             "The {secret} is sent unencrypted to {urls}.",
-            "Others on the way can read it.",
+            "Anyone on the network path can read it.",
             "Use TLS: https://.",
             secret=secret,
             urls=plaintext,

@@ -34,7 +34,7 @@ def _leader(seen: Observations) -> Iterator[Finding]:
     if seen.read_trouble:
         yield problem(
             "No key can be read.",
-            "A read that needs a quorum failed: {reason}.",
+            "A linearizable read failed: {reason}.",
             "Start the members that are down.",
             reason=seen.read_trouble,
         )
@@ -44,7 +44,7 @@ def _leader(seen: Observations) -> Iterator[Finding]:
     if len(leaderless) == len(seen.answering):
         yield problem(
             "There is no leader.",
-            "No key can be written, and none read unless it may be out of date.",
+            "Writes fail, and only serializable reads work, which may be stale.",
             "Start the members that are down.",
         )
     else:
@@ -52,8 +52,8 @@ def _leader(seen: Observations) -> Iterator[Finding]:
             "{names} has no leader; others do."
             if len(leaderless) == 1
             else "{names} have no leader; others do.",
-            "The network between the members is cut.",
-            "Check it, and firewalls.",
+            "The network between the members is partitioned.",
+            "Check the network and firewalls.",
             names=leaderless,
         )
 
@@ -65,20 +65,20 @@ def _quorum(seen: Observations) -> Iterator[Finding]:
     for member in voters:
         if not member.client_urls:
             yield problem(
-                "The member at {urls} was added, and never started.",
-                "It counts for the quorum.",
-                "Start it, or remove it.",
+                "The member at {urls} was added but never started.",
+                "It still counts toward the quorum size.",
+                "Start it or remove it.",
                 urls=tuple(member.peer_urls),
             )
     if any(member.client_urls and not seen.is_up(member) for member in voters):
         yield _down(voters, seen)
     elif len(voters) == 1:
-        yield note("There is only one voter.", "When it is down, everything is.")
+        yield note("There is only one voter.", "It is a single point of failure.")
     elif len(voters) % 2 == 0:
         yield warning(
             "There are {voters} voters, an even number.",
-            "They survive no more failures than {fewer} would.",
-            "Add one, or remove one.",
+            "They tolerate no more failures than {fewer} would.",
+            "Add or remove one voter.",
             voters=len(voters),
             fewer=len(voters) - 1,
         )
@@ -88,14 +88,14 @@ def _down(voters: Sequence[Member], seen: Observations) -> Finding:
     names = tuple(each.name for each in voters if each.client_urls and not seen.is_up(each))
     left, quorum = sum(map(seen.is_up, voters)), len(voters) // 2 + 1
     return problem(
-        "{names} is down, or cut off from here."
+        "{names} is down or unreachable."
         if len(names) == 1
-        else "{names} are down, or cut off from here.",
+        else "{names} are down or unreachable.",
         "{left} of {voters} voters are left, and {quorum} are needed for writes: "
         "one more failure stops them."
         if left == quorum
         else "{left} of {voters} voters are left, and {quorum} are needed for writes.",
-        "Start what is down, or replace it, one member at a time.",
+        "Restart or replace the failed members, one at a time.",
         names=names,
         left=left,
         voters=len(voters),
@@ -108,14 +108,14 @@ def _learners(seen: Observations) -> Iterator[Finding]:
     for member in learners:
         if not member.name:
             yield note(
-                "The member at {urls} was added, and never started.",
-                advice="Start it, or remove it.",
+                "The member at {urls} was added but never started.",
+                advice="Start it or remove it.",
                 urls=tuple(member.peer_urls),
             )
     if names := tuple(member.name for member in learners if member.name):
         yield note(
             "{names}: a learner, which does not vote.",
-            advice="If it is to stay, promote it: pinwheel member promote.",
+            advice="To make it a voter, run: pinwheel member promote.",
             names=names,
         )
 
@@ -126,15 +126,14 @@ def _versions(seen: Observations) -> Iterator[Finding]:
     if downgrades:
         yield note(
             "The cluster is being downgraded to {version}.",
-            advice="Replace the program of one member after the other, "
-            "or: pinwheel downgrade cancel.",
+            advice="Replace the binary on one member at a time, or run: pinwheel downgrade cancel.",
             version=downgrades[0].target_version,
         )
     elif len(set(versions.values())) > 1:
         yield warning(
             "The members run different versions.",
             "{versions}.",
-            "Finish the upgrade: new features wait for the last one.",
+            "Finish the upgrade. New features stay disabled until all members are upgraded.",
             versions=tuple(f"{name} {version}" for name, version in versions.items()),
         )
 
@@ -144,22 +143,22 @@ def _alarms(seen: Observations) -> Iterator[Finding]:
         name = seen.member_name(alarm.member_id)
         if alarm.type is AlarmType.NOSPACE and _has_room(seen, alarm.member_id):
             yield problem(
-                "{name} has space again, but all writes are still refused.",
-                advice="Allow them: pinwheel alarm disarm.",
+                "{name} has space again, but all writes are still rejected.",
+                advice="Clear the alarm: pinwheel alarm disarm.",
                 name=name,
             )
         elif alarm.type is AlarmType.NOSPACE:
             yield problem(
-                "{name} has no space left: all writes are refused.",
-                advice="Delete what nobody needs, compact, defragment each member, "
-                "then: pinwheel alarm disarm.",
+                "{name} has no space left: all writes are rejected.",
+                advice="Delete unused keys, compact, defragment each member, "
+                "then run: pinwheel alarm disarm.",
                 name=name,
             )
         else:
             yield problem(
                 "The data of {name} is corrupt.",
-                "It differs from the others'.",
-                "Remove it from the cluster, and add it again with an empty directory.",
+                "It differs from the data of the other members.",
+                "Remove the member, then add it again with an empty data directory.",
                 name=name,
             )
 
@@ -181,16 +180,16 @@ def _space(seen: Observations) -> Iterator[Finding]:
             yield warning(
                 "{name} has used {percent}% of its space."
                 if status.db_size_quota_bytes
-                else "{name} has used {percent}% of its space, if the quota is the usual one.",
-                "At 100% all writes are refused.",
+                else "{name} has used {percent}% of its space, assuming the default quota.",
+                "At 100%, all writes are rejected.",
                 "Compact the history, delete keys, or raise --quota-backend-bytes.",
                 name=each.name,
                 percent=round(used / quota * 100),
             )
         elif size - used > max(WASTED_BYTES, used):
             yield warning(
-                "The file of {name} has {size} MiB, and needs {used}.",
-                "Its size counts for the quota, too.",
+                "The database of {name} is {size} MiB, but only {used} MiB is in use.",
+                "The unused space also counts toward the quota.",
                 "Defragment it: pinwheel defrag, one member at a time.",
                 name=each.name,
                 size=size // MIB,
@@ -206,7 +205,7 @@ def _lag(seen: Observations) -> Iterator[Finding]:
             yield warning(
                 "{name} is {entries:,} log entries behind.",
                 "Its disk or network is too slow, or it was down and is catching up.",
-                "Look again in a minute; if it stays, look at its disk.",
+                "Check again in a minute. If the lag persists, check its disk.",
                 name=each.name,
                 entries=behind,
             )
@@ -221,8 +220,8 @@ def _hashes(seen: Observations) -> Iterator[Finding]:
     compacted = {revision for _, revision in hashes.values()}
     if len(compacted) == 1 and len(set(hashes.values())) > 1:
         yield problem(
-            "The members have different data at one revision.",
+            "The members have different data at the same revision.",
             "{hashes}.",
-            "Find the one that differs from most, remove it, and add it again, empty.",
+            "Remove the member that differs from the majority, then add it again with no data.",
             hashes=tuple(f"{name} {number:08x}" for name, (number, _) in hashes.items()),
         )

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Final
 from urllib.parse import urlsplit
 
 from ..endpoints import is_local
 from ..operations.maintenance import Alarm, HashKV, Status
 from ..operations.members import Member
+from .text import Text
+
+HANGS: Final = Text("it accepts connections but does not respond")
+"""The ``trouble`` of an endpoint that accepts connections but sends no response."""
 
 
 @dataclass(frozen=True, slots=True)

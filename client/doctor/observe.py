@@ -28,7 +28,7 @@ from ..transport.certificates import read_certificates
 from ..transport.http2.reasons import NO_SETTINGS
 from ..transport.http2.setup import connection_setup
 from . import probe
-from .observations import EndpointFacts, Observations
+from .observations import HANGS, EndpointFacts, Observations
 from .text import Text
 
 T = TypeVar("T")
@@ -40,7 +40,7 @@ _PROBE_KEY: Final = "__pinwheel/doctor"
 """A key that does not exist."""
 _AUTH_ERRORS: Final = ("user name is empty", "invalid user ID or password")
 UNKNOWN: Final = "no reason known"
-HANGS: Final = Text("it accepts connections, and does not answer")
+"""The channel's reason for an endpoint that has not reported an error yet."""
 _CONNECT_CHECK_SECONDS: Final = 1.0
 
 
@@ -177,11 +177,11 @@ class Examination:
         except CallError as error:
             setup = connection_setup(config, endpoint)
             if not config.proxy and (scheme := probe.other_scheme(setup)):
-                return Text("It is {scheme}:// that is spoken there", scheme=scheme)
+                return Text("The server uses {scheme}://", scheme=scheme)
             reason = _reason(error, endpoint.url)
             has_own_tls = endpoint.tls is not None  # borrowed from another endpoint, may not match
             return "" if has_own_tls and "certificate" in reason else reason
-        return "" if status.header.member_id in ids else Text("Another cluster answers there")
+        return "" if status.header.member_id in ids else Text("The URL belongs to another cluster")
 
     def _config_for(self, url: str) -> Config:
         """Return the config for an advertised URL, without credentials: the URL is untrusted."""

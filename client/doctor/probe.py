@@ -94,7 +94,7 @@ def why_unreachable(host: str, port: int, seconds: float) -> str:
     try:
         socket.create_connection((host, port), seconds).close()
     except TimeoutError:
-        return Text("No answer within {seconds:g} s", seconds=seconds)
+        return Text("No response within {seconds:g} s", seconds=seconds)
     except OSError as error:
         return error.strerror or str(error)
     return ""

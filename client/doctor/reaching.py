@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from ..endpoints import is_local
 from ..operations.members import Member
 from .findings import CERTIFICATE_DAYS, Finding, left, problem, warning
-from .observations import EndpointFacts, Observations, address_of
+from .observations import HANGS, EndpointFacts, Observations, address_of
 from .text import Text, Value
 
 SLOW_SECONDS: Final = 0.1
@@ -19,19 +19,27 @@ _WILDCARD_HOSTS: Final = ("0.0.0.0", "::")
 """Wildcard listen addresses. Clients treat them as localhost, if they accept them at all."""
 
 _ADVICE: Final = (
-    ("refused", Text("Nothing listens there: start the member, or correct the address.")),
-    ("no answer", Text("The address is wrong, a firewall drops packets, or the member hangs.")),
-    ("does not answer", Text("The member hangs, or another program listens there.")),
+    (
+        "refused",
+        Text("Nothing is listening on that port. Start the member or correct the address."),
+    ),
+    (
+        "no answer",
+        Text("The address is wrong, a firewall is dropping packets, or the member is hung."),
+    ),
     ("certificate is not for", Text("Correct the address, or set server_name in a --config file.")),
     ("expired", Text("Renew the member's certificate.")),
     ("not yet valid", Text("Compare the clocks of the two machines.")),
-    ("certificate is not accepted", Text("Give the authority that has signed it: --cacert FILE.")),
-    ("Name or service not known", Text("Correct the name, or ask who runs your DNS.")),
-    ("cannot be resolved", Text("Correct the name, or ask who runs your DNS.")),
-    ("does not speak HTTP/2", Text("Another program listens there: correct the address.")),
-    ("Deadline Exceeded", Text("Allow more time with --command-timeout, or look at its load.")),
-    ("No route", Text("Check the network between here and there.")),
-    ("closed the connection", Text("Perhaps it is the port for other members, or wants TLS.")),
+    ("certificate is not accepted", Text("Pass the CA certificate that signed it: --cacert FILE.")),
+    ("Name or service not known", Text("Correct the hostname, or contact your DNS administrator.")),
+    ("cannot be resolved", Text("Correct the hostname, or contact your DNS administrator.")),
+    (
+        "does not speak HTTP/2",
+        Text("Another service is listening on that port. Correct the address."),
+    ),
+    ("Deadline Exceeded", Text("Increase --command-timeout, or check the member's load.")),
+    ("No route", Text("Check the network route to the member.")),
+    ("closed the connection", Text("This may be the peer port, or the server may require TLS.")),
 )
 """Advice for a connection error, keyed by a fragment of its message. The first match wins."""
 
@@ -51,31 +59,37 @@ def judge(seen: Observations) -> Iterator[Finding]:
 def _connection(endpoint: EndpointFacts) -> Iterator[Finding]:
     name, reason = endpoint.name, endpoint.trouble
     if endpoint.other_scheme == "https":
-        what = Text("{name} cannot be used: TLS is spoken there.", name=name)
-        yield problem(what, "{reason}", "Write https://{name}.", name=name, reason=reason)
+        what = Text("{name} cannot be used: the server requires TLS.", name=name)
+        yield problem(what, "{reason}", "Use https://{name}.", name=name, reason=reason)
     elif endpoint.other_scheme:
-        what = Text("{name} cannot be used: no TLS is spoken there.", name=name)
-        yield problem(what, "{reason}", "Write http://{name}.", name=name, reason=reason)
+        what = Text("{name} cannot be used: the server does not use TLS.", name=name)
+        yield problem(what, "{reason}", "Use http://{name}.", name=name, reason=reason)
     elif reason and not endpoint.auth_failed:
-        advice = next((advice for words, advice in _ADVICE if words in reason), Text(""))
+        advice = _advice_for(reason)
         yield problem("{name} cannot be reached.", "{reason}", advice, name=name, reason=reason)
     days = endpoint.certificate_days
     if days is not None and days < CERTIFICATE_DAYS:
         yield warning(
-            "The certificate of {name} is valid for only {time}.",
-            "Then no client can connect.",
-            "Renew it; members read it again.",
+            "The certificate of {name} expires in {time}.",
+            "Once it expires, clients cannot connect.",
+            "Renew it. Members reload it automatically.",
             name=name,
             time=left(days),
         )
     if endpoint.seconds is not None and endpoint.seconds > SLOW_SECONDS:
         yield warning(
-            "{name} takes {milliseconds} ms to tell its status.",
-            "It is far away, or has too much to do.",
-            "Look at its load and disk.",
+            "{name} takes {milliseconds} ms to report its status.",
+            "Network latency is high, or the member is overloaded.",
+            "Check its load and disk.",
             name=name,
             milliseconds=round(endpoint.seconds * 1000),
         )
+
+
+def _advice_for(reason: str) -> Text:
+    if reason == HANGS:
+        return Text("The member is hung, or another service is listening on that port.")
+    return next((advice for fragment, advice in _ADVICE if fragment in reason), Text(""))
 
 
 def _port(endpoint: EndpointFacts, seen: Observations) -> Iterator[Finding]:
@@ -83,7 +97,7 @@ def _port(endpoint: EndpointFacts, seen: Observations) -> Iterator[Finding]:
     clients = {address_of(url) for member in seen.members for url in member.client_urls}
     if endpoint.name in peers - clients:
         yield problem(
-            "{name} is where members reach one another, not the port for clients.",
+            "{name} is a peer address, not a client address.",
             advice="Use {addresses}." if clients else "",
             name=endpoint.name,
             addresses=tuple(sorted(clients)),
@@ -100,9 +114,9 @@ def _clusters(seen: Observations) -> Iterator[Finding]:
         for group in groups[1:]:
             listing = Text("{some}; {others}", some=listing, others=group)
         yield problem(
-            "The endpoints lead to different clusters.",
+            "The endpoints belong to different clusters.",
             "Each has its own keys: {clusters}.",
-            "Give only the endpoints of one.",
+            "Use the endpoints of only one cluster.",
             clusters=listing,
         )
 
@@ -119,32 +133,30 @@ def _missing(seen: Observations) -> Iterator[Finding]:
     if len(missing) > silent:
         yield warning(
             "The endpoints do not include {members}.",
-            "While the others are down, clients cannot use what is left.",
-            "Add {addresses}, unless an endpoint stands for all members.",
+            "Clients cannot fail over to members that are not listed.",
+            "Add {addresses}, unless an endpoint is a proxy for all members.",
             members=tuple(member.name for member in missing),
             addresses=",".join(address_of(member.client_urls[0]) for member in missing),
         )
 
 
 def _advertised(seen: Observations) -> Iterator[Finding]:
-    follow = Text("Clients that take their endpoints from the cluster cannot use it.")
+    follow = Text("Clients that discover endpoints from the cluster cannot use it.")
     for endpoint, member in seen.known:
         name = member.name
-        fix = Text("Start {name} with another --advertise-client-urls.", name=name)
+        fix = Text("Restart {name} with different --advertise-client-urls.", name=name)
         local = tuple(url for url in member.client_urls if is_local(url))
         if wildcards := tuple(url for url in local if urlsplit(url).hostname in _WILDCARD_HOSTS):
             yield warning(
-                "{name} advertises {urls}, an address only to listen at.",
-                "It stands for all addresses of a machine. {follow}",
+                "{name} advertises {urls}, a wildcard address.",
+                "A wildcard address is valid only for listening. {follow}",
                 fix,
                 name=name,
                 urls=wildcards,
                 follow=follow,
             )
         elif local and not endpoint.is_local:
-            what = Text(
-                "{name} tells clients to connect to {urls}: to themselves.", name=name, urls=local
-            )
+            what = Text("{name} advertises {urls}, a loopback address.", name=name, urls=local)
             yield warning(what, follow, fix)
         elif unreachable := tuple(url for url in member.client_urls if url in seen.unreachable):
             yield warning(
@@ -185,13 +197,18 @@ def _clocks(seen: Observations) -> Iterator[Finding]:
         else Text("{name} is {seconds} s behind", name=name, seconds=round(-seconds))
         for name, seconds in wrong.items()
     )
-    why = Text("Certificates and tokens may be refused, and logs do not fit together.")
+    why = Text("Certificates and tokens may be rejected, and log timestamps will not match.")
     if (
         len(wrong) == len(ahead)
         and max(wrong.values()) - min(wrong.values()) <= MAX_CLOCK_SKEW_SECONDS
     ):
         yield warning(
-            "This machine's clock differs: {clocks}.", why, "Set it by NTP.", clocks=clocks
+            "This machine's clock differs: {clocks}.",
+            why,
+            "Synchronize it with NTP.",
+            clocks=clocks,
         )
     else:
-        yield warning("The clocks differ: {clocks}.", why, "Set them by NTP.", clocks=clocks)
+        yield warning(
+            "The clocks differ: {clocks}.", why, "Synchronize them with NTP.", clocks=clocks
+        )

@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel import Config
 from etcd_pinwheel.client.doctor import client_settings, health, reaching
 from etcd_pinwheel.client.doctor.findings import Severity, by_severity
-from etcd_pinwheel.client.doctor.observations import EndpointFacts
+from etcd_pinwheel.client.doctor.observations import HANGS, EndpointFacts
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType, DowngradeInfo, HashKV
 from etcd_pinwheel.client.results import Header
 from tests.support.client.observed import MIB, endpoint, member, seen, silent
@@ -37,15 +37,15 @@ def test_a_healthy_cluster():
 @pytest.mark.parametrize(
     ("trouble", "advice"),
     [
-        ("Connection refused", "Nothing listens there"),
-        ("no answer within 3 s", "a firewall drops packets"),
-        ("it accepts connections, and does not answer", "The member hangs"),
+        ("Connection refused", "Nothing is listening"),
+        ("no answer within 3 s", "a firewall is dropping packets"),
+        (HANGS, "The member is hung"),
         ("the certificate is not for '10.0.0.1'; if the member", "set server_name"),
         ("the certificate is not accepted: certificate has expired", "Renew"),
         ("the certificate is not accepted: self-signed certificate", "--cacert"),
-        ("the server closed the connection", "the port for other members"),
-        ("the name 'm1' cannot be resolved: no such host", "Correct the name"),
-        ("the server does not speak HTTP/2; it begins with b'<!'", "Another program listens"),
+        ("the server closed the connection", "the peer port"),
+        ("the name 'm1' cannot be resolved: no such host", "Correct the hostname"),
+        ("the server does not speak HTTP/2; it begins with b'<!'", "Another service is listening"),
         ("Deadline Exceeded", "--command-timeout"),
     ],
 )
@@ -60,13 +60,13 @@ def test_a_wrong_scheme_is_no_failure_of_the_member():
     wrong = silent(3, "the server speaks TLS: use https://", other_scheme="https")
     severity, text = only(seen(endpoint(1), endpoint(2), wrong))
     assert severity is Severity.PROBLEM
-    assert "Write https://10.0.0.3:2379" in text
+    assert "Use https://10.0.0.3:2379" in text
 
 
-def test_the_port_for_other_members():
+def test_a_peer_port():
     peer = endpoint(3, url="http://10.0.0.3:2380")
     _, text = only(seen(endpoint(1), endpoint(2), peer))
-    assert "10.0.0.3:2380 is where members reach one another" in text
+    assert "10.0.0.3:2380 is a peer address" in text
 
 
 def test_different_clusters():
@@ -92,26 +92,26 @@ def test_an_advertised_url_that_cannot_be_reached():
 
 @pytest.mark.parametrize("host", ["0.0.0.0", "[::]"])
 @pytest.mark.parametrize("own", ["10.0.0.1", "127.0.0.1"])
-def test_an_advertised_address_to_listen_at(host, own):
+def test_an_advertised_wildcard_address(host, own):
     members = [member(1, client_urls=(f"http://{host}:2379",)), member(2), member(3)]
     first = endpoint(1, url=f"http://{own}:2379")
     severity, text = only(seen(first, endpoint(2), endpoint(3), members=members))
     assert severity is Severity.WARNING
-    assert f"m1 advertises http://{host}:2379, an address only to listen at" in text
+    assert f"m1 advertises http://{host}:2379, a wildcard address" in text
 
 
 def test_an_advertised_url_that_leads_elsewhere():
-    unusable = {"http://10.0.0.2:2379": "Another cluster answers there"}
+    unusable = {"http://10.0.0.2:2379": "The URL belongs to another cluster"}
     severity, text = only(seen(unusable=unusable))
     assert severity is Severity.WARNING
-    assert "m2 advertises http://10.0.0.2:2379, which clients cannot use. Another cluster" in text
+    assert "m2 advertises http://10.0.0.2:2379, which clients cannot use. The URL belongs" in text
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.2", "[::1]"])
 def test_an_advertised_localhost(host):
     members = [member(1, client_urls=(f"http://{host}:2379",)), member(2), member(3)]
     _, text = only(seen(members=members))
-    assert f"m1 tells clients to connect to http://{host}:2379: to themselves" in text
+    assert f"m1 advertises http://{host}:2379, a loopback address" in text
     local = endpoint(1, url="http://127.0.0.1:2379")
     assert findings(seen(local, endpoint(2), endpoint(3), members=members)) == []
 
@@ -124,16 +124,16 @@ def test_clocks():
 
 
 @pytest.mark.parametrize(("days", "left"), [(9.6, "10 days"), (0.5, "12 hours"), (-1, "0 hours")])
-def test_a_certificate_that_ends_soon(days, left):
+def test_a_certificate_that_expires_soon(days, left):
     soon = endpoint(3, certificate_days=days)
     severity, text = only(seen(endpoint(1, certificate_days=300), endpoint(2), soon))
     assert severity is Severity.WARNING
-    assert f"The certificate of 10.0.0.3:2379 is valid for only {left}" in text
+    assert f"The certificate of 10.0.0.3:2379 expires in {left}" in text
 
 
-def test_a_certificate_of_the_client_that_ends_soon():
+def test_a_certificate_of_the_client_that_expires_soon():
     _, text = only(seen(own_certificate_days=3))
-    assert text.startswith("This client's certificate is valid for only 3 days.")
+    assert text.startswith("This client's certificate expires in 3 days.")
 
 
 def test_high_latency():
@@ -148,7 +148,7 @@ def test_no_leader():
     assert any("1 of 3 voters are left, and 2 are needed for writes." in text for text in texts)
 
 
-def test_a_member_that_is_cut_off():
+def test_a_member_that_is_partitioned():
     _, text = only(seen(endpoint(1), endpoint(2), endpoint(3, leader=0)))
     assert text.startswith("10.0.0.3:2379 has no leader; others do.")
 
@@ -156,7 +156,7 @@ def test_a_member_that_is_cut_off():
 def test_no_margin():
     unreachable, down = findings(seen(endpoint(1), endpoint(2), silent(3)))
     assert unreachable.what == "10.0.0.3:2379 cannot be reached."
-    assert down.what == "m3 is down, or cut off from here."
+    assert down.what == "m3 is down or unreachable."
     assert "one more failure stops them" in down.why
 
 
@@ -164,7 +164,7 @@ def test_numbers_of_voters():
     assert only(seen(endpoint(1), members=1))[0] is Severity.NOTE
     four = [endpoint(number) for number in range(1, 5)]
     assert (
-        "4 voters, an even number. They survive no more failures than 3"
+        "4 voters, an even number. They tolerate no more failures than 3"
         in only(seen(*four, members=4))[1]
     )
 
@@ -173,7 +173,7 @@ def test_a_member_that_was_never_started():
     members = [member(1), member(2), member(3, name="", client_urls=())]
     severity, text = only(seen(endpoint(1), endpoint(2), members=members))
     assert severity is Severity.PROBLEM
-    assert "http://10.0.0.3:2380 was added, and never started" in text
+    assert "http://10.0.0.3:2380 was added but never started" in text
 
 
 def test_learners():
@@ -219,9 +219,9 @@ def test_space():
         "10.0.0.3:2379 has used 88% of its space." in only(seen(endpoint(1), endpoint(2), full))[1]
     )
     older = endpoint(3, db_size_in_use_bytes=1800 * MIB, db_size_quota_bytes=0)
-    assert "if the quota is the usual one" in only(seen(endpoint(1), endpoint(2), older))[1]
+    assert "assuming the default quota" in only(seen(endpoint(1), endpoint(2), older))[1]
     loose = endpoint(3, db_size_bytes=900 * MIB, db_size_in_use_bytes=90 * MIB)
-    assert "has 900 MiB, and needs 90" in only(seen(endpoint(1), endpoint(2), loose))[1]
+    assert "is 900 MiB, but only 90 MiB" in only(seen(endpoint(1), endpoint(2), loose))[1]
 
 
 def test_a_member_that_lags():
@@ -236,31 +236,31 @@ def test_different_data():
     assert findings(seen(hashed(1, 5), hashed(2, 5), hashed(3, 5))) == []
     severity, text = only(seen(hashed(1, 5), hashed(2, 5), hashed(3, 6)))
     assert severity is Severity.PROBLEM
-    assert "different data at one revision" in text
+    assert "different data at the same revision" in text
     # A member that has not compacted yet has another hash, and the same data
     assert findings(seen(hashed(1, 5), hashed(2, 5), hashed(3, 6, compacted=3))) == []
 
 
 def test_users():
     config = Config(username="ann", password="x")
-    assert "The cluster asks for a user" in only(seen(auth_error="user name is empty"))[1]
-    assert "refuses the user 'ann'. wrong" in only(seen(auth_error="wrong"), config)[1]
+    assert "The cluster requires authentication" in only(seen(auth_error="user name is empty"))[1]
+    assert "rejected user 'ann'. wrong" in only(seen(auth_error="wrong"), config)[1]
     assert "authentication is off" in only(seen(authenticates=False), config)[1]
     plaintext = replace(config, endpoints="10.0.0.1:2379")
     assert "The password is sent unencrypted to http://10.0.0.1:2379" in only(seen(), plaintext)[1]
 
 
-def test_a_ready_token():
+def test_a_preissued_token():
     config = Config(token="a.b.c")
     assert (
-        "refuses the token. invalid auth" in only(seen(auth_error="invalid auth token"), config)[1]
+        "rejected the token. invalid auth" in only(seen(auth_error="invalid auth token"), config)[1]
     )
-    assert "A token is given, but auth" in only(seen(authenticates=False), config)[1]
+    assert "A token is configured, but auth" in only(seen(authenticates=False), config)[1]
     plaintext = replace(config, endpoints="10.0.0.1:2379")
     assert "The token is sent unencrypted" in only(seen(), plaintext)[1]
 
 
-def test_a_user_who_is_not_told_everything():
+def test_a_user_who_lacks_the_root_role():
     config = Config(username="ann", password="x")
     ends = [
         EndpointFacts(f"http://10.0.0.{n}:2379", is_for_root=True, page_version="3.6.11")
@@ -269,20 +269,20 @@ def test_a_user_who_is_not_told_everything():
     denied = seen(*ends, denied_checks=["the status of members", "a hash of their data"])
     severity, text = only(denied, config)
     assert severity is Severity.NOTE
-    assert text.startswith("The user 'ann' lacks the role root, so that not everything was")
-    assert "Only root is told the status of members and a hash of their data." in text
-    assert only(denied)[1].startswith("This user lacks the role root")
+    assert text.startswith("User 'ann' lacks the root role, so some checks were skipped.")
+    assert "Only root can read the status of members and a hash of their data." in text
+    assert only(denied)[1].startswith("This user lacks the root role")
     local = [member(1, client_urls=("http://0.0.0.0:2379", "http://10.0.0.1:2379")), member(2)]
     what = {
         each.what[:40] for each in findings(replace(denied, members=[*local, member(3)]), config)
     }
-    assert "m1 advertises http://0.0.0.0:2379, an ad" in what, "and it goes on"
+    assert "m1 advertises http://0.0.0.0:2379, a wil" in what, "the other checks still run"
 
 
 def test_reads_that_fail():
     severity, text = only(seen(read_trouble="etcdserver: request timed out"))
     assert severity is Severity.PROBLEM
-    assert text.startswith("No key can be read. A read that needs a quorum failed: etcdserver: r")
+    assert text.startswith("No key can be read. A linearizable read failed: etcdserver: r")
 
 
 def test_timeouts():
@@ -299,11 +299,11 @@ def test_settings_that_contradict_each_other():
     variables = client_settings.given(Config(timeout=3, username="ann", password="secret one"))
     file = client_settings.given(Config(timeout=4, username="ann", password="secret two"))
     password, timeout = client_settings.contradictions([("the variables", variables), ("x", file)])
-    assert timeout.why == "That of the variables counts: 3.0, not 4.0."
+    assert timeout.why == "The value from the variables applies: 3.0, not 4.0."
     assert "secret" not in f"{password}"
 
 
-def test_the_usual_address_may_be_the_wrong_one():
+def test_the_default_endpoint_may_be_the_wrong_one():
     local = EndpointFacts("http://127.0.0.1:2379", "Connection refused")
     _, hint = findings(seen(local, members=0), Config())
     assert "--endpoints" in hint.advice

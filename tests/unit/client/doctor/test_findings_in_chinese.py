@@ -1,4 +1,4 @@
-"""The Chinese of the console has every text that the doctor can say."""
+"""The console has a Chinese translation of each of the doctor's templates."""
 
 import ast
 import re
@@ -23,7 +23,7 @@ def templates_in(path):
 
 
 def templates_of(part):
-    """Yield what an argument may be; a variable has a text that was made elsewhere."""
+    """Yield an argument's literal templates. A variable holds a text that was built elsewhere."""
     match part:
         case ast.IfExp():
             yield from templates_of(part.body)
@@ -35,7 +35,7 @@ def templates_of(part):
 def test_every_template_has_its_chinese():
     english = {template for path in SOURCES for template in templates_in(path)}
     written = CHINESE.read_text().partition("export default ")[2].rstrip(";\n")
-    table = ast.parse(written, mode="eval").body  # a dict would hide what is there twice
+    table = ast.parse(written, mode="eval").body  # a dict would hide duplicate keys
     names = [key.id if isinstance(key, ast.Name) else key.value for key in table.keys]
     pairs = [(name, text.value) for name, text in zip(names, table.values, strict=True)]
     assert sorted(template for template, _ in pairs) == sorted(english)
