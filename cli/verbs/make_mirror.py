@@ -126,7 +126,7 @@ class Mirror(Protocol):
     @property
     def lag(self) -> MirrorLag: ...
     @property
-    def trouble(self) -> str: ...
+    def last_error(self) -> str: ...
 
     def wait(self, timeout: float | None = None) -> None:
         """Wait while it copies; raise what has ended it."""
@@ -140,7 +140,7 @@ def follow(
     known = ""
     while True:
         mirror.wait(LOOK_SECONDS)
-        trouble = mirror.trouble.partition("\n")[0]
+        trouble = mirror.last_error.partition("\n")[0]
         if trouble != known:
             progress.clear()
             click.echo(f"Waiting: {trouble}" if trouble else "Copying again", err=True)

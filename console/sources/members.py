@@ -8,8 +8,7 @@ from time import monotonic
 from typing import Final
 
 from ...client.channel.endpoint_view import ConnectivityState
-from ...client.doctor.observations import address_of
-from ...client.doctor.observe import HANGS
+from ...client.doctor.observations import HANGS, address_of
 from ...client.errors import (
     CallError,
     EtcdError,

@@ -351,7 +351,7 @@ def _read(file: str) -> dict[str, Any]:
     try:
         values: dict[str, Any] = json.loads(to_json(read))
     except InvalidArgument as error:
-        raise Failure(f"{file}: {str(error).removeprefix('values: ')}") from None
+        raise Failure(f"{file}: {error}") from None
     return values
 
 

@@ -19,8 +19,8 @@ from .stopping import Cluster
 _ALARM: Final = re.compile(r"memberID:(\d+)\s+alarm:(\w+)")
 _SILENT: Final = "{name} cannot be reached."
 _DOWN: Final = (
-    "{names} is down, or cut off from here.",
-    "{names} are down, or cut off from here.",
+    "{names} is down or unreachable.",
+    "{names} are down or unreachable.",
 )
 
 

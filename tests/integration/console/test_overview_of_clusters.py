@@ -68,7 +68,7 @@ def test_a_failing_cluster():
             until(console, lambda view: (view["title"], roles(view).count("has-all")) == (fine, 2))
             hanging.pause()
             title = ["overview.down", [hanging.name], 0]
-            findings = [f"{hanging.name} is down, or cut off from here."]
+            findings = [f"{hanging.name} is down or unreachable."]
             view = until(console, lambda view: (view["title"][1], texts(view)) == (title, findings))
             assert "is-down" in roles(view)
             killed.kill()
@@ -78,7 +78,7 @@ def test_a_failing_cluster():
             title = ["overview.no-quorum", down, 2, 3]
             view = until(console, lambda view: view["title"][1] == title)
             assert roles(view).count("is-down") == 2
-            assert texts(view)[0] == f"{' and '.join(down)} are down, or cut off from here."
+            assert texts(view)[0] == f"{' and '.join(down)} are down or unreachable."
 
 
 @pytest.mark.usefixtures("patient_console")
@@ -121,7 +121,7 @@ def test_a_user_who_may_not_ask_for_the_status():
         with ServedConsole(guarded, client={"username": "ann", "password": "secret"}) as console:
             view = until(console, lambda view: view["checked"])
             assert (view["title"][0], roles(view)) == (["overview.fine"], ["is-unknown"] * 3)
-            assert any("The user 'ann' lacks the role root" in text for text in texts(view))
+            assert any("User 'ann' lacks the root role" in text for text in texts(view))
             assert not any("down" in text or "reached" in text for text in texts(view))
 
 

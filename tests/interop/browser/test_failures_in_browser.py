@@ -31,7 +31,7 @@ def test_a_member_hangs_and_then_another_is_killed(open_page, console_cluster, a
     title, name = page.get_by_role("heading", level=1), hanging.name
     expect(title).to_contain_text(f"{name.capitalize()} is down; the others carry on.")
     findings = page.locator(".findings")
-    expect(findings).to_contain_text("accepts connections, and does not answer")
+    expect(findings).to_contain_text("accepts connections but does not respond")
     if_leader_stops = page.locator(".if").filter(has_text=f"{leader.name} stops")
     expect(if_leader_stops).to_contain_text("Nothing can be")
     killed.kill()

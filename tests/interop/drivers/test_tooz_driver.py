@@ -105,9 +105,9 @@ def test_times_default_to_the_timeout_and_arguments_come_first() -> None:
     ("rest", "complaint"),
     [
         ("a?ca_crt=/ca.pem", "ca_crt: no such option"),
-        ("a?timeout=soon", "timeout: a whole number"),
-        ("a?lock_timeout=0", "lock_timeout: a whole number"),
-        ("a?protocol=ftp", "protocol: http or https"),
+        ("a?timeout=soon", "timeout: must be a positive whole number"),
+        ("a?lock_timeout=0", "lock_timeout: must be a positive whole number"),
+        ("a?protocol=ftp", "protocol: must be 'http' or 'https'"),
         ("a?protocol=http&ca_cert=/ca.pem", "speaks no TLS"),
         ("a?cert_cert=/cert.pem", "key: needed"),
         ("me@a", "password: is required"),

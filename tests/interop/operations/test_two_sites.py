@@ -17,7 +17,7 @@ def test_the_programs_move_to_the_copy_and_back(run_example: Callable[..., str])
     assert first == "the copy has blue"
     assert complete.endswith("with 1 key")
     assert others == [
-        "the mirror: it was stopped: its progress in the destination was deleted",
+        "the mirror: replication was stopped: the progress key was deleted",
         "the first site has green",
         "the programs read green",
         "behind by 0 revisions",

@@ -198,7 +198,7 @@ def test_a_password_in_the_open(pinwheel, monkeypatch):
         warnings.simplefilter("default")
         ended = pinwheel("get", "a", "--user=alice:s3cret")
     told, *_ = ended.err.splitlines()
-    assert told.startswith("Warning: the password travels unencrypted to http://")
+    assert told.startswith("Warning: the password is sent in plaintext to http://")
 
 
 def test_a_job_without_standard_streams(monkeypatch):

@@ -257,7 +257,7 @@ def test_nothing_tells_the_private_key(face: Any, tmp_path: Path) -> None:
     line = key.decode().splitlines()[1]
     for thing in (client, client.config, endpoint, endpoint.tls, client.config.endpoints):
         assert line not in repr(thing)
-    with pytest.raises(ConfigError, match="PEM is to be given as bytes") as caught:
+    with pytest.raises(ConfigError, match="PEM data must be passed as bytes") as caught:
         face(["https://b"], cert=cert, key=key.decode())
     assert caught.value.field == "key"
     assert line not in str(caught.value)

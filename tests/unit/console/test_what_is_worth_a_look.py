@@ -32,7 +32,7 @@ def refused(of):
 def test_a_member_that_is_down_is_named_once_before_the_doctor_has_looked():
     found = findings(Observations(()), answer(ALDER), answer(BIRCH), refused(CEDAR))
     ((what, why),) = found
-    assert what == "cedar is down, or cut off from here."
+    assert what == "cedar is down or unreachable."
     assert why[0] == "Connection refused"
     assert why[1].startswith("2 of 3 voters are left")
 
@@ -46,13 +46,13 @@ def test_what_the_doctor_saw_before_is_over_when_the_members_say_so():
 def test_what_only_the_doctor_sees_stays():
     facts = EndpointFacts(ALDER.client_urls[0], certificate_days=3.0)
     ((what, _),) = findings(Observations([facts]), *map(answer, MEMBERS))
-    assert what == "The certificate of 10.0.0.1:2379 is valid for only 3 days."
+    assert what == "The certificate of 10.0.0.1:2379 expires in 3 days."
 
 
 def test_members_that_are_down_stand_above_what_follows_from_it():
     alone = answer(ALDER, leader=0)
     texts = [what for what, _ in findings(Observations(()), alone, refused(BIRCH), refused(CEDAR))]
-    assert texts == ["birch and cedar are down, or cut off from here.", "There is no leader."]
+    assert texts == ["birch and cedar are down or unreachable.", "There is no leader."]
 
 
 def test_alarms_are_read_from_the_status():
@@ -67,5 +67,5 @@ def test_alarms_are_read_from_the_status():
 def test_a_text_keeps_its_template_for_other_languages():
     found = judge(Config(), observed(Observations(()), MEMBERS, [refused(ALDER)], without([])))
     (first, *_) = for_page(found, MEMBERS)
-    assert first["what"]["template"] == "{names} is down, or cut off from here."
+    assert first["what"]["template"] == "{names} is down or unreachable."
     assert first["what"]["values"] == {"names": ["alder"]}

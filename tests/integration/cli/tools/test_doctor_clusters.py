@@ -44,7 +44,7 @@ def test_a_cluster_that_loses_a_member(doctor, make):
         code, text = doctor(*given)
         assert code == 1
         assert f"{victim.endpoint} cannot be reached. Connection refused" in text
-        assert f"{victim.name} is down, or cut off from here. 2 of 3 voters are left" in text
+        assert f"{victim.name} is down or unreachable. 2 of 3 voters are left" in text
 
 
 @pytest.mark.parametrize("connect_timeout", [0.2, 30], ids=["connect first", "call first"])
@@ -53,17 +53,17 @@ def test_a_hung_member_gets_one_explanation_whichever_timeout_expires(make, conn
         member.pause()
         with Client(member.endpoint, timeout=1.5, connect_timeout=connect_timeout) as etcd:
             (finding,) = [each for each in examine(etcd).findings if "reached" in each.what]
-    assert "accepts connections, and does not answer" in finding.why
-    assert finding.advice.startswith("The member hangs")
+    assert "accepts connections but does not respond" in finding.why
+    assert finding.advice.startswith("The member is hung")
 
 
 def test_wrong_addresses(doctor, make):
     with LocalMember(binary=BINARIES[make]) as member:
         peers = f"127.0.0.1:{member.peer_port}"
         _, text = doctor("--endpoints", f"{member.endpoint},{peers}")
-        assert f"{peers} is where members reach one another" in text
+        assert f"{peers} is a peer address" in text
         _, text = doctor("--endpoints", f"https://{member.endpoint}")
-        assert f"Write http://{member.endpoint}." in text
+        assert f"Use http://{member.endpoint}." in text
 
 
 def test_certificates_and_users(doctor, make, tmp_path):
@@ -72,21 +72,21 @@ def test_certificates_and_users(doctor, make, tmp_path):
     tls = (f"--cert-file={server.certificate_file}", f"--key-file={server.key_file}")
     with LocalMember(*tls, binary=BINARIES[make], client_scheme="https") as member:
         _, text = doctor("--endpoints", f"http://{member.endpoint}")
-        assert f"Write https://{member.endpoint}." in text
+        assert f"Use https://{member.endpoint}." in text
         _, text = doctor("--endpoints", member.client_url)
-        assert "Give the authority that has signed it" in text
+        assert "Pass the CA certificate that signed it" in text
         given = ("--endpoints", member.client_url, "--cacert", authority.certificate_file)
         _, text = doctor(*given)
-        assert f"The certificate of {member.endpoint} is valid for only 24 hours" in text
+        assert f"The certificate of {member.endpoint} expires in 24 hours" in text
         own = ("--cert", server.certificate_file, "--key", server.key_file)
-        assert "This client's certificate is valid for only 24 hours" in doctor(*given, *own)[1]
+        assert "This client's certificate expires in 24 hours" in doctor(*given, *own)[1]
         with Client(member.client_url, ca=authority.certificate_file) as etcd:
             etcd.auth.add_user("root", "secret")
             etcd.auth.grant_role("root", "root")
             etcd.auth.enable()
-        assert "The cluster asks for a user." in doctor(*given)[1]
-        assert "The cluster refuses the user 'root'." in doctor(*given, "--user", "root:x")[1]
-        assert "refuses" not in doctor(*given, "--user", "root:secret")[1]
+        assert "The cluster requires authentication." in doctor(*given)[1]
+        assert "The cluster rejected user 'root'." in doctor(*given, "--user", "root:x")[1]
+        assert "rejected" not in doctor(*given, "--user", "root:secret")[1]
 
 
 def test_a_user_without_the_role_root(doctor, make):
@@ -101,8 +101,8 @@ def test_a_user_without_the_role_root(doctor, make):
         given = ("--endpoints", ",".join(cluster.endpoints), "--user", "ann:secret")
         code, text = doctor(*given, *PATIENT)
         assert (code, "Nothing is wrong: 3 members of etcd" in text) == (0, True), text
-        assert "The user 'ann' lacks the role root" in text
-        assert "Only root is told a hash of their data." in text
+        assert "User 'ann' lacks the root role" in text
+        assert "Only root can read a hash of their data." in text
         with ExitStack() as stack:
             fronts = [
                 stack.enter_context(guarded_status(each, for_root_alone=True))[0]
@@ -110,16 +110,16 @@ def test_a_user_without_the_role_root(doctor, make):
             ]
             code, text = doctor("--endpoints", ",".join(fronts), "--user", "ann:secret")
         assert "cannot be reached" not in text
-        assert "Only root is told the status of members." in text
+        assert "Only root can read the status of members." in text
 
 
 def test_advertised_addresses(doctor, make):
     with LocalMember(binary=BINARIES[make]) as other:
         ports = ReservedPorts(2)
         for advertised, told in (
-            (f"http://0.0.0.0:{ports.numbers[0]}", "an address only to listen at"),
-            (f"http://{other.endpoint}", "Another cluster answers there"),
-            (f"https://127.0.0.1:{ports.numbers[0]}", "It is http:// that is spoken there"),
+            (f"http://0.0.0.0:{ports.numbers[0]}", "a wildcard address"),
+            (f"http://{other.endpoint}", "The URL belongs to another cluster"),
+            (f"https://127.0.0.1:{ports.numbers[0]}", "The server uses http://"),
         ):
             flag = f"--advertise-client-urls={advertised}"
             with LocalMember(flag, binary=BINARIES[make], ports=tuple(ports.numbers)) as member:

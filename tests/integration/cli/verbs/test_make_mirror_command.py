@@ -29,7 +29,7 @@ class Copying:
         return round(10 * self.now)
 
     @property
-    def trouble(self):
+    def last_error(self):
         return "no endpoint could be reached\n  details" if 40 < self.now < 45 else ""
 
     def wait(self, timeout):

@@ -398,8 +398,8 @@ TLS = {"url": "https://127.0.0.1:1"}
         (lambda etcd: etcd.maintenance.disarm(Alarm(1, "none")), "AlarmType"),  # type: ignore[arg-type]
         (lambda etcd: etcd.set_endpoints("\ud800"), r"^endpoints\[0\]: an endpoint is text"),
         (lambda etcd: etcd.set_endpoints("unix:///\udcff"), r"^endpoints\[0\]: "),
-        (lambda etcd: etcd.set_endpoints({**TLS, "ca": "\ud800"}), r"ca: a path or bytes"),
-        (lambda etcd: etcd.set_endpoints({**TLS, "ca": 1}), r"ca: a path or bytes"),
+        (lambda etcd: etcd.set_endpoints({**TLS, "ca": "\ud800"}), r"ca: must be a path"),
+        (lambda etcd: etcd.set_endpoints({**TLS, "ca": 1}), r"ca: must be a path"),
         (
             lambda etcd: etcd.set_endpoints({**TLS, "server_name": "\ud800"}),
             r"^endpoints\[0\]\.server_name: text",

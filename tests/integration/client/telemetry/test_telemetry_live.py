@@ -158,8 +158,8 @@ def test_the_libraries_are_neither_needed_nor_imported(server: LocalMember) -> N
     assert done.stdout.splitlines() == [
         "b'c'",
         "[]",
-        f"metrics: prometheus_client is needed: {install('metrics')}",
-        f"tracing: opentelemetry-api is needed: {install('tracing')}",
+        f"metrics: prometheus_client is not installed; run: {install('metrics')}",
+        f"tracing: opentelemetry-api is not installed; run: {install('tracing')}",
     ], done.stderr
 
 

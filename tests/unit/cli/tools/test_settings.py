@@ -43,7 +43,7 @@ def test_releases(pinwheel, tmp_path):
     assert pinwheel("settings", "publish", "billing", other, "--based-on", 1).code == 0
     late = pinwheel("settings", "publish", "billing", file, "--based-on", 1)
     assert late.code == 1
-    assert "release 2 of billing/default is in force, not 1" in late.err
+    assert "active release of billing/default is 2, not 1" in late.err
     assert changed in pinwheel("settings", "diff", "billing", 1, 2).out
     pinwheel("settings", "rollback", "billing", 1)
     now = pinwheel("settings", "show", "billing", "-w", "json").json
@@ -144,21 +144,21 @@ def test_a_doubtful_file_is_published_with_a_warning(pinwheel, tmp_path):
     file.write_text("signup: off\n")
     ended = pinwheel("settings", "publish", "billing", file)
     assert ended.out == 'Release 1 is in force.\n+ signup = "off"\n'
-    assert ended.err.startswith(f"Warning: {file}: line 1 has off, a text here")
+    assert ended.err.startswith(f"Warning: {file}: line 1 has off, which is a string")
 
 
 @pytest.mark.parametrize(
     ("content", "problem"),
     [
         ("a: 1\nb: {limits: [1, .inf]}\n", "b.limits[1] is inf"),
-        ("closed: {2026-12-24: true}\n", "the name closed.2026-12-24 is a date, and no text"),
+        ("closed: {2026-12-24: true}\n", "the key closed.2026-12-24 is a date, not a string"),
     ],
 )
 def test_what_json_does_not_have_is_named(pinwheel, tmp_path, content, problem):
     file = tmp_path / "billing.yaml"
     file.write_text(content)
     ended = pinwheel("settings", "publish", "billing", file)
-    expected = f"Error: {file}: they have to be what JSON has: {problem}\n"
+    expected = f"Error: {file}: values must be JSON-serializable: {problem}\n"
     assert (ended.code, ended.err) == (1, expected)
 
 

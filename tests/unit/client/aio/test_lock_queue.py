@@ -57,7 +57,7 @@ def test_keys_and_prefixes() -> None:
     assert prefix_of("job") == b"job/"
     assert prefix_of("job/") == b"job//", "as in clientv3"
     assert QUEUE.key_of(0x694D9F) == b"job/694d9f"
-    with pytest.raises(InvalidArgument, match="a name is needed"):
+    with pytest.raises(InvalidArgument, match="name must not be empty"):
         prefix_of("")
 
 

@@ -111,7 +111,7 @@ def test_a_password_in_the_open_is_warned_of_once(face: Any, logged: list[dict[s
 @FACES
 def test_so_is_a_ready_token(face: Any) -> None:
     (warning,) = warned(lambda: face("10.0.0.1", token="a.b.c"))
-    assert str(warning.message).startswith("the token travels unencrypted to http://10.0.0.1")
+    assert str(warning.message).startswith("the token is sent in plaintext to http://10.0.0.1")
 
 
 @FACES

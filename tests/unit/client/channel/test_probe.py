@@ -102,7 +102,7 @@ def test_who_does_not_answer_is_asked_nothing_more() -> None:
 def test_a_member_that_defragments_says_so() -> None:
     rpcs, health = asked(NOT_SERVING, FOLLOWER)
     assert rpcs == [HEALTH_CHECK, MAINTENANCE_STATUS]
-    assert (health.serving, health.reason) == (False, "says that it is not serving")
+    assert (health.serving, health.reason) == (False, "reports that it is not serving")
 
 
 def test_a_member_that_has_not_noticed_yet_is_found_out_by_a_read() -> None:
@@ -163,7 +163,7 @@ def test_a_member_that_keeps_its_status_to_itself_is_judged_by_a_read() -> None:
         assert (cut_off.serving, cut_off.has_leader, cut_off.answered) == (True, False, True)
         rpcs, health = asked(NOT_SERVING, refused)
         assert rpcs == [HEALTH_CHECK, MAINTENANCE_STATUS]
-        assert (health.serving, health.reason) == (False, "says that it is not serving")
+        assert (health.serving, health.reason) == (False, "reports that it is not serving")
 
 
 # In brief: one linearizable read, which is refused at once where there is no leader

@@ -77,9 +77,9 @@ def test_only_a_simple_token_may_be_news_to_a_member() -> None:
     [
         (None, "a value of type NoneType"),
         (b"a.b.c", "a value of type bytes"),
-        (" \n", "an empty text"),
-        ("Bearer secret", "a text that cannot be sent"),
-        ("secret\x00", "a text that cannot be sent"),
+        (" \n", "an empty string"),
+        ("Bearer secret", "a string with invalid characters"),
+        ("secret\x00", "a string with invalid characters"),
     ],
 )
 def test_a_function_that_returns_no_token(value: Any, told: str) -> None:

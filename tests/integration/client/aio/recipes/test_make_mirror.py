@@ -339,7 +339,7 @@ def test_a_stopped_mirror_does_not_write_any_more(
             mirror.wait(SOON)
     assert mirrored_contents(copy) == {"a/x": "1"}
     assert destination.stop_mirror("a/") is None
-    with pytest.raises(MirrorConflict, match="has 1 key there already"):
+    with pytest.raises(MirrorConflict, match="already has 1 key"):
         etcd.make_mirror(destination, prefix="a/").open()
     with etcd.make_mirror(destination, prefix="a/", overwrite=True) as mirror:
         mirror.sync(timeout=SOON)
@@ -462,7 +462,7 @@ def test_programs_that_have_moved_to_the_copy_lose_nothing(
             direct.put("a/x", "2")
             copy.put("a/x", "moved")
             proxy.heal()
-            with pytest.raises(MirrorConflict, match="in use: something else has changed 'a/x'"):
+            with pytest.raises(MirrorConflict, match="in use: another client has changed 'a/x'"):
                 mirror.wait(SOON)
         assert mirrored_contents(copy) == {"a/x": "moved"}
 

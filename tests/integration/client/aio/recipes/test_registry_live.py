@@ -295,7 +295,7 @@ def test_what_refuses_a_registration_is_raised(etcd: Any) -> None:
     for wrong in ({"ttl": 0}, {"drain": -1}, {"ready": "yes"}, {"check_interval": 0}):
         with pytest.raises(InvalidArgument):
             etcd.register("web", WEB, **wrong)
-    with pytest.raises(InvalidArgument, match="a name is needed"):
+    with pytest.raises(InvalidArgument, match="must be a non-empty name"):
         etcd.services("")
     assert issubclass(PermissionDenied, Exception)
 

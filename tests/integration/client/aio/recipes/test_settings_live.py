@@ -227,7 +227,7 @@ def test_a_copy_of_another_environment_is_not_used(
     etcd = connect([own_server.endpoint], timeout=0.5)  # the old client may still look connected
     with pytest.raises(NotSent) as caught:
         etcd.settings("billing", env="prod", cache_file=copy).open()
-    assert "cannot be used: it is of billing/staging" in caught.value.__notes__[0]
+    assert "cannot be used: it belongs to billing/staging" in caught.value.__notes__[0]
     with etcd.settings("billing", env="staging", cache_file=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "staging-db")
 
@@ -249,7 +249,10 @@ def test_a_copy_is_used_when_more_is_inherited_than_before(
     own_server.kill()
     with etcd.settings("billing", env="prod", inherits=["common"], cache_file=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
-    assert ", but it has no settings of common/default, common/prod" in settings_warnings(logged)[0]
+    assert (
+        "is used, but it lacks the newly inherited settings of common/default, common/prod"
+        in settings_warnings(logged)[0]
+    )
 
 
 def test_a_copy_of_an_earlier_version_is_used_with_a_warning(
@@ -260,7 +263,7 @@ def test_a_copy_of_an_earlier_version_is_used_with_a_warning(
     copy.write_text('{"billing/prod": {"release": 3, "values": {"db": "prod-db"}}}')
     with etcd.settings("billing", env="prod", cache_file=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
-    assert "does not say whose it is" in settings_warnings(logged)[0]
+    assert "its owner is unknown" in settings_warnings(logged)[0]
     with pytest.raises(NotSent):
         etcd.settings("billing", env="staging", cache_file=copy).open()
 
@@ -272,7 +275,7 @@ def test_a_name_that_is_a_number_in_the_defaults_is_told(
     with etcd.settings("billing", defaults={"ports": {8080: "admin"}}) as settings:
         assert settings.current.ports["8080"] == "web"
     (doubt,) = settings_warnings(logged)
-    assert doubt.startswith("ports.8080 is there twice, as 8080 and as '8080'; quote the name in")
+    assert doubt.startswith("ports.8080 appears twice, as 8080 and as '8080': put it in quotes in")
     with etcd.settings("billing", defaults={"ports": {"8080": "admin"}}) as settings:
         assert dict(settings.current.ports) == {"8080": "web"}
     assert settings_warnings(logged) == [doubt]
