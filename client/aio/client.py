@@ -9,7 +9,6 @@ from collections.abc import AsyncGenerator, Iterable, Mapping
 from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
-from weakref import WeakSet
 
 from ...lazy import lazy_attributes
 from ...protos.rpc import Reply as Response
@@ -437,10 +436,4 @@ class AsyncClient(AsyncNamespace):
         return f"<{type(self).__name__} {self.config.balancer} over {self._runtime.endpoint_set}>"
 
 
-_clients: WeakSet[AsyncClient] = WeakSet()
-
-
-@forks.in_child
-def _in_forked_child() -> None:
-    for client in list(_clients):
-        client._reset_after_fork()
+_clients = forks.reset_in_child(AsyncClient._reset_after_fork)

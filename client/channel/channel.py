@@ -86,15 +86,8 @@ class Channel:
     ) -> None:
         """Create a channel without endpoints.
 
-        Args:
-            balancer: The client's own balancer.
-            runtime: Opens and closes connections.
-            clock: The clock of the balancer and the timers.
-            max_backoff_seconds: The longest delay between connection attempts.
-            patience_seconds: How long the runtime may take to report a connection attempt.
-            quiet_clock: Measures idle time, in case ``clock`` stops while the machine sleeps.
-            transport: The transport's name, for display.
-            changes: Logs state changes.
+        ``patience_seconds`` is how long the runtime may take to report a connection attempt.
+        ``quiet_clock`` measures idle time, in case ``clock`` stops while the machine sleeps.
         """
         self._balancer = balancer
         self._runtime = runtime
@@ -127,7 +120,7 @@ class Channel:
         """The number of endpoints."""
         self.version = 0
         """Counts the changes after which a waiting call may find an endpoint."""
-        _born.add(self)
+        _channels.add(self)
 
     def set_endpoints(self, endpoints: Iterable[Endpoint]) -> None:
         """Replace the endpoints. Raises ClientClosed.
@@ -657,10 +650,4 @@ class Channel:
             self._closed = ClientForked(text)
 
 
-_born: weakref.WeakSet[Channel] = weakref.WeakSet()
-
-
-@forks.in_child
-def _in_forked_child() -> None:
-    for channel in list(_born):
-        channel.forked()
+_channels: Final = forks.reset_in_child(Channel.forked)

@@ -7,13 +7,17 @@ Servers written in C, such as uWSGI, bypass those hooks, so every client call al
 
 from __future__ import annotations
 
+import atexit
 import mmap
 import os
 import threading
 from collections.abc import Callable
+from functools import partial
 from os import getpid
 from typing import Any, Final, TypeVar
+from weakref import WeakSet
 
+T = TypeVar("T")
 Hook = TypeVar("Hook", bound=Callable[[], None])
 
 _WIPE_ON_FORK: Final = 18
@@ -37,6 +41,33 @@ def in_child(hook: Hook) -> Hook:
     """Register a hook to run once in each forked child. Hooks run in registration order."""
     _hooks.append(hook)
     return hook
+
+
+def reset_in_child(reset: Callable[[T], None]) -> WeakSet[T]:
+    """Return a set of objects. Each forked child calls ``reset`` for every one of them."""
+    objects: WeakSet[T] = WeakSet()
+    in_child(partial(_for_each, objects, reset))
+    return objects
+
+
+def finish_at_exit(finish: Callable[[T], None]) -> WeakSet[T]:
+    """Return a set of objects. At exit, ``finish`` is called for every one of them.
+
+    The fork hooks run first, in case the process is a child that has made no call yet.
+    """
+    objects: WeakSet[T] = WeakSet()
+
+    @atexit.register
+    def finish_all() -> None:
+        notice()
+        _for_each(objects, finish)
+
+    return objects
+
+
+def _for_each(objects: WeakSet[T], function: Callable[[T], None]) -> None:
+    for each in list(objects):
+        function(each)
 
 
 def _page() -> Any:

@@ -146,8 +146,8 @@ def closes(work: Callable[P, None]) -> Callable[P, None]:
 
     def method(*args: P.args, **kwargs: P.kwargs) -> None:
         if sys.is_finalizing():
-            if core := getattr(args[0], "_bound_core", None):  # the CLI's client has no core
-                core.revoke_held()
+            client: Any = args[0]
+            client._bound_core.revoke_held()
             return
         shielded_work(*args, **kwargs)
         rest()

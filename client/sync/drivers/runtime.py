@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import math
 import sys
 import threading
@@ -63,7 +62,7 @@ class SyncRuntime:
         self._threads: set[threading.Thread] = set()
         self._looking_up: set[threading.Thread] = set()
         """Threads that wait for a resolver, which may take any time."""
-        _born.add(self)
+        _runtimes.add(self)
 
     @shielded
     def begin(self) -> None:
@@ -186,7 +185,7 @@ class SyncRuntime:
 
     def discard_connections(self) -> None:
         """Close a forked child's copies of the parent's sockets."""
-        _born.discard(self)  # locks that a thread of the parent held are never released here
+        _runtimes.discard(self)  # locks that a thread of the parent held are never released here
         self._transport.discard_all()
 
     def close(self, subchannel: Subchannel) -> None:
@@ -219,11 +218,4 @@ class SyncRuntime:
             thread.join(EXIT_SECONDS)
 
 
-_born: weakref.WeakSet[SyncRuntime] = weakref.WeakSet()
-
-
-@atexit.register
-def _at_exit() -> None:
-    forks.notice()
-    for runtime in list(_born):
-        runtime.at_exit()
+_runtimes = forks.finish_at_exit(SyncRuntime.at_exit)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import queue
 from _thread import get_ident
 from collections.abc import Callable, Iterator
@@ -10,7 +9,6 @@ from contextlib import suppress
 from functools import partial
 from sys import _getframe, is_finalizing
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
-from weakref import WeakSet
 
 from ....protos.rpc import Rpc
 from ...config import Config
@@ -48,7 +46,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """Releases that timed out and are retried in the background."""
         self._timers = Timers()
         self._beside: dict[int, SyncCore] = {}
-        _living.add(self)
+        _cores.add(self)
 
     for_watches = shielded(ClientCore["SyncPump[Any, Any]"].for_watches)
     for_leases = shielded(ClientCore["SyncPump[Any, Any]"].for_leases)
@@ -179,11 +177,4 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         return SyncPump(self.runtime, self._own_call, rpc, machine, self._timers, metadata)
 
 
-_living: Final[WeakSet[SyncCore]] = WeakSet()
-
-
-@atexit.register
-def _at_exit() -> None:
-    forks.notice()
-    for core in list(_living):
-        core.prepare_for_shutdown()
+_cores: Final = forks.finish_at_exit(SyncCore.prepare_for_shutdown)
