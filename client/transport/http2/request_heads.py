@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from binascii import b2a_base64
 from typing import Final
 
 from ....http2.delivery import Delivery
@@ -51,12 +52,17 @@ class RequestHeads:
         timeout = b""
         if milliseconds >= 0:
             timeout = encode([(b"grpc-timeout", timeout_text(milliseconds))])
-        for name, value in metadata:
-            if _NOT_ALLOWED.search(value):
-                text = f"the value of metadata {name!r} must contain only printable ASCII"
-                raise CallFailed(Code.INTERNAL, text, Delivery.NOT_SENT)
-        own = encode((name.encode(), value.encode()) for name, value in metadata)
+        own = encode((name.encode(), _encode_value(name, value)) for name, value in metadata)
         return self._start + timeout + self._end + own
+
+
+def _encode_value(name: str, value: str | bytes) -> bytes:
+    if isinstance(value, bytes):  # under a name that ends in -bin
+        return b2a_base64(value, newline=False).rstrip(b"=")
+    if _NOT_ALLOWED.search(value):  # a token, which is not validated as metadata
+        text = f"the value of metadata {name!r} must contain only printable ASCII"
+        raise CallFailed(Code.INTERNAL, text, Delivery.NOT_SENT)
+    return value.encode()
 
 
 def timeout_text(milliseconds: int) -> bytes:
