@@ -185,7 +185,7 @@ ONE_URL, TWO_URL = "https://one.example:1", "http://two.example:2"
 
 def test_dns_is_queried_until_it_has_records_and_then_at_intervals() -> None:
     stage = Stage(discovery_srv="example.com", sync_interval=60, reconnect_backoff_max=1.0)
-    assert "found yet" in stage.channel.reasons()["discovery_srv"]
+    assert "discovered yet" in stage.channel.reasons()["discovery_srv"]
     flow = stage.discovery.in_background()
     step = next(flow)
     rests = []

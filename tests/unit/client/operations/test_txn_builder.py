@@ -117,7 +117,7 @@ def test_a_clients_txn_keeps_its_client() -> None:
 def test_a_read_only_txn_is_idempotent(txn: Txn, kind: Idempotency, need: Consistency) -> None:
     call = Call(pb.TxnResponse())
     call.commit(txn)
-    assert call.seen == {"kind": kind, "need": need, "repeat": False}
+    assert call.seen == {"kind": kind, "need": need, "retry": "safe"}
 
 
 def test_a_txn_with_only_conditions_gets_a_read_that_makes_it_linearizable() -> None:

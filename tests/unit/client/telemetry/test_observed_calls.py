@@ -115,7 +115,7 @@ def test_a_call_to_one_endpoint_is_recorded() -> None:
 
 def test_calls_in_a_namespace_are_recorded() -> None:
     stage = ObservedStage(A)
-    stage.play(stage.call.within(b"a/")(KV_RANGE, RangeRequest(key=b"k")), lambda *_: OK)
+    stage.play(stage.call.within(b"a/").invoke(KV_RANGE, RangeRequest(key=b"k")), lambda *_: OK)
     assert len(stage.records.calls) == 1
 
 
