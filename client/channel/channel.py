@@ -150,9 +150,7 @@ class Channel:
             leaving = [subchannel for subchannel in self._retired if subchannel.url in urls]
             for subchannel in leaving:
                 subchannel.gone = True
-            registrations = [
-                registration for subchannel in leaving for registration in subchannel.registrations
-            ]
+            registrations = _streams_on(leaving)
         self.announce()
         self._execute_pending()
         for registration in registrations:
@@ -394,11 +392,7 @@ class Channel:
         """Return the state of every endpoint."""
         with self._lock:
             standings = self._balancer.standings(self._clock())
-            leaving = [
-                registration.endpoint
-                for subchannel in self._retired
-                for registration in subchannel.registrations
-            ]
+            leaving = [each.endpoint for each in _streams_on(self._retired)]
             return {
                 url: subchannel.view(standings[url], leaving.count(url), self._transport)
                 for url, subchannel in self._subchannels.items()
@@ -427,11 +421,7 @@ class Channel:
                 self._retired.clear()
                 self._pending.clear()
             subchannels = self._left
-            registrations = [
-                registration
-                for subchannel in subchannels
-                for registration in subchannel.registrations
-            ]
+            registrations = _streams_on(subchannels)
         for registration in registrations:
             registration.on_drain()
         self.announce()
@@ -442,9 +432,7 @@ class Channel:
     def is_idle(self) -> bool:
         """Whether there are no calls and no streams."""
         with self._lock:
-            return not any(
-                subchannel.busy for subchannel in (*self._subchannels.values(), *self._retired)
-            )
+            return not any(each.busy for each in (*self._subchannels.values(), *self._retired))
 
     @property
     def in_use(self) -> bool:
@@ -588,11 +576,7 @@ class Channel:
         with self._lock:
             subchannels = [subchannel for subchannel in self._retired if subchannel.url == url]
             subchannels += [self._subchannels[url]] if url in self._subchannels else []
-            registrations = [
-                registration
-                for subchannel in subchannels
-                for registration in subchannel.registrations
-            ]
+            registrations = _streams_on(subchannels)
         for registration in registrations:
             registration.on_drain()
 
@@ -648,6 +632,10 @@ class Channel:
             self._lock = threading.Lock()
             text = "this belongs to the parent of a forked process; create one in the child"
             self._closed = ClientForked(text)
+
+
+def _streams_on(subchannels: Iterable[Subchannel]) -> list[StreamRegistration]:
+    return [registration for each in subchannels for registration in each.registrations]
 
 
 _channels: Final = forks.reset_in_child(Channel.forked)
