@@ -76,11 +76,10 @@ nav:
       - Locks and elections: client/locks.md
       - Timeouts and retries: client/retries.md
       - Errors: client/errors.md
-      - Connections and endpoint discovery: client/endpoints.md
-      - Authentication: client/users.md
+      - Interceptors: client/interceptors.md
+      - TLS and authentication: client/users.md
       - Observability: client/monitoring.md
-      - Threads, forks and signals: client/processes.md
-      - Web servers: client/web-servers.md
+      - Threads, forks and web servers: client/processes.md
       - Transports: client/transports.md
   - Load balancing:
       - load-balancing/index.md
@@ -154,6 +153,7 @@ nav:
       - Async recipes API: reference/async-recipes.md
       - Configuration API: reference/configuration.md
       - Transactions API: reference/transactions.md
+      - Interceptors API: reference/interceptors.md
       - Result types: reference/results.md
       - Exceptions: reference/errors.md
       - Balancer API: reference/balancers.md

@@ -8,11 +8,19 @@ from types import ModuleType
 import pytest
 
 import etcd_pinwheel
+from etcd_pinwheel.client import interceptors
 from etcd_pinwheel.server_stub import local
 from tests.support.paths import ROOT
 
 PAGES = (ROOT / "docs" / "reference").glob("*.md")
 SHOWN = {name for page in PAGES for name in re.findall(r"^::: (\S+)", page.read_text(), re.M)}
+UPGRADE_GUIDE = (ROOT / "docs" / "reference" / "upgrading.md").read_text()
+
+
+def is_alias(package: ModuleType, name: str) -> bool:
+    """Return whether a name is the former name of a class that the package also exports."""
+    value = getattr(package, name)
+    return isinstance(value, type) and value.__name__ != name and value.__name__ in dir(package)
 
 
 @pytest.mark.parametrize("package", [etcd_pinwheel, local], ids=lambda package: package.__name__)
@@ -21,5 +29,19 @@ def test_every_public_name_is_in_the_reference(package: ModuleType) -> None:
         name
         for name, home in package._HOMES.items()
         if not {f"{package.__name__}.{name}", f"etcd_pinwheel{home}"} & SHOWN
+        and not is_alias(package, name)
     ]
     assert not missing
+
+
+def test_every_interceptor_name_is_in_the_reference() -> None:
+    for name in interceptors.__all__:
+        assert {f"etcd_pinwheel.{name}", f"{interceptors.__name__}.{name}"} & SHOWN, name
+
+
+def test_aliases_are_only_in_the_upgrade_guide() -> None:
+    aliases = [name for name in etcd_pinwheel._HOMES if is_alias(etcd_pinwheel, name)]
+    assert "LinkState" in aliases
+    for name in aliases:
+        assert f"etcd_pinwheel.{name}" not in SHOWN
+        assert f"`{name}`" in UPGRADE_GUIDE

@@ -20,6 +20,7 @@ from etcd_pinwheel.client.error_handler.classification import Cause
 from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE, RetryDecision
 from etcd_pinwheel.client.error_handler.health_aware import HEALTH_AWARE_TABLE
 from etcd_pinwheel.client.error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
+from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.server_stub.config.flag import Support
 from etcd_pinwheel.server_stub.config.flags import FLAGS
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -41,6 +42,9 @@ TYPES = {
     "str | None": "string",
     "str | Callable[[], str] | None": "string or callable",
     "Retry": "string",
+    "RetryPolicyLike | None": "`RetryPolicy` or `tenacity.Retrying`",
+    "Sequence[Interceptor]": "list of `Interceptor`s",
+    "Mapping[str, MetadataValue] | None": "table",
     "float": "seconds",
     "float | None": "seconds or None",
     "int": "integer",
@@ -90,12 +94,26 @@ def test_verdicts() -> None:
 
 
 def test_events() -> None:
-    source = (ROOT / "client" / "events.py").read_text()
-    emitted = re.findall(r'_(?:emit|report|tell|log)\(\s*"(\w+)",\s*"(\w+)"', source)
-    expected = {f"`{name}`" + " (a warning)" * (level == "warning") for level, name in emitted}
-    assert {
-        event for event, _, _ in rows_under(DOCS / "client" / "monitoring.md", "Event")
-    } == expected
+    source = (ROOT / "client" / "runtime" / "events.py").read_text()
+    emitted = set(re.findall(r'"(info|warning)",\s*"(\w+)"', source))
+    for path in (ROOT / "client").rglob("*.py"):
+        names = re.findall(r'background_error\(\s*"(\w+)"', path.read_text())
+        emitted |= {("error", name) for name in names}
+    rows = rows_under(DOCS / "client" / "monitoring.md", "Event")
+    assert {(level, event.strip("`")) for event, level, _, _ in rows} == emitted
+
+
+def test_causes_that_are_logged_under_another_name() -> None:
+    text = (DOCS / "client" / "monitoring.md").read_text()
+    renamed = {(cause.label, cause.name.lower()) for cause in Cause}
+    renamed = {(label, name) for label, name in renamed if label != name}
+    assert renamed <= set(re.findall(r"`(\w+)`\s+for\s+`(\w+)`", text))
+
+
+def test_per_call_options() -> None:
+    rows = rows_under(DOCS / "client" / "configuration.md", "Option")
+    documented = {name for names, _ in rows for name in re.findall(r"`(\w+)`", names)}
+    assert documented == set(CallOptions._fields)
 
 
 SHORT = {
