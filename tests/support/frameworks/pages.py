@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
+from posixpath import normpath
 
 from tests.support.examples import INTEGRATION_DOCS
-from tests.support.promises.programs import commands_of
+from tests.support.promises.programs import commands_of, find_page
 
 BLOCK = re.compile(r"^```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FILE_NAME = re.compile(r"# (\S+)\n")
@@ -16,7 +17,7 @@ class Page:
     """A page, by its path from ``docs/integrations`` without the suffix."""
 
     def __init__(self, name: str) -> None:
-        self._text = (INTEGRATION_DOCS / "integrations" / f"{name}.md").read_text()
+        self._text = find_page(INTEGRATION_DOCS, normpath(f"integrations/{name}.md")).read_text()
         self.blocks: list[str] = BLOCK.findall(self._text)
         self.files = {name[1]: code for code in self.blocks if (name := FILE_NAME.match(code))}
 

@@ -43,6 +43,8 @@ INTEGRATION_TESTS = {
 }
 """The pytest arguments that run pages with their frameworks, and those pages' paths in docs/."""
 INTEGRATION_PAGES = sorted({page for pages in INTEGRATION_TESTS.values() for page in pages})
+MERGED_PAGES = {"client/web-servers.md": "client/processes.md"}
+"""Archived pages whose code is now part of another page."""
 _NEED_A_FRAMEWORK = {
     PurePosixPath(page).name for page in INTEGRATION_PAGES if page.startswith("integrations/")
 }
@@ -137,9 +139,14 @@ def integration_pages(release: str) -> dict[str, str]:
     return {page: by_name[name] for page, name in names.items() if name in by_name}
 
 
+def find_page(docs: Path, page: str) -> Path:
+    """Return the file of a page in ``docs``, or that of the page it was merged into."""
+    return docs / page if (docs / page).exists() else docs / MERGED_PAGES.get(page, page)
+
+
 def releases_with_changed_pages(pages: list[str], docs: Path = ROOT / "docs") -> list[str]:
     """Return one release for each version of some integration pages that ``docs`` no longer has."""
-    current = [(docs / page).read_text("utf-8") for page in pages]
+    current = [find_page(docs, page).read_text("utf-8") for page in pages]
     changed = {}
     for release in RELEASES:
         former = integration_pages(release)

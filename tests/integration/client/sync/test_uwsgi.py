@@ -23,7 +23,7 @@ from tests.support.paths import ROOT
 from tests.support.plugins.skips import skip_as_not_applicable
 from tests.support.waiting import wait_until
 
-PAGE = ROOT / "docs" / "client" / "web-servers.md"
+PAGE = ROOT / "docs" / "client" / "processes.md"
 UWSGI = Path(sys.executable).with_name("uwsgi")
 SOON = 60.0
 
