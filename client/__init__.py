@@ -1,1 +1,1 @@
-"""The client: every operation written once, for the blocking and for the asyncio client."""
+"""The etcd client. Each operation is written once and shared by ``Client`` and ``AsyncClient``."""

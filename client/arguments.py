@@ -1,6 +1,7 @@
-"""Checks of arguments, for errors that name the argument.
+"""Argument validation.
 
-Each check returns the value, or raises InvalidArgument with what the argument accepts.
+Each validator returns the value, or raises InvalidArgument with the argument's name and the values
+that it accepts.
 """
 
 from __future__ import annotations
@@ -23,66 +24,65 @@ T = TypeVar("T")
 
 INT64_MIN: Final = -(2**63)
 INT64_MAX: Final = 2**63 - 1
-TOKEN_FORMAT: Final = "a token is needed, a text without spaces"
+TOKEN_FORMAT: Final = "a token must be a non-empty ASCII string without spaces"
 
 
-def whole_number(field: str, value: Any, least: int, most: int | None = None) -> int:
-    """Check for an integer within bounds, of any integer type; a bool is not accepted."""
+def whole_number(field: str, value: Any, minimum: int, maximum: int | None = None) -> int:
+    """Validate an integer within inclusive bounds. Any integer type except bool is accepted."""
     try:
         number = None if isinstance(value, bool) else operator.index(value)
     except TypeError:
         number = None
-    if number is None or number < least or (most is not None and number > most):
-        wanted = f"from {least} on" if most is None else f"from {least} to {most}"
-        raise InvalidArgument(f"{field}: a whole number {wanted} is needed, not {value!r}")
+    if number is None or number < minimum or (maximum is not None and number > maximum):
+        bounds = f"of at least {minimum}" if maximum is None else f"from {minimum} to {maximum}"
+        raise InvalidArgument(f"{field} must be an integer {bounds}; got {value!r}")
     return number
 
 
 def set_numbers(request: Message, **given: Any) -> None:
-    """Set fields of a request; 0 and None are skipped. Raises InvalidArgument."""
+    """Validate and set a request's integer fields, skipping 0 and None."""
     for field, value in given.items():
         if value is None or value == 0:
             continue
         try:
             setattr(request, field, value)
         except (TypeError, ValueError) as error:
-            problem = f"{field}: a whole number of 64 bits is needed, not {value!r}"
-            raise InvalidArgument(problem) from error
+            raise InvalidArgument(f"{field} must be a 64-bit integer; got {value!r}") from error
 
 
 def set_flags(request: Message, **given: Any) -> None:
-    """Set flags of a request; False and None are skipped. Raises InvalidArgument."""
+    """Validate and set a request's boolean fields, skipping False and None."""
     for field, value in given.items():
         if value is not None and value is not False and flag(field, value):
             setattr(request, field, True)
 
 
 def revision(field: str, value: Any) -> int:
-    """Check for a revision, or 0 for the present one."""
+    """Validate a revision. 0 means the current revision."""
     return whole_number(field, value, 0, INT64_MAX)
 
 
 def seconds(field: str, value: Any, *, or_zero: bool = False) -> float | None:
-    """Check for a positive number, ``math.inf`` included, or None. What no float holds is inf."""
+    """Validate a positive duration or None. Values too large for a float become ``math.inf``."""
     if value is None:
         return None
     is_number = issubclass(type(value), Real) and type(value) is not bool
     if not is_number or not (value > 0 or (or_zero and value == 0)):
-        wanted = "a number of seconds, 0 or more," if or_zero else "a positive number of seconds"
-        raise InvalidArgument(f"{field}: {wanted} is needed, not {value!r}")
+        sign = "non-negative" if or_zero else "positive"
+        raise InvalidArgument(f"{field} must be a {sign} number of seconds; got {value!r}")
     return float(value) if value <= sys.float_info.max else math.inf
 
 
 def required_seconds(field: str, value: Any, *, or_zero: bool = False) -> float:
-    """Check for a positive number, as :func:`seconds` does, which must be given."""
+    """Validate a duration as :func:`seconds` does, but reject None."""
     checked = seconds(field, value, or_zero=or_zero)
     if checked is None:
-        raise InvalidArgument(f"{field}: a number of seconds is needed, not None")
+        raise InvalidArgument(f"{field} must be a number of seconds; got None")
     return checked
 
 
 def patience(field: str, value: Any) -> float:
-    """Check how long to wait: any number, below 0 is 0; None is ``math.inf``."""
+    """Validate a wait timeout. Negative values become 0, and None becomes ``math.inf``."""
     if isinstance(value, Real) and not isinstance(value, bool) and value <= 0:
         return 0.0
     checked = seconds(field, value)
@@ -90,14 +90,14 @@ def patience(field: str, value: Any) -> float:
 
 
 def flag(field: str, value: Any) -> bool:
-    """Check for a bool, or a number that equals one."""
+    """Validate a bool, or a number equal to 0 or 1."""
     if value not in (True, False):
-        raise InvalidArgument(f"{field}: True or False is needed, not {value!r}")
+        raise InvalidArgument(f"{field} must be True or False; got {value!r}")
     return bool(value)
 
 
 def is_text(value: Any) -> bool:
-    """Whether it is a str that can be encoded as UTF-8; one with lone surrogates cannot."""
+    """Return whether the value is a str that UTF-8 can encode, so one without lone surrogates."""
     if not isinstance(value, str):
         return False
     try:
@@ -107,17 +107,17 @@ def is_text(value: Any) -> bool:
     return True
 
 
-def checks_arguments(make: Callable[P, T]) -> Callable[P, T]:
-    """Make a function that builds part of a request raise InvalidArgument, as calls do."""
+def checks_arguments(build: Callable[P, T]) -> Callable[P, T]:
+    """Decorate a request builder so that it raises InvalidArgument for bad values, as calls do."""
 
-    @wraps(make)
-    def made(*args: P.args, **kwargs: P.kwargs) -> T:
+    @wraps(build)
+    def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
         try:
-            return make(*args, **kwargs)
+            return build(*args, **kwargs)
         except (TypeError, ValueError) as error:
             raise_misuse(error)
 
-    return made
+    return wrapper
 
 
 def raise_misuse(error: Exception) -> NoReturn:
@@ -129,5 +129,5 @@ def raise_misuse(error: Exception) -> NoReturn:
 
 
 def is_token(value: Any) -> bool:
-    """Whether a value can be sent as a token; files and commands may add a newline to it."""
+    """Return whether a value can be sent as a token, ignoring a newline from a file or command."""
     return isinstance(value, str) and re.fullmatch(r"[!-~]+", value.strip()) is not None

@@ -1,10 +1,10 @@
-"""Endpoints as users write them, brought into one normal form, with their TLS settings.
+"""Endpoint parsing and normalization, and per-endpoint TLS settings.
 
-Accepted: ``host:port``, ``host`` (port 2379), ``http://host:port``, ``https://host:port``,
-``[::1]:2379``, ``unix:///path``, ``unix://path``, ``unix:path`` and ``unixs://path`` (TLS).
+The accepted forms are ``host:port``, ``host`` (port 2379), ``http://host:port``,
+``https://host:port``, ``[::1]:2379``, ``unix:///path``, ``unix://path``, ``unix:path`` and
+``unixs://path`` (TLS).
 
-An endpoint without a scheme uses TLS if there are TLS settings, its own or the client's, as with
-etcdctl; otherwise it does not.
+As in etcdctl, an endpoint without a scheme uses TLS only if it or the client has TLS settings.
 """
 
 from __future__ import annotations
@@ -27,37 +27,61 @@ PathLike: TypeAlias = str | os.PathLike[str]
 
 @dataclass(frozen=True, slots=True)
 class Tls:
-    """TLS settings for a member; certificates and keys are PEM, as paths or as bytes."""
+    """TLS settings for one endpoint.
+
+    Certificates and keys are in PEM format, given as a path or as bytes. An empty string is treated
+    as None.
+
+    Args:
+        ca: The CA certificates to trust. None uses the system's and those bundled with grpcio.
+        cert: The client certificate for mutual TLS. None sends no certificate.
+        key: The private key for ``cert``. Required if and only if ``cert`` is set.
+        server_name: The name to verify in the member's certificate. None uses the endpoint's host.
+
+    Raises:
+        ConfigError: Only one of ``cert`` and ``key`` is set, or ``server_name`` is not a string.
+    """
 
     ca: PathLike | bytes | None = None
-    """The certificate authorities to trust; None: those of the system, and the list that
-    comes with grpcio."""
+    """The CA certificates to trust. None uses the system's and those bundled with grpcio."""
     cert: PathLike | bytes | None = None
-    """The client's certificate, for servers that ask for one."""
+    """The client certificate, for servers that require mutual TLS."""
     key: PathLike | bytes | None = field(default=None, repr=False)
+    """The private key for ``cert``."""
     server_name: str | None = None
-    """The name that the member's certificate must have, if it is not the endpoint's host."""
+    """The name to verify in the member's certificate. None uses the endpoint's host."""
 
     def __post_init__(self) -> None:
         for name in ("ca", "cert", "key", "server_name"):
             if isinstance(value := getattr(self, name), str) and not value:  # an empty variable
                 object.__setattr__(self, name, None)
         if (self.cert is None) != (self.key is None):
-            lone, missing = ("cert", "key") if self.key is None else ("key", "cert")
-            raise ConfigError(missing, f"needed, since {lone} is given")
+            present, missing = ("cert", "key") if self.key is None else ("key", "cert")
+            raise ConfigError(missing, f"is required when {present} is set")
         if self.server_name is not None and not is_text(self.server_name):
-            raise ConfigError("server_name", f"text is needed, not {self.server_name!r}")
+            raise ConfigError("server_name", f"must be a valid string; got {self.server_name!r}")
 
 
 @dataclass(frozen=True, slots=True)
 class Endpoint:
-    """One member's client address; ``url`` is its normal form, by which it is known everywhere."""
+    """The client address of one member.
+
+    Args:
+        url: The address, such as ``10.0.0.1:2379``, ``https://etcd-0`` or ``unix:///etcd.sock``.
+            The default port is 2379.
+        tls: TLS settings for this endpoint, which enable TLS if ``url`` has no scheme. With None,
+            a TLS endpoint uses the client's settings.
+
+    Raises:
+        ConfigError: ``url`` is malformed, or ``tls`` is set and ``url`` has a plaintext scheme.
+    """
 
     url: str
+    """The normalized URL, which identifies the endpoint throughout the client."""
     tls: Tls | None = None
-    """None: the client's TLS settings apply, if the endpoint uses TLS."""
+    """The endpoint's own TLS settings. With None, a TLS endpoint uses the client's settings."""
     scheme_given: bool = field(init=False, repr=False, compare=False)
-    """Whether it was written with a scheme, which then decides about TLS."""
+    """Whether the URL had an explicit scheme, which then determines whether TLS is used."""
 
     def __post_init__(self) -> None:
         url = normalise(self.url)
@@ -66,21 +90,21 @@ class Endpoint:
             url = _with_tls(url)
         object.__setattr__(self, "url", url)
         if self.tls is not None and not self.secure:
-            raise ConfigError("tls", f"given for {self.url}, which is not https:// or unixs://")
+            raise ConfigError("tls", f"requires an https:// or unixs:// endpoint; got {self.url}")
 
     @property
     def secure(self) -> bool:
-        """Whether it uses TLS."""
+        """Whether the endpoint uses TLS."""
         return self.url.startswith(("https:", "unixs:"))
 
     @property
     def in_the_open(self) -> bool:
-        """Whether others can read what is sent there: no TLS, and not on this machine."""
+        """Whether traffic to the endpoint leaves this machine in plaintext."""
         return self.url.startswith("http:") and not is_local(self.url)
 
     @property
     def target(self) -> str:
-        """The address as grpc writes it."""
+        """The address as a gRPC target."""
         scheme, _, rest = self.url.partition("://")
         return f"unix:{rest}" if scheme.startswith("unix") else rest
 
@@ -117,26 +141,26 @@ def _reject_credentials(field: str, endpoint: str) -> None:
 def parse_endpoints(
     given: EndpointLike | Iterable[EndpointLike], *, has_tls: bool = False
 ) -> tuple[Endpoint, ...]:
-    """Parse one endpoint, a comma-separated string of them, or many; their order is kept.
+    """Parse one endpoint, a comma-separated string or an iterable, preserving the order.
 
-    ``has_tls``: whether the client has TLS settings for all of them.
+    ``has_tls`` is whether the client has TLS settings that apply to all endpoints.
     """
-    many: Iterable[Any]
+    entries: Iterable[Any]
     if isinstance(given, str):
-        many = split_endpoints(given)
+        entries = split_endpoints(given)
     elif isinstance(given, Endpoint | Mapping):
-        many = [given]
+        entries = [given]
     elif isinstance(given, Iterable):
-        many = given
+        entries = given
     else:
-        raise ConfigError("endpoints", f"strings are needed, not {given!r}")
-    endpoints = [_parse(f"endpoints[{at}]", one, has_tls) for at, one in enumerate(many)]
+        raise ConfigError("endpoints", f"must be a string or a list of strings; got {given!r}")
+    endpoints = [_parse(f"endpoints[{i}]", entry, has_tls) for i, entry in enumerate(entries)]
     if not endpoints:
-        raise ConfigError("endpoints", "at least one is needed")
+        raise ConfigError("endpoints", "at least one endpoint is required")
     urls = [endpoint.url for endpoint in endpoints]
-    for at, url in enumerate(urls):
-        if url in urls[:at]:
-            raise ConfigError(f"endpoints[{at}]", f"{url} is there twice")
+    for i, url in enumerate(urls):
+        if url in urls[:i]:
+            raise ConfigError(f"endpoints[{i}]", f"{url} is listed twice")
     return tuple(endpoints)
 
 
@@ -150,24 +174,24 @@ def _parse(field: str, given: EndpointLike, has_tls: bool) -> Endpoint:
             case Mapping():
                 endpoint = _from_mapping(given)
             case _:
-                problem = f"an endpoint is a string or an Endpoint, not {type(given).__name__}"
+                problem = f"must be a string or an Endpoint; got {type(given).__name__}"
                 raise ConfigError("url", problem)
         return _secured(endpoint) if has_tls else endpoint
     except ConfigError as error:
-        own = "" if error.field == "url" else f".{error.field}"
-        raise ConfigError(f"{field}{own}", error.problem) from error
+        suffix = "" if error.field == "url" else f".{error.field}"
+        raise ConfigError(f"{field}{suffix}", error.problem) from error
 
 
 def _secured(endpoint: Endpoint) -> Endpoint:
-    """Return the endpoint for a client with TLS settings, or raise if it would ignore them.
+    """Enable TLS on an endpoint without a scheme, and reject an explicit ``http://`` endpoint.
 
-    A unix socket may do without TLS: what is sent there does not leave the machine.
+    A Unix socket may stay plaintext, because its traffic never leaves the machine.
     """
     if not endpoint.url.startswith("http:"):
         return endpoint
     if endpoint.scheme_given:
-        problem = "speaks no TLS, but there are TLS settings (ca, cert, key or server_name)"
-        raise ConfigError("url", f"{endpoint.url} {problem}: use https:// or etcds://")
+        problem = "is plaintext, but TLS is configured (ca, cert, key or server_name)"
+        raise ConfigError("url", f"{endpoint.url} {problem}; use https:// or etcds://")
     return Endpoint(_with_tls(endpoint.url))
 
 
@@ -176,19 +200,21 @@ def _from_mapping(given: Mapping[str, Any]) -> Endpoint:
     settings = dict(given)
     url = settings.pop("url", None)
     if not isinstance(url, str):
-        raise ConfigError("url", "a string is needed, e.g. https://10.0.0.1:2379")
+        raise ConfigError("url", "must have a url string, such as https://10.0.0.1:2379")
     known = {field.name for field in fields(Tls)}
     for name in settings:
         if name not in known:
-            raise ConfigError(name, f"unknown; an endpoint has url, {', '.join(sorted(known))}")
+            problem = f"no such endpoint setting; valid settings: url, {', '.join(sorted(known))}"
+            raise ConfigError(name, problem)
     return Endpoint(url, Tls(**settings) if settings else None)
 
 
 def normalise(url: str) -> str:
-    """Return an endpoint's normal form, e.g. ``http://10.0.0.1:2379``."""
+    """Return an endpoint's normalized URL, such as ``http://10.0.0.1:2379``."""
     if not is_text(url):
         _reject_credentials("url", repr(url))
-        raise ConfigError("url", f"an endpoint is text, e.g. https://10.0.0.1:2379, not {url!r}")
+        problem = f"must be a valid string, such as https://10.0.0.1:2379; got {url!r}"
+        raise ConfigError("url", problem)
     text = url.strip()
     if text.startswith(_UNIX):
         return _normalise_unix(text)
@@ -202,21 +228,21 @@ def normalise(url: str) -> str:
         text = f"http://{text}"
     scheme = text.partition(":")[0].lower()
     if scheme not in {"http", "https"}:
-        raise ConfigError("url", f"{url!r}: the scheme must be http, https, unix or unixs")
+        raise ConfigError("url", f"the scheme must be http, https, unix or unixs; got {url!r}")
     return f"{scheme}://{_host_and_port(url, text)}"
 
 
 def find_url(written: str, urls: Container[str]) -> str:
-    """Return which of these URLs a caller means; without a scheme, with or without TLS.
+    """Normalize an address for lookup in ``urls``. Without a scheme, it matches either scheme.
 
-    The result need not be one of them. Raises ConfigError.
+    The result may not be in ``urls``. Raises ConfigError if the address is malformed.
     """
     url = normalise(written)
     return url if url in urls or _has_scheme(written) else _with_tls(url)
 
 
 def is_local(url: str) -> bool:
-    """Whether a URL leads to the machine where it is used."""
+    """Return whether a URL refers to the local machine."""
     host = urlsplit(url).hostname or "localhost"
     try:
         address = ip_address(host)
@@ -240,11 +266,11 @@ def _host_and_port(url: str, text: str) -> str:
     except ValueError:  # not echoed: in a mistyped user:password@host, the port is the password
         raise ConfigError("url", "must be host:port, with a port up to 65535") from None
     if not host or any(char.isspace() for char in host):
-        raise ConfigError("url", f"{url!r}: no host; an endpoint is like 10.0.0.1:2379")
+        raise ConfigError("url", f"must have a host, as in 10.0.0.1:2379; got {url!r}")
     if parts.path.strip("/") or parts.fragment:
-        raise ConfigError("url", f"{url!r}: an endpoint has a host and a port and nothing else")
+        raise ConfigError("url", f"must not have a path or a fragment; got {url!r}")
     if port == 0:
-        raise ConfigError("url", f"{url!r}: port 0")
+        raise ConfigError("url", f"the port must be from 1 to 65535; got {url!r}")
     name = f"[{host}]" if ":" in host else host
     return f"{name}:{DEFAULT_PORT if port is None else port}"
 
@@ -253,5 +279,5 @@ def _normalise_unix(text: str) -> str:
     scheme, _, path = text.partition(":")
     path = path.removeprefix("//")
     if not path:
-        raise ConfigError("url", f"{text!r}: no path")
+        raise ConfigError("url", f"must have a socket path; got {text!r}")
     return f"{scheme}://{path}"

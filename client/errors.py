@@ -1,55 +1,55 @@
-"""Everything the client raises, as one tree, divided by what the caller may assume next::
+"""The client's exceptions, grouped by what the caller can assume about the outcome::
 
     EtcdError
-     +- InvalidArgument           misuse, found before anything was sent   (ValueError)
-     |   +- ConfigError           a setting is wrong; names the field
-     +- ClientClosed              the client was closed, before or during the call
+     +- InvalidArgument           invalid argument or usage; nothing was sent   (ValueError)
+     |   +- ConfigError           invalid setting; names the field
+     +- ClientClosed              the client was closed before or during the call
      |   +- ClientForked          the client belongs to the parent of this forked process
      |   +- WrongEventLoop        the AsyncClient belongs to another event loop
-     +- DiscoveryFailed           the members could not be found; nothing has changed
+     +- DiscoveryFailed           member discovery failed; the endpoints are unchanged
      +- CallError                 a call failed: code, text, endpoint, attempts, elapsed_seconds
-         +- NotSent               nothing was sent: no member could be reached   (ConnectionError)
-         +- OutcomeUnknown        it was sent; whether it was carried out is not known
-         |   +- TimedOut          no answer in time   (TimeoutError)
+         +- NotSent               no member was reachable; nothing was sent   (ConnectionError)
+         +- OutcomeUnknown        the request was sent and may or may not have been applied
+         |   +- TimedOut          no response before the deadline   (TimeoutError)
          |   +- ConnectionLost    the connection broke during the call   (ConnectionError)
-         |   +- Unavailable       the member did not finish: request timed out, leader changed, ...
-         |   +- ReplyTooLarge     the answer is larger than max_receive_bytes
-         |   +- NoSpaceOutcomeUnknown  the store is full: carried out just before, or refused
-         +- AnswerLost            it was carried out, once, but its answer is lost
-         +- NoSpace               the store's quota is used up; raised as one of its two kinds
-         +- Refused               the server refused it; nothing was changed
-             +- Compacted         the revision asked for has been compacted away
-             +- FutureRevision    the revision asked for does not exist yet
-             +- LeaseNotFound     expired, revoked, or never granted
-             +- LeaseExists       the id asked for is taken
-             +- KeyNotFound       ignore_value or ignore_lease on a key that does not exist
-             +- RequestTooLarge   larger than the server accepts
-             +- NoSpaceRefused    the store is full, and the write was certainly not carried out
+         |   +- Unavailable       the member aborted: request timed out, leader changed, ...
+         |   +- ReplyTooLarge     the response exceeds max_receive_bytes
+         |   +- NoSpaceOutcomeUnknown  the store is full; the write may have been applied
+         +- AnswerLost            the write was applied exactly once, but its response is lost
+         +- NoSpace               the storage quota is exhausted; always raised as a subclass
+         +- Refused               the server rejected the request; nothing changed
+             +- Compacted         the requested revision has been compacted
+             +- FutureRevision    the requested revision does not exist yet
+             +- LeaseNotFound     the lease expired, was revoked, or was never granted
+             +- LeaseExists       the requested lease ID is in use
+             +- KeyNotFound       ignore_value or ignore_lease on a missing key
+             +- RequestTooLarge   the request exceeds the server's size limit
+             +- NoSpaceRefused    the store is full; the write was not applied
              +- TooManyRequests   the server is overloaded
-             +- NoLeader          the member has no leader; refused before it was proposed
-             +- LearnerCannotServe  the member is a learner, and only voters serve this
-             +- MemberNotFound    no member with that id
+             +- NoLeader          the member has no leader; nothing was proposed
+             +- LearnerCannotServe  the member is a learner, and the RPC requires a voter
+             +- MemberNotFound    no member has that ID
              +- PermissionDenied  the user lacks the permission
-             +- Unauthenticated   a missing, wrong or expired token or password
-             +- Corrupt           the member has found its store corrupt
-             +- NotEtcd           the server does not know this RPC: no etcd, or an older one
-             +- WatchCanceled     the server ended a watch, for a reason of its own
-     +- NoInstances               no instance of a service is registered   (LookupError)
-     +- SettingsError             settings are missing, or do not fit the model   (ValueError)
-     +- MirrorConflict            a mirror would destroy something, or another one has taken over
-     +- WaitTimedOut              a watch, lock or election had no result in time   (TimeoutError)
-     +- StreamError               a watch, a lease or a snapshot has ended
+             +- Unauthenticated   the token or password is missing, invalid or expired
+             +- Corrupt           the member's store is corrupt
+             +- NotEtcd           unimplemented RPC: the server is not etcd, or is too old
+             +- WatchCanceled     the server canceled a watch for any other reason
+     +- NoInstances               a service has no registered instances   (LookupError)
+     +- SettingsError             settings are missing or fail validation   (ValueError)
+     +- MirrorConflict            a mirror would destroy data, or another mirror took over
+     +- WaitTimedOut              waiting for a watch, lock or election timed out   (TimeoutError)
+     +- StreamError               a watch, lease or snapshot ended abnormally
          +- HistoryLost           the cluster lost history that a watch has already seen
-         +- WatchInterrupted      no member served a watch for too long   (ConnectionError)
-         +- LeaseLost             the lease is gone, or must be assumed to be; names the reason
-         +- ClaimLost             the same for a lock, a leadership or a candidacy
-         +- SnapshotCorrupt       a snapshot is cut short or was modified
+         +- WatchInterrupted      a watch was disconnected for too long   (ConnectionError)
+         +- LeaseLost             the lease is gone or presumed gone; names the reason
+         +- ClaimLost             a lock, leadership or candidacy is gone or presumed gone
+         +- SnapshotCorrupt       a snapshot is truncated or was modified
 
-After NotSent and Refused, a write has certainly not happened. After OutcomeUnknown it may have
-happened, and may even still happen. After AnswerLost it has. Reads change nothing, so they may be
-repeated after any of these.
+After ``NotSent`` or ``Refused``, a write was not applied. After ``OutcomeUnknown``, it may have
+been applied, or may still be applied later. After ``AnswerLost``, it was applied. Reads are always
+safe to retry.
 
-The transport's own errors are never raised; they are kept as ``__cause__``.
+Transport exceptions are never raised directly. They are available as ``__cause__``.
 """
 
 from __future__ import annotations
@@ -64,10 +64,10 @@ if TYPE_CHECKING:
 
 
 class EtcdError(Exception):
-    """The base class of everything this client raises.
+    """Base class of all exceptions that the client raises.
 
-    It can be copied and pickled, e.g. to be raised again in a parent process. The traceback is not
-    kept, and a cause that cannot be pickled is replaced by its text.
+    Instances can be copied and pickled, for example to re-raise them in a parent process. The
+    traceback is dropped, and a cause that cannot be pickled is replaced with its message.
     """
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -81,7 +81,7 @@ class EtcdError(Exception):
 def _remade(
     kind: type[EtcdError], state: dict[str, Any], link: str, origin: _Origin, suppresses: bool
 ) -> EtcdError:
-    """Make an error without calling its constructor, whose arguments are not kept."""
+    """Rebuild an exception without calling its constructor, whose arguments are not stored."""
     error = kind.__new__(kind)
     for name, value in state.items():
         setattr(error, name, value)
@@ -91,10 +91,10 @@ def _remade(
 
 
 class _Origin:
-    """The cause of an error, from any package.
+    """Pickle-safe wrapper for an exception's cause, which may come from any package.
 
-    One that cannot be pickled, or unpickled, becomes an Exception with its text: an error while
-    unpickling would end the only thread that reads the results of a multiprocessing.Pool.
+    A cause that fails to pickle or unpickle becomes a plain ``Exception`` with its message. An
+    unpickling error would kill the only thread that reads a ``multiprocessing.Pool``'s results.
     """
 
     def __init__(self, error: BaseException | None) -> None:
@@ -124,68 +124,85 @@ def _arrived(pickled: bytes) -> _Origin:
 
 
 class InvalidArgument(EtcdError, ValueError):
-    """A call with a wrong argument; nothing was sent."""
+    """An argument is invalid, or an object was used incorrectly. Nothing was sent."""
 
 
 def raise_as_misuse(error: Exception) -> NoReturn:
-    """Raise InvalidArgument for what building a request raised, e.g. for a number out of range."""
+    """Convert an error from building a request, such as an integer overflow, to InvalidArgument."""
     if isinstance(error, EtcdError):
         raise error
     raise InvalidArgument(str(error)) from error
 
 
 class ConfigError(InvalidArgument):
-    """A wrong setting."""
+    """A client setting is invalid.
+
+    Args:
+        field: The name of the setting.
+        problem: The reason the setting is invalid.
+    """
 
     def __init__(self, field: str, problem: str) -> None:
         super().__init__(f"{field}: {problem}")
         self.field = field
-        """The setting, as written in a configuration file, e.g. ``endpoints[1].ca``."""
+        """The setting as written in a configuration file, such as ``endpoints[1].ca``."""
         self.problem = problem
+        """The error message without the name of the setting."""
 
 
 class DiscoveryFailed(EtcdError):
-    """The members could not be found, neither by asking them nor in DNS; nothing has changed."""
+    """Discovery through the member list or DNS failed. The endpoints are unchanged."""
 
 
 class ClientClosed(EtcdError):
-    """The client is closed. The outcome of a call in progress is unknown."""
+    """The client is closed. The outcome of any in-flight call is unknown."""
 
 
 class ClientForked(ClientClosed):
-    """The client was in use when its process forked, and this is the child.
+    """The client was used in a child process after it had been used in the parent.
 
-    Connections do not survive a fork: create the client in the child, or use it only after the
-    fork.
+    Connections do not survive a fork. Create the client in the child, or do not use it until after
+    the fork.
     """
 
 
 class WrongEventLoop(ClientClosed):
-    """The AsyncClient belongs to another event loop: the one it was first used on."""
+    """The AsyncClient is bound to a different event loop, the one that first used it."""
 
 
 class NoInstances(EtcdError, LookupError):
-    """No instance of a service is registered."""
+    """A service has no registered instances."""
 
 
 class SettingsError(EtcdError, ValueError):
-    """Settings are missing, cannot be read, or do not fit the program's model."""
+    """Dynamic configuration is missing, unreadable, or invalid for the application's model."""
 
 
 class MirrorConflict(EtcdError):
-    """A mirror to another cluster does not begin or go on, for the caller has to decide first.
+    """A mirror to another cluster cannot start or continue without the caller's intervention.
 
-    Its destination has keys that it would change or delete, its source has lost history, or another
-    mirror has taken over.
+    Either the mirror would overwrite or delete keys in the destination, the source has lost
+    history, or another mirror has taken over.
     """
 
 
 class CallError(EtcdError):
-    """A call that failed, with all that is known about the reason."""
+    """A call failed.
+
+    Args:
+        text: The error message.
+        code: The gRPC status code.
+        rpc: The RPC's method path. Empty if unknown.
+        endpoint: The endpoint of the last attempt, or None if there was no attempt.
+        attempts: The number of attempts.
+        elapsed_seconds: The duration of the call in seconds.
+        reasons: The reason each disconnected endpoint was unavailable, by URL.
+        advice: A hint to append to the message. Empty for no hint.
+    """
 
     advice: str = ""
-    """What the text does not say: that a write may have been carried out, what to do, or what the
-    caller may have meant instead."""
+    """A hint that supplements ``text``: a warning that a write may have been applied, a fix, or
+    what the caller may have meant."""
 
     def __init__(
         self,
@@ -201,43 +218,44 @@ class CallError(EtcdError):
     ) -> None:
         super().__init__(text)
         self.text = text
-        """The server's text, or grpc's when no server answered."""
+        """The server's error message, or the transport's if no server responded."""
         self.code = code
+        """The gRPC status code."""
         self.rpc = rpc
-        """The RPC's path, e.g. ``/etcdserverpb.KV/Put``."""
+        """The RPC's method path, such as ``/etcdserverpb.KV/Put``."""
         self.endpoint = endpoint
-        """The endpoint of the last attempt; None if there was none."""
+        """The endpoint of the last attempt, or None if there was no attempt."""
         self.attempts = attempts
-        """How many times the call was sent, or was about to be."""
+        """The number of attempts, including any that failed just before sending."""
         self.elapsed_seconds = elapsed_seconds
-        """From the start of the call to this error, waits included."""
+        """The time from the start of the call to this error, including waits and backoff."""
         self.reasons = dict(reasons or {})
-        """For each endpoint that was not connected, why, if that mattered."""
+        """The reason each disconnected endpoint was unavailable, if relevant to the failure."""
         if advice:
             self.advice = advice
 
     @property
     def explanation(self) -> str:
-        """The text and the advice."""
+        """The error message, followed by the advice if there is any."""
         return f"{self.text}; {self.advice}" if self.advice else self.text
 
     def __str__(self) -> str:
         where = f" at {self.endpoint}" if self.endpoint else ""
         tries = "1 attempt" if self.attempts == 1 else f"{self.attempts} attempts"
-        told = f"{self.explanation} [{self.rpc}{where}, {tries}, {self.elapsed_seconds:.3f} s]"
-        return told + "".join(f"\n  {who}: {why}" for who, why in self.reasons.items())
+        summary = f"{self.explanation} [{self.rpc}{where}, {tries}, {self.elapsed_seconds:.3f} s]"
+        return summary + "".join(f"\n  {url}: {reason}" for url, reason in self.reasons.items())
 
 
 class NotSent(CallError, ConnectionError):
-    """Nothing was sent: no member could be reached before the deadline."""
+    """No member was reachable before the deadline, so the request was not sent."""
 
 
 class OutcomeUnknown(CallError):
-    """The call was sent, and it is not known whether it was carried out."""
+    """The request was sent and may or may not have been applied."""
 
 
 class TimedOut(OutcomeUnknown, TimeoutError):
-    """No answer before the deadline."""
+    """No response arrived before the deadline."""
 
 
 class ConnectionLost(OutcomeUnknown, ConnectionError):
@@ -245,55 +263,62 @@ class ConnectionLost(OutcomeUnknown, ConnectionError):
 
 
 class Unavailable(OutcomeUnknown):
-    """The member accepted the call and did not finish: timed out, leader changed, stopping."""
+    """The member accepted the request, then timed out, saw a leader change, or shut down."""
 
 
 class ReplyTooLarge(OutcomeUnknown):
-    """The answer is larger than ``max_receive_bytes``; read large ranges with ``pages``."""
+    """The response exceeds ``max_receive_bytes``. Read large ranges with ``pages``."""
 
 
 class AnswerLost(CallError):
-    """The write was carried out, once, but its answer can no longer be found out."""
+    """The write was applied exactly once, but its response cannot be recovered.
+
+    Args:
+        revision: The revision at which the write was applied.
+        why: The reason the response cannot be recovered.
+        rpc: The RPC's method path.
+    """
 
     def __init__(self, revision: int, why: str, *, rpc: str) -> None:
-        text = f"carried out at revision {revision}, but the answer is lost: {why}"
+        text = f"the write was applied at revision {revision}, but its response was lost: {why}"
         super().__init__(text, code=Code.UNKNOWN, rpc=rpc)
         self.revision = revision
-        """The revision at which it was carried out."""
+        """The revision at which the write was applied."""
 
 
 class NoSpace(CallError):
-    """The store's quota is used up: compact, defragment, then disarm the alarm.
+    """The storage quota is exhausted. To recover, compact, defragment, and disarm the alarm.
 
-    Raised as NoSpaceRefused if the write was certainly not carried out, else as
-    NoSpaceOutcomeUnknown.
+    Raised as ``NoSpaceRefused`` if the write is known not to have been applied, and as
+    ``NoSpaceOutcomeUnknown`` otherwise.
     """
 
 
 class NoSpaceOutcomeUnknown(NoSpace, OutcomeUnknown):
-    """The store is full; the write was refused, or carried out just before it was full.
+    """The store is full. The write was either rejected or applied just before the store filled up.
 
-    etcd answers the same in both cases. With ``retry="exactly_once"`` the client finds out which.
+    etcd returns the same error in both cases. With ``retry="exactly_once"``, the client determines
+    which one occurred.
     """
 
 
 class Refused(CallError):
-    """The server refused the call; nothing was changed."""
+    """The server rejected the request. Nothing changed."""
 
 
 class NoSpaceRefused(NoSpace, Refused):
-    """The store is full, and the write was certainly not carried out."""
+    """The store is full, and the write was not applied."""
 
 
 class Compacted(Refused):
-    """The revision asked for has been compacted away."""
+    """The requested revision has been compacted."""
 
     compact_revision: int | None = None
-    """The oldest revision that is left, if the server says so (it does for watches)."""
+    """The oldest available revision, if the server reports it, as it does for watches."""
 
 
 class FutureRevision(Refused):
-    """The revision asked for does not exist yet (on that member)."""
+    """The requested revision does not exist yet on the member that served the request."""
 
 
 class LeaseNotFound(Refused):
@@ -301,111 +326,134 @@ class LeaseNotFound(Refused):
 
 
 class LeaseExists(Refused):
-    """A lease with the id asked for exists already."""
+    """A lease with the requested ID already exists."""
 
 
 class KeyNotFound(Refused):
-    """``ignore_value`` or ``ignore_lease`` on a key that does not exist."""
+    """A put with ``ignore_value`` or ``ignore_lease`` targeted a key that does not exist."""
 
 
 class RequestTooLarge(Refused):
-    """The request is larger than the server accepts (1.5 MiB by default)."""
+    """The request exceeds the server's size limit (1.5 MiB by default)."""
 
 
 class TooManyRequests(Refused):
-    """The server is overloaded; nothing was proposed."""
+    """The server is overloaded and did not propose the request."""
 
 
 class NoLeader(Refused):
-    """The member has no leader, or is handing over; refused before it was proposed."""
+    """The member has no leader, or is transferring leadership, and did not propose the request."""
 
 
 class LearnerCannotServe(Refused):
-    """The member is a learner, which answers only serializable reads and Status."""
+    """The member is a learner, which serves only serializable reads and Status."""
 
 
 class MemberNotFound(Refused):
-    """The cluster has no member with that id."""
+    """The cluster has no member with the given ID."""
 
 
 class PermissionDenied(Refused):
-    """The user lacks the permission for that key or operation."""
+    """The user lacks permission for the key or operation."""
 
 
 class Unauthenticated(Refused):
-    """No token or password, or a wrong or expired one."""
+    """The token or password is missing, invalid or expired."""
 
 
 class Corrupt(Refused):
-    """The member's store differs from the others', and it has stopped serving."""
+    """The member's store has diverged from the other members', so it has stopped serving."""
 
 
 class NotEtcd(Refused):
-    """The server does not know this RPC: it is not etcd, or an older release."""
+    """The server does not implement the RPC. It is not etcd, or it is an older release."""
 
 
 class WatchCanceled(Refused):
-    """The server ended a watch for another reason."""
+    """The server canceled a watch for a reason that has no more specific exception."""
 
 
 class WaitTimedOut(EtcdError, TimeoutError):
-    """A watch, lock or election had no result within the caller's timeout."""
+    """Waiting for a watch event, a lock or an election exceeded the caller's timeout."""
 
     holder: KeyValue | None = None
-    """The holder of the lock, or the leader of the election: its key, value and lease."""
+    """The key of the lock's holder or the election's leader, with its value and lease, if known."""
 
 
 class StreamError(EtcdError):
-    """A watch, a lease or a snapshot has ended."""
+    """A watch, lease or snapshot ended abnormally."""
 
 
 class HistoryLost(StreamError):
-    """The cluster has less history than this watch has seen: it was wiped or restored, or is
-    another.
+    """The cluster was wiped, restored or replaced, and lacks history that this watch has seen.
 
-    Later events would not continue the earlier ones. Read the present state, and start a new watch.
+    Later events would not follow from the earlier ones. Read the current state and start a new
+    watch.
+
+    Args:
+        known_revision: The latest cluster revision that the watch saw.
+        revision: The current revision of the cluster that now responds.
+        same_cluster: Whether the cluster ID is unchanged.
     """
 
     def __init__(self, *, known_revision: int, revision: int, same_cluster: bool) -> None:
-        who = "the cluster" if same_cluster else "another cluster"
-        super().__init__(f"revision {known_revision} was seen, but {who} is at {revision}")
+        cluster = "the cluster" if same_cluster else "a different cluster"
+        super().__init__(
+            f"the watch saw revision {known_revision}, but {cluster} is at revision {revision}"
+        )
         self.known_revision = known_revision
-        """What the cluster had reached when the watch last heard of it."""
+        """The latest cluster revision that the watch saw."""
         self.revision = revision
-        """What the cluster has reached that answers now."""
+        """The current revision of the cluster that now responds."""
         self.same_cluster = same_cluster
-        """False: its cluster id is another one."""
+        """Whether the cluster ID is unchanged."""
 
 
 class WatchInterrupted(StreamError, ConnectionError):
-    """No member served this watch for longer than its ``max_outage``."""
+    """No member served the watch for longer than its ``max_outage``.
+
+    Args:
+        text: The error message.
+        next_revision: The revision from which to resume, or 0 if the watch was never created.
+    """
 
     def __init__(self, text: str, *, next_revision: int) -> None:
         super().__init__(text)
         self.next_revision = next_revision
-        """The ``start_revision`` for a new watch to continue with; 0 if it was never created."""
+        """The ``start_revision`` that resumes the watch, or 0 if the watch was never created."""
 
 
 class LeaseLost(StreamError):
-    """The lease is gone, or must be assumed to be, because no keep-alive was answered in time."""
+    """The lease is gone, or is presumed gone because no keep-alive was acknowledged in time.
+
+    Args:
+        lease_id: The ID of the lease.
+        reason: The value of a ``LossReason``.
+    """
 
     def __init__(self, lease_id: int, reason: str) -> None:
-        super().__init__(f"lease {lease_id:x} is lost: {reason}")
+        super().__init__(f"lease {lease_id:x} was lost: {reason}")
         self.lease_id = lease_id
+        """The ID of the lease."""
         self.reason = reason
-        """``expired``, ``unanswered``, ``denied``, ``revoked`` or ``closed``; see LossReason."""
+        """``expired``, ``unanswered``, ``denied``, ``revoked`` or ``closed``. See LossReason."""
 
 
 class ClaimLost(StreamError):
-    """A lock, a leadership or a candidacy is gone, or must be assumed to be."""
+    """A lock, leadership or candidacy is gone or presumed gone.
+
+    Args:
+        key: The claim's key.
+        reason: The value of a ``LossReason``.
+    """
 
     def __init__(self, key: bytes, reason: str) -> None:
-        super().__init__(f"the claim {key.decode(errors='replace')!r} is lost: {reason}")
+        super().__init__(f"claim {key.decode(errors='replace')!r} was lost: {reason}")
         self.key = key
         """The key in the lock's or election's queue: ``<name>/<lease id in hex>``."""
         self.reason = reason
-        """As LeaseLost's, or ``deleted`` or ``resigned``; see LossReason."""
+        """Any ``LeaseLost`` reason, ``deleted`` or ``resigned``. See LossReason."""
 
 
 class SnapshotCorrupt(StreamError):
-    """A snapshot is cut short, or its digest does not match; no file was left."""
+    """A snapshot is truncated, or its digest does not match. No file is left behind."""

@@ -1,4 +1,4 @@
-"""The results of operations: frozen objects; keys and values are bytes."""
+"""Immutable results of key-value operations. Keys and values are bytes."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ _new = object.__new__
 
 
 def _draft_of(frozen: type) -> type:
-    """Make a twin of a frozen dataclass whose fields can be assigned.
+    """Create a mutable class with the same layout as a frozen dataclass.
 
-    The constructor of a frozen dataclass calls ``object.__setattr__`` for each field, which takes
-    three times as long. So a result that every call makes is filled as a draft, and then gets its
-    class assigned. Python allows that if both have the same bases and slots.
+    A frozen dataclass's constructor calls ``object.__setattr__`` for each field, which is three
+    times slower than plain assignment. Results on the hot path are therefore filled in as a draft,
+    and then ``__class__`` is reassigned. Python allows this if the bases and slots match.
     """
-    free = {"__setattr__": object.__setattr__, "__delattr__": object.__delattr__}
-    own = {"__slots__": frozen.__slots__}  # type: ignore[attr-defined]
-    return type(f"{frozen.__name__}Draft", frozen.__bases__, own | free)
+    setters = {"__setattr__": object.__setattr__, "__delattr__": object.__delattr__}
+    slots = {"__slots__": frozen.__slots__}  # type: ignore[attr-defined]
+    return type(f"{frozen.__name__}Draft", frozen.__bases__, slots | setters)
 
 
 def text_of(key: bytes, value: bytes) -> str:
-    """Decode a key's value as UTF-8. Raises ValueError, which names the key."""
+    """Decode a value as UTF-8, or raise a ValueError that names the key."""
     try:
         return value.decode()
     except UnicodeDecodeError as error:
@@ -34,7 +34,7 @@ def text_of(key: bytes, value: bytes) -> str:
 
 
 def json_of(key: bytes, value: bytes) -> Any:
-    """Decode a key's value as JSON. Raises ValueError, which names the key."""
+    """Parse a value as JSON, or raise a ValueError that names the key."""
     import json
 
     try:
@@ -45,35 +45,46 @@ def json_of(key: bytes, value: bytes) -> Any:
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """Which member answered, and the store's revision."""
+    """A response header, which identifies the responding member and the store's revision."""
 
     cluster_id: int
+    """The ID of the cluster."""
     member_id: int
+    """The ID of the member that responded."""
     revision: int
-    """The store's revision when the answer was made."""
+    """The store's revision when the response was generated."""
     raft_term: int
+    """The Raft term when the response was generated."""
 
     @classmethod
     def of(cls, header: pb.ResponseHeader) -> Header:
+        """Convert from the protobuf message.
+
+        :meta private:
+        """
         return cls(header.cluster_id, header.member_id, header.revision, header.raft_term)
 
 
 @dataclass(frozen=True, slots=True)
 class KeyValue:
-    """A key and its value, with the revisions of its creation and last change."""
+    """A key with its value, revisions, version and lease."""
 
     key: bytes
+    """The key."""
     value: bytes
+    """The value."""
     create_revision: int
+    """The revision at which the key was created."""
     mod_revision: int
+    """The revision at which the key was last modified."""
     version: int
-    """How many times it was changed since its creation, which counts as 1."""
+    """The number of writes to the key, starting at 1 when it is created."""
     lease: int
-    """The id of its lease; 0: it has none. A read of keys only may leave it out, as etcd does from
-    3.7 on: then 0 means nothing."""
+    """The ID of the key's lease, or 0 if it has none. etcd 3.7 and later omit the lease from
+    keys-only reads, so 0 is not meaningful there."""
     revision: int = field(default=0, repr=False, compare=False)
-    """The store's revision when it was read, even when an earlier revision was read; in an event,
-    its ``mod_revision``. A watch that starts at the next one misses no later change."""
+    """The store's revision at the time of the read, even for a historical read. In a watch event,
+    it equals ``mod_revision``. A watch that starts at ``revision + 1`` misses no later change."""
 
     def __post_init__(self) -> None:
         if not self.revision:
@@ -81,15 +92,30 @@ class KeyValue:
 
     @property
     def text(self) -> str:
-        """The value as text. Raises ValueError if it is not UTF-8."""
+        """The value decoded as UTF-8.
+
+        Raises:
+            ValueError: The value is not valid UTF-8.
+        """
         return text_of(self.key, self.value)
 
     def json(self) -> Any:
-        """Return what the value means as JSON. Raises ValueError if it is none."""
+        """Parse the value as JSON.
+
+        Returns:
+            The parsed value, as from ``json.loads``.
+
+        Raises:
+            ValueError: The value is not valid UTF-8 or not valid JSON.
+        """
         return json_of(self.key, self.value)
 
     @staticmethod
     def of(kv: mvccpb.KeyValue, revision: int = 0) -> KeyValue:
+        """Convert from the protobuf message.
+
+        :meta private:
+        """
         made: Any = _new(_KeyValueDraft)
         made.key = kv.key
         made.value = kv.value
@@ -108,15 +134,15 @@ _KeyValueDraft = _draft_of(KeyValue)
 
 @dataclass(frozen=True, slots=True)
 class _Answer:
-    """What all results have."""
+    """The fields that all results share."""
 
     revision: int
-    """The store's revision when the server answered; for a write, its own revision."""
+    """The store's revision when the server responded. For a write, the revision of that write."""
     _header: pb.ResponseHeader = field(repr=False, compare=False)
 
     @property
     def header(self) -> Header:
-        """Which member answered."""
+        """The response header, which identifies the member that responded."""
         return Header.of(self._header)
 
 
@@ -125,10 +151,14 @@ class PutResult(_Answer):
     """The result of a put."""
 
     prev_kv: KeyValue | None
-    """The previous value, if it was asked for and existed."""
+    """The previous key-value pair, or None if it was not requested or the key did not exist."""
 
     @staticmethod
     def of(reply: pb.PutResponse) -> PutResult:
+        """Convert from the protobuf message.
+
+        :meta private:
+        """
         made: Any = _new(_PutResultDraft)
         made._header = header = reply.header
         made.revision = header.revision
@@ -143,30 +173,36 @@ _PutResultDraft = _draft_of(PutResult)
 
 @dataclass(frozen=True, slots=True)
 class DeleteResult(_Answer):
-    """The result of a delete. Its revision is a new one only if something was deleted."""
+    """The result of a delete. It is truthy, and has a new revision, only if a key was deleted."""
 
     deleted: int
+    """The number of keys deleted."""
     prev_kvs: tuple[KeyValue, ...]
-    """What was deleted, if that was asked for."""
+    """The deleted key-value pairs, if they were requested."""
 
     def __bool__(self) -> bool:
         return self.deleted > 0
 
     @classmethod
     def of(cls, reply: pb.DeleteRangeResponse) -> DeleteResult:
+        """Convert from the protobuf message.
+
+        :meta private:
+        """
         header = reply.header
         return cls(header.revision, header, reply.deleted, tuple(map(KeyValue.of, reply.prev_kvs)))
 
 
 @dataclass(frozen=True, slots=True)
 class RangeResult(_Answer):
-    """The keys of a range, in order; can be iterated over, indexed, and has a length."""
+    """The result of a range read. It supports iteration, indexing and ``len()``."""
 
     kvs: tuple[KeyValue, ...]
+    """The key-value pairs, in the requested order."""
     count: int
-    """How many keys the range has, regardless of the limit."""
+    """The total number of keys in the range, regardless of the limit."""
     more: bool
-    """Whether the limit left out some keys."""
+    """Whether the limit truncated the result."""
 
     def __len__(self) -> int:
         return len(self.kvs)
@@ -183,6 +219,10 @@ class RangeResult(_Answer):
 
     @classmethod
     def of(cls, reply: pb.RangeResponse) -> RangeResult:
+        """Convert from the protobuf message.
+
+        :meta private:
+        """
         header = reply.header
         revision = header.revision
         kvs = tuple(map(KeyValue.of, reply.kvs, repeat(revision)))
@@ -191,18 +231,22 @@ class RangeResult(_Answer):
 
 @dataclass(frozen=True, slots=True)
 class TxnResult(_Answer):
-    """Which branch a transaction took, and the results of its operations."""
+    """The result of a transaction. It is truthy if the transaction succeeded."""
 
     succeeded: bool
-    """Whether all conditions held, so that the ``then`` branch was carried out."""
+    """Whether all conditions were true, so that the ``then`` branch was executed."""
     responses: tuple[PutResult | RangeResult | DeleteResult | TxnResult, ...]
-    """In the order of the branch's operations."""
+    """The result of each operation in the executed branch, in order."""
 
     def __bool__(self) -> bool:
         return self.succeeded
 
     @classmethod
     def of(cls, reply: pb.TxnResponse) -> TxnResult:
+        """Convert from the protobuf message.
+
+        :meta private:
+        """
         header = reply.header
         responses = tuple(map(_response_of, reply.responses))
         return cls(header.revision, header, reply.succeeded, responses)
@@ -226,4 +270,8 @@ class CompactResult(_Answer):
 
     @classmethod
     def of(cls, reply: pb.CompactionResponse) -> CompactResult:
+        """Convert from the protobuf message.
+
+        :meta private:
+        """
         return cls(reply.header.revision, reply.header)

@@ -1,4 +1,4 @@
 """The asyncio client.
 
-Begin with client.py. What differs between event loops and threads is in drivers.
+Start reading at client.py. Code that differs between asyncio and threads is in drivers/.
 """

@@ -1,4 +1,4 @@
-"""The key of a claim, from its reservation in the client until it is deleted."""
+"""The lifecycle of a claim's key, from its reservation in the client to its deletion."""
 
 from __future__ import annotations
 
@@ -21,36 +21,36 @@ PAUSE_SECONDS: Final = 0.05
 
 
 class ClaimKey:
-    """Creates the key, and sees to it that it is deleted.
+    """A claim's key, with guaranteed cleanup.
 
-    On a lease that lives on, a forgotten key would come to hold the lock once the claims ahead of
-    it are gone. So a deletion that fails is retried in the background.
+    On a lease that stays alive, a leaked key would acquire the lock once its predecessors leave. A
+    failed deletion is therefore retried in the background.
 
-    The key is named for its lease, so the server takes a second claim on the same lease for the
-    first one. That is why only one claim of a client can have a key at a time.
+    The key is named after its lease, so the server cannot distinguish two claims on the same lease.
+    The client therefore reserves each key name for one claim at a time.
     """
 
     def __init__(self, core: AsyncCore, queue: LockQueue, lease: AsyncLease) -> None:
         self.current: KeyValue | None = None
-        """The key as it was last read; None: it is not known to exist."""
+        """The key as last read, or None if it is not known to exist."""
         self.is_gone = False
-        """Whether the claim has certainly left the queue."""
+        """Whether the claim is known to have left the queue."""
         self._core = core
         self._queue = queue
         self._lease = lease
         self._may_exist = False
         """Whether there may be a key to delete."""
         self._is_deleting = False
-        """Whether it is being deleted in the background."""
+        """Whether a background deletion is in progress."""
         self._reservation: list[bytes] = []
-        """The reserved name; what removes it here frees the name."""
+        """The reserved name, if any. Whichever thread pops it frees the name."""
 
     @property
     def name(self) -> bytes:
         return self._queue.key_of(self._lease.id)
 
     async def reserve(self) -> None:
-        """Reserve the name, once an earlier claim of the same name is deleted.
+        """Reserve the key name, after finishing any pending deletion by an earlier claim.
 
         Raises InvalidArgument if the earlier claim is still in use.
         """
@@ -59,22 +59,21 @@ class ClaimKey:
         if isinstance(earlier, ClaimKey) and earlier._is_deleting:
             await earlier._finish_deletion()
         if claims.setdefault(name, self) is not self:
-            text = (
-                f"this lease is already used for {self._queue.name!r}; give another lease, or ttl"
-            )
-            raise InvalidArgument(text)
+            problem = f"this lease already has a claim on {self._queue.name!r}"
+            raise InvalidArgument(f"{problem}; pass a different lease, or ttl")
         self._reservation.append(name)
         self._may_exist = True
 
     def free(self) -> None:
-        """Let another claim on the same lease have the name."""
-        with suppress(IndexError):  # it is not reserved, or is being freed by another thread
+        """Free the key name for another claim on the same lease."""
+        with suppress(IndexError):  # not reserved, or another thread is freeing it
             self._core.claims.pop(self._reservation.pop(), None)
 
     async def create(self, value: bytes) -> Joined:
-        """Create the key with this value, and so join the queue. Raises LeaseNotFound.
+        """Join the queue by creating the key. Raises LeaseNotFound if the lease is gone.
 
-        If the key exists, e.g. since an earlier program had this lease, the claim takes its place.
+        If the key already exists, for example from an earlier process that used this lease, the
+        claim takes over its position.
         """
         try:
             while True:
@@ -82,24 +81,24 @@ class ClaimKey:
                 self.current = own = joined.own
                 if (own.value, own.lease) == (value, self._lease.id) or await self.set_value(value):
                     return replace(joined, own=self.current)
-                self.current = None  # the key that was there has been deleted meanwhile
+                self.current = None  # the existing key was deleted in the meantime
         except (NotSent, Refused):
             self._may_exist = self.current is not None
             raise
 
     async def set_value(self, value: bytes, timeout: float | None = None) -> bool:
-        """Give it another value, exactly once; return False if it is gone."""
+        """Update the value exactly once. Return False if the key no longer exists."""
         known, lease_id = self.current, self._lease.id
         while known is not None:
-            answer = await self._commit(change(known, lease_id, value), timeout)
-            known = changed(answer, known)
-            if known and (answer.succeeded or (known.value, known.lease) == (value, lease_id)):
+            response = await self._commit(change(known, lease_id, value), timeout)
+            known = changed(response, known)
+            if known and (response.succeeded or (known.value, known.lease) == (value, lease_id)):
                 self.current = known
                 return True
         return False
 
     async def delete(self, timeout: float | None) -> None:
-        """Delete the key, and so leave the queue; if that fails, go on in the background."""
+        """Leave the queue by deleting the key. On failure, raise and retry in the background."""
         if not self._may_exist:
             return
         try:
@@ -109,13 +108,13 @@ class ClaimKey:
             raise
 
     def delete_later(self) -> None:
-        """Delete the key in the background, unless that is in progress or not needed."""
+        """Delete the key in the background, unless that is in progress or unnecessary."""
         if self._is_deleting or not self._reservation:
             return
         self._is_deleting = True
         try:
             self._core.backlog.add(self._delete_at_last)
-        except (ClientClosed, RuntimeError):  # its loop is closed, or no thread can start
+        except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
             self._is_deleting = False
             self.free()
 
@@ -130,22 +129,22 @@ class ClaimKey:
         self.is_gone = self.is_gone or bool(deleted)
 
     async def _end_on_close(self, seconds: float) -> None:
-        """Delete the key because the client closes, unless that revokes its lease."""
+        """Delete the key as the client closes, unless closing revokes the key's lease."""
         if self._lease in self._core.leases or self.is_gone or not self._may_exist:
             return
         await self._delete(seconds)
-        self.is_gone = self.current is not None  # else it may still be created
+        self.is_gone = self.current is not None  # otherwise an in-flight request may create it
 
     def mark_gone(self) -> None:
-        """Record that the claim has left the queue: its key is deleted, or its lease revoked."""
+        """Record that the claim left the queue, by key deletion or lease revocation."""
         self.free()
         self.is_gone = True
 
     async def _finish_deletion(self) -> None:
-        """Delete now what is being deleted in the background, or wait for it.
+        """Complete a pending background deletion now, or wait for it.
 
-        Without a fence the background has to go by the lease alone, and a late request would delete
-        the next claim's key. Then there is nothing to do but wait, for as long as a call may take.
+        Without a fence, the deletion is conditional on the lease alone, so a delayed request would
+        delete the next claim's key. The only safe option then is to wait, up to the call timeout.
         """
         if self.current is not None:
             if not self.is_gone:
@@ -161,8 +160,8 @@ class ClaimKey:
         try:
             await self._commit(leave(self.name, self._lease.id, fence), timeout)
         except NoSpace:
-            # Before 3.5.7 a full store refuses every transaction, but no plain deletion. The key is
-            # named for the lease, and only one claim of this client can have it.
+            # Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete.
+            # That is safe: the key is named after the lease and reserved for this claim.
             deletion = kv.delete(self._core.call, self.name, timeout=timeout, retry="safe")
             await self._core.run(deletion)
 

@@ -1,4 +1,4 @@
-"""Elections, as candidates and observers see them."""
+"""Leader election: campaigning and observing."""
 
 from __future__ import annotations
 
@@ -32,12 +32,13 @@ MAX_BACKOFF_SECONDS: Final = 5.0
 
 
 class AsyncElection:
-    """An election, by its name: who leads, and how to become leader."""
+    """A named leader election. Create it with :meth:`AsyncClient.election`."""
 
     def __init__(self, core: AsyncCore, name: KeyLike) -> None:
         self._core = core
         self._prefix = prefix_of(name)
         self.name = to_bytes(name)
+        """The name of the election."""
 
     def campaign(
         self,
@@ -47,12 +48,24 @@ class AsyncElection:
         lease: AsyncLease | None = None,
         timeout: float | None = None,
     ) -> AsyncLeadership:
-        """Return a candidacy, with a value that observers see; ``async with`` begins it.
+        """Create a candidacy. The campaign starts when you enter it with ``async with``.
 
-        Give either ``ttl``, the seconds that the candidacy outlives this process, on a lease of its
-        own; or ``lease``, one that is already kept alive. ``timeout``: seconds to wait for
-        leadership, 0: only if there is no leader; None: no limit. Other calls have the client's
-        timeout.
+        Pass exactly one of ``ttl`` and ``lease``.
+
+        Args:
+            value: The value that observers see while this candidate leads. Empty by default.
+            ttl: The TTL in seconds of a dedicated lease. If this process dies, the candidacy
+                expires within this time.
+            lease: An existing lease that is being kept alive.
+            timeout: The maximum time in seconds to wait for leadership. 0 succeeds only if there is
+                no leader, and None waits indefinitely. Each request uses the client's timeout.
+
+        Returns:
+            The unopened candidacy.
+
+        Raises:
+            InvalidArgument: An argument is invalid, or not exactly one of ``ttl`` and ``lease`` is
+                set.
         """
         return AsyncLeadership(self._core, LockQueue.of(self.name), value, ttl, lease, timeout)
 
@@ -63,12 +76,25 @@ class AsyncElection:
         *,
         ttl: int = 10,
     ) -> T:
-        """Do some work on one client at a time, and return its result.
+        """Wait for leadership, run a function as the leader, and then resign.
 
-        Waits until this client leads, and calls ``work(leadership)``. If leadership is lost before
-        it has ended, it is cancelled, and this client stands again; so it does after an outage, for
-        as long as that takes. With threads nothing can be cancelled: the work has to look at
-        ``leadership.lost`` itself. An error of the work is raised, unless leadership was lost.
+        If leadership is lost before ``work`` finishes, its result or exception is discarded, and
+        this client campaigns again and reruns it. Campaigning is retried indefinitely during an
+        outage. The asyncio client cancels ``work`` when leadership is lost. Threads cannot be
+        canceled, so with the blocking client ``work`` must check ``leadership.lost`` itself.
+
+        Args:
+            work: The function to run, called as ``work(leadership)``. Its exceptions propagate
+                unless leadership was lost.
+            value: The value that observers see while this client leads. Empty by default.
+            ttl: The TTL in seconds of the candidacy's lease.
+
+        Returns:
+            The return value of ``work``.
+
+        Raises:
+            InvalidArgument: ``value`` or ``ttl`` is invalid.
+            CallError: Campaigning failed with a permanent error, such as ``PermissionDenied``.
         """
         while True:
             leadership = await self._stand(value, ttl)
@@ -83,8 +109,8 @@ class AsyncElection:
                 await leadership.__aexit__(None, None, None)
 
     async def _stand(self, value: KeyLike, ttl: int) -> AsyncLeadership:
-        """Wait until this client leads, for as long as an outage takes."""
-        pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+        """Campaign until this client leads, retrying indefinitely during an outage."""
+        backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         while True:
             leadership = self.campaign(value, ttl=ttl)
             try:
@@ -92,14 +118,28 @@ class AsyncElection:
             except EtcdError as error:
                 if not isinstance(error, ClaimLost) and not is_temporary(error):
                     raise
-            await sleep(pauses.next_seconds())
+            await sleep(backoff.next_seconds())
 
     async def leader(self, *, timeout: float | None = None) -> KeyValue | None:
-        """Read the present leader's key, value, lease and revisions; None: there is none."""
+        """Read the current leader.
+
+        Args:
+            timeout: The call timeout in seconds. None uses the client's timeout.
+
+        Returns:
+            The leader's key with its value, lease and revisions, or None if there is no leader.
+
+        Raises:
+            CallError: The read failed.
+        """
         return await read_holder(self._core, self._prefix, timeout)
 
     def observe(self) -> AsyncLeaderWatch:
-        """Follow who leads; see :class:`AsyncLeaderWatch`."""
+        """Create a watch on the election's leader.
+
+        Returns:
+            An unopened :class:`AsyncLeaderWatch`. Use it in ``async with``.
+        """
         return AsyncLeaderWatch(self._core, self._prefix)
 
     def __repr__(self) -> str:
@@ -107,12 +147,14 @@ class AsyncElection:
 
 
 class AsyncLeaderWatch:
-    """The leaders of an election, one after the other; made with :meth:`AsyncElection.observe`.
+    """An iterator over an election's leaders. Create it with :meth:`AsyncElection.observe`.
 
     Use it in ``async with``, and iterate over it in one task; any task may close it. It yields the
-    present leader first, and then each change: another leader, another value, or None while there
-    is no leader. No change is repeated or missed when its stream breaks; only if the history that
-    it needs was compacted away does it go on with the leader of that moment.
+    current leader first and then every change: a new leader, a new value, or None when there is no
+    leader.
+
+    No change is duplicated or missed when the stream reconnects. If the required history has been
+    compacted, the iterator skips ahead to the current leader.
     """
 
     def __init__(self, core: AsyncCore, prefix: bytes) -> None:
@@ -121,42 +163,60 @@ class AsyncLeaderWatch:
         self._pauses = BackoffSequence(Random())
         self._state = ElectionState()
         self._watch: AsyncWatch | None = None
-        """Keeps the state current; None: it has to be read (again) first."""
+        """The watch that keeps the state current, or None if the state must be read first."""
         self._begun = self._closed = False
         self._has_news = False
-        """Whether the caller has not received the latest leader yet."""
+        """Whether the latest leader has yet to be returned to the caller."""
 
     @property
     def leader(self) -> KeyValue | None:
-        """The leader as of :attr:`revision`; None: there is none, or this is not open."""
+        """The leader as of :attr:`revision`, or None if there is none or the watch is unopened."""
         return self._state.leader
 
     @property
     def revision(self) -> int:
-        """The revision up to which the leader is known; 0: this is not open."""
+        """The revision up to which the leader is known, or 0 if the watch is unopened."""
         return self._state.revision
 
     @undone_by(lambda leaders, _: leaders._end())
     async def open(self) -> Self:
-        """Read the present leader, and watch from there; entering ``async with`` does this."""
+        """Read the current leader and start watching. Entering ``async with`` calls this.
+
+        Returns:
+            This object.
+
+        Raises:
+            InvalidArgument: The watch was already opened.
+            CallError: The leader could not be read, or the watch could not be created.
+        """
         if self._begun:
-            raise InvalidArgument("it can be opened once; make another one")
+            raise InvalidArgument("a leader watch can only be opened once; create a new one")
         self._begun = True
         await self._start()
         return self
 
     async def close(self) -> None:
-        """End it; iterations over it end. May be called twice."""
+        """Close the watch and end any iteration over it. This method is idempotent."""
         self._end()
 
     async def next_leader(self, timeout: float | None = None) -> KeyValue | None:
-        """Wait for the next leader, or the leader's next value; None: there is no leader now.
+        """Wait for the next change of the leader or its value.
 
-        Raises WaitTimedOut when nothing changed within ``timeout`` seconds; it goes on after that.
+        The first call returns the current leader immediately.
+
+        Args:
+            timeout: The maximum time to wait, in seconds. None waits indefinitely.
+
+        Returns:
+            The leader's key and value, or None if there is now no leader.
+
+        Raises:
+            WaitTimedOut: Nothing changed within ``timeout``. The watch stays open.
+            InvalidArgument: The watch is unopened or closed.
         """
         news = await self._next(timeout)
         if news is None:
-            raise InvalidArgument("it is closed")
+            raise InvalidArgument("the leader watch is closed")
         return news[0]
 
     def __aiter__(self) -> Self:
@@ -190,12 +250,13 @@ class AsyncLeaderWatch:
 
     @undone_by(lambda leaders, news: leaders._take_back(news))
     async def _next(self, timeout: float | None) -> tuple[KeyValue | None] | None:
-        """Wait for the next leader, and return it in a tuple; None: it is closed.
+        """Wait for the next leader and return it in a tuple, or return None once closed.
 
-        A caller that read ``leader`` itself could be interrupted before it has the value.
+        A caller that read ``leader`` separately could be interrupted before it got the value.
         """
         if not self._begun:
-            raise InvalidArgument("open it first: with client.election(...).observe() as leaders")
+            fix = "open it first: with client.election(...).observe() as leaders"
+            raise InvalidArgument(f"the leader watch is not open; {fix}")
         deadline = monotonic() + patience("timeout", timeout)
         while not self._closed:
             if self._has_news:
@@ -205,14 +266,14 @@ class AsyncLeaderWatch:
         return None
 
     def _take_back(self, news: tuple[KeyValue | None] | None) -> None:
-        """Have the latest leader returned again, which the caller has not received."""
+        """Mark the latest leader as undelivered, because the caller was interrupted."""
         self._has_news = news is not None
 
     async def _follow(self, deadline: float) -> None:
-        """Apply the next revision that the watch has; if the watch has ended, start over."""
+        """Apply the watch's next revision, or restart if the watch has ended."""
         watch = self._watch
         if watch is None or watch.revision > self._state.revision:
-            # In the latter case Ctrl-C came after a revision was read and before it was applied
+            # In the second case, Ctrl-C arrived between reading a revision and applying it.
             await self._restart(deadline)
             return
         try:
@@ -221,13 +282,15 @@ class AsyncLeaderWatch:
             self._watch = None
             watch._end()
         except WaitTimedOut:
-            raise WaitTimedOut("no news of the leader in time; the watch goes on") from None
+            raise WaitTimedOut(
+                "timed out waiting for a leader change (the watch is still open)"
+            ) from None
         else:
             if batch is not None:
                 self._has_news = self._state.apply(batch)
 
     async def _restart(self, deadline: float) -> None:
-        """Start over; after a temporary failure, pause for the caller to try again."""
+        """Restart the watch. After a transient failure, back off and let the caller retry."""
         try:
             await self._start()
         except EtcdError as error:
@@ -235,13 +298,13 @@ class AsyncLeaderWatch:
                 raise
             left = deadline - monotonic()
             if left <= 0:
-                raise WaitTimedOut("the leader could not be read in time") from error
+                raise WaitTimedOut("timed out reading the current leader") from error
             await sleep(min(self._pauses.next_seconds(), left))
         else:
             self._pauses.reset()
 
     async def _start(self) -> None:
-        """Read all candidates, and watch from that revision on."""
+        """Read all candidates and watch for changes after that revision."""
         call = self._core.call
         found = await self._core.run(range_(call, self._prefix, prefix=True))
         options = watch_after(call, found.revision, self._prefix, prefix=True)

@@ -1,4 +1,4 @@
-"""Reports that a key was deleted, while its lease may live on."""
+"""Detection of a key's deletion, which can happen while its lease stays alive."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ PAUSE_SECONDS: Final = 1.0
 
 
 class KeyDeletion:
-    """Watches one key until it is deleted, or :meth:`stop` is called.
+    """A watch on one key that runs until the key is deleted or :meth:`stop` is called.
 
-    It calls back, and so needs no task or thread of its own.
+    It is callback-driven, so it needs no dedicated thread or task. ``on_deleted`` receives None for
+    a deletion, or the error that prevents watching the key.
     """
 
     def __init__(
@@ -30,7 +31,6 @@ class KeyDeletion:
         own: KeyValue,
         on_deleted: Callable[[BaseException | None], None],
     ) -> None:
-        """``on_deleted`` gets the error if the key cannot be watched any more, else None."""
         self._core = core
         self._own = own
         self._on_deleted = on_deleted
@@ -38,20 +38,20 @@ class KeyDeletion:
         self._stopped = False
 
     def start(self, after_revision: int) -> None:
-        """Watch from this revision on, at which the key existed."""
+        """Watch for a deletion after a revision at which the key existed."""
         call, filters = self._core.call, [WatchFilter.NOPUT]
         options = watch_after(call, after_revision, self._own.key, filters=filters)
         deleted = partial(self._on_deleted, None)
         self._watch = KeyWatch(self._core, options, deleted, self._restart)
 
     def stop(self) -> None:
-        """End the watch; nothing is reported any more."""
+        """Cancel the watch and stop reporting."""
         self._stopped = True
         if self._watch is not None:
             self._watch.stop()
 
     def _restart(self, error: Exception | None) -> None:
-        """Read the key, since the watch has ended without telling, and watch from there."""
+        """Reread the key and watch again, after the watch ended without reporting a deletion."""
         try:
             if isinstance(error, ClientClosed):
                 raise error
@@ -60,7 +60,7 @@ class KeyDeletion:
             self._on_deleted(closed)
 
     async def _read_again(self, error: Exception | None) -> None:
-        if not isinstance(error, Compacted):  # which is common for a watch without events
+        if not isinstance(error, Compacted):  # an idle watch often falls behind a compaction
             await sleep(PAUSE_SECONDS)
         revision = await retry_while(lambda: not self._stopped, self._revision_if_there)
         if self._stopped:
@@ -71,7 +71,7 @@ class KeyDeletion:
             self._on_deleted(self._core.call.channel.closed or error)
 
     async def _revision_if_there(self) -> int:
-        """Read at which revision the key exists; 0: it does not."""
+        """Return the store's revision if the key still exists, or 0 if it does not."""
         found = await self._core.run(range_(self._core.call, self._own.key))
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0

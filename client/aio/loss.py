@@ -1,4 +1,4 @@
-"""How a program learns that it has lost a lease, a lock or leadership."""
+"""The signal that notifies an application of a lost lease, lock or leadership."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from ..streams.keep_alive import LossReason
 _REPORTED: Final = frozenset(
     {LossReason.EXPIRED, LossReason.UNANSWERED, LossReason.DENIED, LossReason.DELETED}
 )
-"""Reasons that callbacks are called for; the others are the program's own doing."""
+"""The reasons that trigger callbacks. The application itself causes the others."""
 
 
 class AsyncLossSignal:
-    """Whether something is lost: like an asyncio.Event, with a reason."""
+    """A loss signal. It works like an asyncio.Event with a reason, and is truthy once set."""
 
     def __init__(self) -> None:
         self._event = Event()
@@ -28,11 +28,15 @@ class AsyncLossSignal:
 
     @property
     def reason(self) -> LossReason | None:
-        """Why it is lost; None: it is not."""
+        """The reason for the loss, or None if nothing was lost."""
         raise NotImplementedError
 
     def is_set(self) -> bool:
-        """Return whether it is lost, or has to be treated as lost."""
+        """Check for a loss without waiting.
+
+        Returns:
+            True if the lease, lock or leadership is lost or must be presumed lost.
+        """
         return self.reason is not None
 
     def __bool__(self) -> bool:
@@ -40,29 +44,51 @@ class AsyncLossSignal:
 
     @shielded
     async def wait(self, timeout: float | None = None) -> bool:
-        """Wait until it is lost; return False after ``timeout`` seconds."""
+        """Wait for a loss.
+
+        Args:
+            timeout: The maximum time to wait, in seconds. None waits indefinitely.
+
+        Returns:
+            True after a loss, or False if the timeout expired first.
+
+        Raises:
+            InvalidArgument: ``timeout`` is not a number or None.
+        """
         seconds = patience("timeout", timeout)
         return self.is_set() or await self._event.wait(seconds)
 
     def add_callback(self, callback: Callable[[LossReason], object]) -> None:
-        """Call ``callback(reason)`` when it is lost, or now if it already is.
+        """Register a function to call on loss, or call it now if the loss has already occurred.
 
-        It is not called when the program itself ends the lease or the lock: by leaving the block,
-        releasing, resigning, revoking, or closing the client. The blocking client calls it on a
-        background thread, the asyncio client on the event loop; it must not block. Exceptions go to
-        ``threading.excepthook``, or to the loop's exception handler.
+        The callback is not called when the application itself ends the lease or lock by leaving the
+        block, releasing, resigning, revoking or closing the client.
+
+        The blocking client runs callbacks on a background thread and passes their exceptions to
+        ``threading.excepthook``. The asyncio client runs them on the event loop and passes their
+        exceptions to the loop's exception handler.
+
+        Args:
+            callback: The function to call as ``callback(reason)``. It must not block.
         """
         self._callbacks.append(callback)
         if self._is_notified:
             self.notify()
 
     def remove_callback(self, callback: Callable[[LossReason], object]) -> None:
-        """Do not call it any more."""
-        with suppress(ValueError, IndexError):  # it was called, or is being called
+        """Unregister a callback. Do nothing if it is not registered.
+
+        Args:
+            callback: The function that was passed to :meth:`add_callback`.
+        """
+        with suppress(ValueError, IndexError):  # it has already run, or is running
             self._callbacks.remove(callback)
 
     def notify(self) -> None:
-        """Wake who waits for it; call the callbacks, unless the program itself ended it."""
+        """Wake all waiters, and run the callbacks unless the application caused the loss.
+
+        :meta private:
+        """
         self._event.set()
         self._is_notified = True
         if self.reason in _REPORTED:

@@ -1,4 +1,4 @@
-"""Saving a member's snapshot to a file, or iterating over its bytes."""
+"""Snapshot download, to a file or as a stream of chunks."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .drivers.server_stream import responses
 from .drivers.streams import AsyncCore
 
 WRITE_BYTES: Final = 1 << 20
-"""How much is written to the file at once."""
+"""The number of bytes to buffer before each write to the file."""
 
 
 async def save(
@@ -27,7 +27,7 @@ async def save(
     progress: SnapshotProgress | None = None,
     timeout: float | None = None,
 ) -> Snapshot:
-    """Save a member's snapshot; see AsyncMaintenance.snapshot."""
+    """Save a member's snapshot to a file. See ``AsyncMaintenance.snapshot``."""
     receiver = SnapshotReceiver()
     block = bytearray()
     with PartialFile(path) as file:
@@ -52,7 +52,7 @@ async def save(
 async def verified_chunks(
     core: AsyncCore, endpoint: str | None, timeout: float | None
 ) -> AsyncGenerator[bytes, None]:
-    """Yield a snapshot's bytes; raise at the end if their digest is wrong."""
+    """Yield a snapshot's chunks, then raise SnapshotCorrupt if the digest does not match."""
     receiver = SnapshotReceiver()
     async with aclosing(
         responses(

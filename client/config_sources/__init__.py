@@ -1,1 +1,1 @@
-"""The places that a client's settings come from, and the rules for combining them."""
+"""The sources of a client's settings, and their precedence."""

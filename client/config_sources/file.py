@@ -109,10 +109,10 @@ def _decode(data: bytes) -> str:
     """Decode UTF-8 with or without a byte-order mark, or the UTF-16 that Windows tools write."""
     is_utf_16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     if b"\0" in data and not is_utf_16:
-        raise ValueError("it has null bytes, as UTF-16 without a byte-order mark; save it in UTF-8")
+        raise ValueError("it has null bytes, like UTF-16 without a BOM; save it as UTF-8")
     try:
         text = data.decode("utf-16" if is_utf_16 else "utf-8-sig")
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
-        raise ValueError(f"line {line} is not in UTF-8; save the file in that encoding") from error
+        raise ValueError(f"line {line} is not in UTF-8; save the file as UTF-8") from error
     return StringIO(text, newline=None).read()  # normalizes line endings

@@ -15,9 +15,9 @@ from .source import Source
 def options_for(policy: str | BalancingPolicy, sources: Sequence[Source]) -> dict[str, Any]:
     """Return a policy's options from sources in ascending order of precedence.
 
-    ``balancer_options`` were written for the policy that their own source, or a lower one, selects.
-    If a higher source selects a policy that rejects them, they are left out. A policy that accepts
-    them still gets them, such as a custom one that wraps ``health_aware``.
+    ``balancer_options`` belong to the policy selected by the same source or a lower one. If a
+    higher source selects a policy that rejects them, they are dropped. A policy that accepts them
+    still receives them, such as a custom policy that wraps ``health_aware``.
     """
     options: dict[str, Any] = {}
     is_selected = any("balancer" in source.settings for source in sources)
@@ -52,7 +52,7 @@ def _is_for_another_policy(
     """Return whether the options are valid for an overridden policy, and so not a typo."""
     if written_for is None:
         return any(_accepts(other, options) for other in BUILT_IN)
-    # A custom policy may not be installed here, so it cannot be asked.
+    # A custom policy may not be installed here, so its options cannot be validated.
     return written_for != policy and (
         str(written_for) not in BUILT_IN or _accepts(written_for, options)
     )

@@ -1,7 +1,7 @@
 """Collect the sources of a client's settings and merge them in order of precedence.
 
 The modules for files, URLs and balancer options are imported only when they are used, to keep
-start-up short.
+startup fast.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def collect(
     file: PathLike | None,
     environ: Mapping[str, str],
 ) -> list[Source]:
-    """Return the sources below the arguments, in ascending order of precedence."""
+    """Return every source except the keyword arguments, in ascending order of precedence."""
     sources = [_read_environment(environ)]
     if isinstance(config, str | os.PathLike):
         file = config
@@ -97,7 +97,7 @@ def _expand_url(sources: Sequence[Source]) -> Sequence[Source]:
 
 
 def _with_exclusions(given: Mapping[str, Any]) -> dict[str, Any]:
-    """Add the values that clear the settings which ``given`` excludes in lower sources."""
+    """Add values that clear any mutually exclusive settings from lower sources."""
     settings = dict(given)
     if "endpoints" in given:
         settings.setdefault("discovery_srv", None)

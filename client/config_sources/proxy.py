@@ -1,4 +1,4 @@
-"""An HTTP proxy as users write it."""
+"""Parse the ``proxy`` setting."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ..errors import ConfigError
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
-    """An HTTP proxy, with its user and password if it needs them."""
+    """An HTTP proxy's address and its Base64-encoded Basic credentials, if any."""
 
     host: str
     port: int
@@ -19,8 +19,8 @@ class Proxy:
 
 
 def parse_proxy(url: str) -> Proxy:
-    """Parse ``http://user:password@host:port``. Raises ConfigError, without the password."""
-    problem = "an HTTP proxy is needed, as http://host:port"
+    """Parse ``http://user:password@host:port``. A ConfigError never includes the URL."""
+    problem = "must be an HTTP proxy URL, such as http://host:port"
     if not is_text(url):
         raise ConfigError("proxy", problem)
     try:

@@ -17,5 +17,5 @@ class Source(NamedTuple):
     merges_options: bool = False
     """Whether its ``balancer_options`` add to those of lower sources instead of replacing them."""
     ambiguous: Mapping[str, ConfigError] = MappingProxyType({})
-    """Settings that a shared file may or may not have meant for the client. The error is raised
-    unless another source decides the setting."""
+    """Settings in a shared file that may or may not be meant for the client. Each error is raised
+    unless another source provides that setting."""

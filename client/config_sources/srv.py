@@ -1,8 +1,8 @@
-"""DNS SRV records: the names that list a domain's etcd members, and the endpoints they stand for.
+"""Endpoint discovery through DNS SRV records.
 
-The names are etcd's: ``_etcd-client-ssl._tcp.<domain>`` for members with TLS, and
-``_etcd-client._tcp.<domain>`` for those without. The library dnspython looks them up, or the
-function that is configured.
+The record names are the same as etcd's: ``_etcd-client-ssl._tcp.<domain>`` for TLS and
+``_etcd-client._tcp.<domain>`` for plaintext. They are resolved with dnspython, unless
+``srv_resolver`` is set.
 """
 
 from __future__ import annotations
@@ -16,33 +16,42 @@ from ..errors import ConfigError
 
 
 class SrvRecord(NamedTuple):
-    """An SRV record (RFC 2782)."""
+    """A DNS SRV record (RFC 2782).
+
+    Args:
+        host: The target host name. A trailing dot is ignored.
+        port: The target port.
+        priority: The record's priority. Lower values sort first, so the default 0 is the highest.
+        weight: The tiebreaker for equal priorities. Higher values sort first.
+    """
 
     host: str
+    """The target host name."""
     port: int
+    """The target port."""
     priority: int = 0
-    """Records with a lower priority come first."""
+    """The record's priority. Lower values sort first."""
     weight: int = 0
-    """Among those of the same priority, records with a higher weight come first."""
+    """The tiebreaker for equal priorities. Higher values sort first."""
 
 
 SrvResolver: TypeAlias = Callable[[str], Iterable[SrvRecord]]
-"""Returns the SRV records of a name, in any order; none, if there are none.
+"""A function that returns a name's SRV records in any order, or an empty iterable if it has none.
 
-It may block: it is called on a thread where that does no harm. If it raises because DNS does not
-answer, the error is reported, and the endpoints stay as they are.
+The client calls it on a thread where blocking is safe. If it raises, for example on a DNS timeout,
+the client reports the error and keeps its current endpoints.
 """
 
 
 def srv_names(domain: str, service: str | None) -> tuple[str, str]:
-    """Return the names that list a domain's members: those with TLS, and those without."""
+    """Return a domain's SRV names for TLS and for plaintext, in that order."""
     suffix = f"-{service}" if service else ""
     return f"_etcd-client-ssl{suffix}._tcp.{domain}", f"_etcd-client{suffix}._tcp.{domain}"
 
 
-def records_of(answer: Iterable[Iterable[Any]]) -> list[SrvRecord]:
-    """Check what a resolver returned. Raises ValueError that shows a wrong record."""
-    return [_record(each) for each in answer]
+def records_of(resolved: Iterable[Iterable[Any]]) -> list[SrvRecord]:
+    """Validate a resolver's result, or raise a ValueError that shows the invalid record."""
+    return [_record(each) for each in resolved]
 
 
 def _record(given: Iterable[Any]) -> SrvRecord:
@@ -50,17 +59,17 @@ def _record(given: Iterable[Any]) -> SrvRecord:
         host, *numbers = given
         record = SrvRecord(host, *map(int, numbers))
     except (TypeError, ValueError) as error:
-        raise ValueError(f"{given!r} is no SrvRecord: {error}") from error
+        raise ValueError(f"{given!r} is not a valid SrvRecord: {error}") from error
     if not isinstance(host, str):
-        raise ValueError(f"{given!r} is no SrvRecord: its host is no str")
+        raise ValueError(f"{given!r} is not a valid SrvRecord: the host must be a str")
     return record
 
 
 def endpoints_of(secure: Iterable[SrvRecord], plain: Iterable[SrvRecord]) -> tuple[Endpoint, ...]:
-    """Make endpoints of the two lists: the secure ones first, each list in its own order.
+    """Convert records to endpoints, TLS first, with each group sorted by priority and weight.
 
-    An address on both lists is used with TLS. What cannot be an address is left out, and so is
-    ``.``, which means that there is no such service.
+    An address in both groups uses TLS. Invalid addresses are skipped, as is the target ``.``, which
+    means that the service is not available.
     """
     chosen: dict[str, Endpoint] = {}
     for scheme, records in (("https", secure), ("http", plain)):
@@ -81,7 +90,7 @@ def _rank(record: SrvRecord) -> tuple[int, int, str, int]:
 
 
 def dns_resolver(timeout_seconds: float, nameserver: tuple[str, int] | None = None) -> SrvResolver:
-    """Make a resolver that asks DNS: this address and port, or the system's name servers.
+    """Return a resolver that queries the given ``(address, port)``, or the system's name servers.
 
     Raises ConfigError when dnspython is not installed.
     """
@@ -90,20 +99,20 @@ def dns_resolver(timeout_seconds: float, nameserver: tuple[str, int] | None = No
     except ImportError as error:
         raise ConfigError(
             "discovery_srv",
-            f"dnspython is needed to ask DNS: {install('srv')}; or set srv_resolver",
+            f"SRV lookup requires dnspython: {install('srv')}; or set srv_resolver",
         ) from error
 
     def resolve(name: str) -> list[SrvRecord]:
-        asked = dns.Resolver(configure=nameserver is None)
+        resolver = dns.Resolver(configure=nameserver is None)
         if nameserver is not None:
-            asked.nameservers, asked.port = [nameserver[0]], nameserver[1]
+            resolver.nameservers, resolver.port = [nameserver[0]], nameserver[1]
         try:
-            answer = asked.resolve(name, "SRV", lifetime=timeout_seconds, search=False)
+            records = resolver.resolve(name, "SRV", lifetime=timeout_seconds, search=False)
         except (dns.NXDOMAIN, dns.NoAnswer):
             return []
         return [
             SrvRecord(record.target.to_text(), record.port, record.priority, record.weight)
-            for record in answer
+            for record in records
         ]
 
     return resolve

@@ -1,4 +1,4 @@
-"""Names that are not settings: which setting was meant, or whose variable it is."""
+"""Suggestions for unknown settings, and detection of variables that container platforms inject."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from typing import Any, Final
 _MADE_BY_OTHERS: Final = re.compile(
     r"""
     (.+_)? (
-        SERVICE_HOST=.* | SERVICE_PORT(_.+)?=.*              # Kubernetes, for each service
-      | PORT=\w+://.* | PORT_\d+_(TCP|UDP|SCTP)(_.+)?=.*     # Kubernetes, and links of Docker
-      | NAME=/.+ | ENV_.+=.*                                 # links of Docker
+        SERVICE_HOST=.* | SERVICE_PORT(_.+)?=.*              # Kubernetes services
+      | PORT=\w+://.* | PORT_\d+_(TCP|UDP|SCTP)(_.+)?=.*     # Kubernetes services, Docker links
+      | NAME=/.+ | ENV_.+=.*                                 # Docker links
     ) | VERSION=.*                                           # set by container images
     """,
     re.VERBOSE | re.DOTALL,
@@ -19,10 +19,10 @@ _MADE_BY_OTHERS: Final = re.compile(
 
 
 def is_made_by_others(name: str, text: str) -> bool:
-    """Whether ``ETCD_PINWHEEL_<name>`` was set by Kubernetes or Docker, not by the user.
+    """Return whether Kubernetes or Docker set ``ETCD_PINWHEEL_<name>``, rather than the user.
 
-    A service or container called ``etcd-pinwheel``, or ``etcd-pinwheel-...``, gives its neighbours
-    such variables. Where the name could be a setting, or a misspelt one, the text decides.
+    A service or container named ``etcd-pinwheel`` or ``etcd-pinwheel-...`` injects such variables
+    into other containers. If the name could also be a setting or a typo, the value decides.
     """
     return _MADE_BY_OTHERS.fullmatch(f"{name}={text}") is not None
 
@@ -47,22 +47,22 @@ _ELSEWHERE: Final = {
     "command_timeout": "timeout",
     "auto_sync_interval": "sync_interval",
 }
-"""Other names for a setting, from other clients and etcdctl."""
+"""The names that etcdctl and other clients use for this client's settings."""
 
 
 def what_is_meant(name: str, given: Mapping[str, Any], known: Sequence[str]) -> str:
-    """Return a hint what to write instead of an unknown setting.
+    """Suggest a replacement for an unknown setting.
 
-    ``given``: all settings that were given with it.
+    ``given`` holds all settings from the same source, so that ``host`` and ``port`` can be joined.
     """
     if name in ("host", "port", "protocol"):
         scheme = f"{given['protocol']}://" if "protocol" in given else ""
         address = f"{scheme}{given.get('host', '127.0.0.1')}:{given.get('port', 2379)}"
         if "@" in address:  # not echoed: it may have a password
             return "did you mean endpoints?"
-        return f"an address is one string, endpoints={address!r}"
+        return f"pass the address as one string: endpoints={address!r}"
     from difflib import get_close_matches
 
     written = str(name).lower().replace("-", "_")
     meant = [_ELSEWHERE[name]] if name in _ELSEWHERE else get_close_matches(written, known, 1, 0.8)
-    return f"did you mean {meant[0]}?" if meant else f"there are: {', '.join(known)}"
+    return f"did you mean {meant[0]}?" if meant else f"valid settings: {', '.join(known)}"

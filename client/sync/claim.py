@@ -1,21 +1,20 @@
 # Generated from client/aio/claim.py by client/regenerate.py: edit that file instead.
-"""A claim in a queue of keys (lock_queue.py): what locks and leaderships are made of.
+"""A claim in a queue of keys (recipes/lock_queue.py), the basis of locks and leader election.
 
-This is its life::
+The lifecycle of a claim::
 
-    lease --> key --> wait for those ahead --> held --> key deleted, or its own lease revoked
-                              |                 |
-                              +--------+--------+
+    lease --> key --> wait for predecessors --> held --> key deleted, or owned lease revoked
+                              |                  |
+                              +--------+---------+
                                        v
-                                     lost: the lease has ended, or the key was deleted
+                                     lost: the lease ended, or the key was deleted
 
-Whatever ends the wait (time, Ctrl-C, a cancelled task, a loss), the claim leaves the queue before
-the error is raised. A lease that was granted for the claim is revoked, which also undoes what an
-unanswered or late request may do. On a lease that lives on, the key is deleted. If either fails, it
-is retried in the background until the client is closed.
+If the wait ends early (timeout, Ctrl-C, task cancellation or loss), the claim leaves the queue
+before the error is raised. A claim that owns its lease revokes it, which also undoes the effect of
+any lost or delayed request. A claim on the caller's lease deletes its key instead. If either step
+fails, it is retried in the background until the client is closed.
 
-What ``shielded``, ``postponable`` and ``undone_by`` do when a signal comes is in
-sync/drivers/interrupts.py.
+runtime/interrupts.py explains how ``shielded``, ``postponable`` and ``undone_by`` handle signals.
 """
 
 from __future__ import annotations
@@ -58,17 +57,17 @@ from .watch import Watch
 
 FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_SHOWN_BYTES: Final = 100
-"""How much of the holder's value an error's text has."""
+"""The maximum number of bytes of the holder's value in an error message."""
 
 
 class Claim:
-    """What only one client can hold at a time; use it in ``with``."""
+    """A place in the queue of a lock or an election. Use it in ``with``."""
 
-    # Here, because __del__ reads them also after __init__ has refused its arguments
+    # Class-level defaults, because __del__ reads them even if __init__ rejected its arguments.
     _begun = False
-    """Whether it was opened, or is being opened."""
+    """Whether ``open`` has been called."""
     _was_tested = False
-    """Whether its truth value was asked for."""
+    """Whether ``__bool__`` has been called."""
 
     def __init__(
         self,
@@ -86,41 +85,51 @@ class Claim:
         allowed_seconds = seconds("timeout", timeout, or_zero=True)
         self._wait_seconds = math.inf if allowed_seconds is None else allowed_seconds
         self._has_own_lease = lease is None
-        """Whether the lease is granted for this claim, and revoked with it."""
+        """Whether the lease is granted for this claim and revoked with it."""
         self._lease = lease or Lease(core, open_until_known(core.call, ttl or 0))
         self._key = ClaimKey(core, queue, self._lease)
         self._holds = False
-        """Whether its turn has come; it may be lost or released since."""
+        """Whether the claim was ever acquired. It may have been lost or released since."""
         self._lost: ClaimLoss | None = None
         self._deletion: KeyDeletion | None = None
-        """Notices when the key is deleted, also while the lease lives on."""
+        """Detects deletion of the key, even if the lease stays alive."""
         self._deadline = math.inf
-        """Until when it waits for its turn."""
+        """The monotonic time at which waiting times out."""
         self._holder: KeyValue | None = None
-        """Who held the lock when the queue was last read."""
+        """The lock's holder when the queue was last read."""
         self._watch: Watch | None = None
-        """The watch of those ahead, while it waits for them."""
+        """The watch on the predecessors' keys, while the claim is waiting."""
 
-    # Joining the queue, and waiting in it
+    # Acquiring
 
     @undone_by(lambda claim, _: claim.__exit__(None, None, None))
     def open(self) -> Self:
-        """Join the queue, and wait until it is held; entering ``with`` does this.
+        """Join the queue and wait until the claim is held. Entering ``with`` calls this.
 
-        Raises WaitTimedOut when it was not held in time, ClaimLost when the lease or the claim's
-        key was lost while it waited, InvalidArgument when this client already uses the same lease
-        for the same name. After any error the claim leaves the queue; if that fails, and ``lease``
-        lives on, it is tried again in the background.
+        After any error, the claim leaves the queue. If that cleanup fails, it is retried in the
+        background.
+
+        Returns:
+            This object.
+
+        Raises:
+            WaitTimedOut: The claim was not acquired within its timeout.
+            ClaimLost: The lease or the claim's key was lost during the wait.
+            InvalidArgument: This object was already opened, or this client already uses the same
+                lease for the same name.
+            CallError: A request failed, for example because no member was reachable.
         """
         if self._begun:
-            raise InvalidArgument(f"a {type(self).__name__} can be opened once; make another one")
+            raise InvalidArgument(
+                f"{type(self).__name__} can only be opened once; create a new one"
+            )
         self._begun = True
         try:
             if self._has_own_lease:
                 self._lease.open()
             self._key.reserve()
             self._join()
-        except GeneratorExit:  # its event loop was closed: nothing can be awaited any more
+        except GeneratorExit:  # the event loop was closed, so nothing can be awaited
             self._leave_later()
             raise
         except BaseException:
@@ -131,7 +140,7 @@ class Claim:
         return self
 
     def _join(self) -> None:
-        """Create the key, and wait until it is this claim's turn."""
+        """Create the key and wait for this claim's turn."""
         self._lost = ClaimLoss(self._key.name, self._lease.lost, self._on_loss)
         self._raise_if_lost()
         joined = self._key.create(self._value)
@@ -146,12 +155,12 @@ class Claim:
         return self._wait_seconds
 
     def _wait_for_turn(self, own: KeyValue) -> None:
-        """Wait for those just ahead to go, and look again: they may have been waiting, too."""
-        call, pauses = self._core.call, BackoffSequence(Random(), FIRST_BACKOFF_SECONDS)
+        """Wait for the predecessors to leave, then reread the queue: they may have been waiters."""
+        call, backoff = self._core.call, BackoffSequence(Random(), FIRST_BACKOFF_SECONDS)
         while True:
             try:
-                answer = self._core.run(commit(call, self._queue.look(own)))
-                position = Position.of(answer, own)
+                response = self._core.run(commit(call, self._queue.look(own)))
+                position = Position.of(response, own)
                 self._holder = position.holder
                 if position.own is None:
                     self._on_deleted()
@@ -160,21 +169,21 @@ class Claim:
                     return
                 self._wait_for_room(position)
             except Compacted:
-                pass  # the history was compacted while the watch was interrupted: read again
+                pass  # the history was compacted while the watch was disconnected, so reread
             except EtcdError as error:
                 if not is_temporary(error):
                     raise
                 self._raise_if_lost()
-                sleep(min(pauses.next_seconds(), self._seconds_left()))
+                sleep(min(backoff.next_seconds(), self._seconds_left()))
             else:
-                pauses.reset()
+                backoff.reset()
 
     def _wait_for_room(self, position: Position) -> None:
-        """Wait until enough of those ahead are gone, or the own claim is lost.
+        """Wait until enough predecessors have left, or this claim is lost.
 
-        For a single one its key is watched, so that its end wakes one client only.
+        With a single predecessor, only its key is watched, so a release wakes only one client.
         """
-        self._seconds_left()  # raises if there are none, as with a timeout of 0
+        self._seconds_left()  # raises if no time is left, as with a timeout of 0
         queue, ahead = self._queue, {kv.key for kv in position.ahead}
         keys = queue.rivals if len(ahead) > 1 else tuple(ahead)
         deletions = [WatchFilter.NOPUT]
@@ -182,7 +191,7 @@ class Claim:
         watch = Watch(self._core, options)
         try:
             watch.open()
-            self._watch = watch  # from here on a loss ends the wait
+            self._watch = watch  # from here on, losing the claim ends the wait
             self._raise_if_lost()
             while len(ahead) >= queue.limit:
                 batch = watch.next_batch(self._seconds_left())
@@ -191,18 +200,18 @@ class Claim:
                     return
                 ahead -= {event.key for event in batch.events}
         except WaitTimedOut:
-            self._seconds_left()  # raises the error that says who holds it
+            self._seconds_left()  # raises an error that names the holder
         finally:
             self._watch = None
             watch._end()
 
     def _seconds_left(self) -> float:
-        """Return the time left to wait. Raises WaitTimedOut, which says who holds the lock."""
+        """Return the remaining wait time, or raise a WaitTimedOut that names the holder."""
         if (left := self._deadline - monotonic()) > 0:
             return left
         raise not_held(self._queue, self._wait_seconds, self._holder)
 
-    # While it is held
+    # While held
 
     @property
     def key(self) -> bytes:
@@ -211,33 +220,33 @@ class Claim:
 
     @property
     def fence(self) -> int:
-        """The key's create revision, which is larger for each holder than for all before it.
+        """The fencing token: the key's create revision, which increases with each new holder.
 
-        Other systems can reject late writes of earlier holders by it. In etcd's own transactions
-        use ``condition``.
+        External systems can use it to reject delayed writes from earlier holders. In etcd
+        transactions, use ``condition`` instead.
         """
         return self._held().create_revision
 
     @property
     def condition(self) -> Compare:
-        """True in a transaction as long as the claim is held: ``txn().when(lock.condition)``."""
+        """A comparison that is true while the claim is held: ``txn().when(claim.condition)``."""
         return create_revision(self.key) == self.fence
 
     @property
     def lost(self) -> ClaimLoss:
-        """Whether it is lost, and why."""
+        """The signal that reports whether the claim was lost, and why."""
         self._held()
         assert self._lost is not None
         return self._lost
 
     def _held(self) -> KeyValue:
-        """Return the claim's key. Raises InvalidArgument if it was not held yet."""
+        """Return the claim's key, or raise InvalidArgument if the claim was never acquired."""
         if self._key.current is None or not self._holds:
-            raise InvalidArgument(f"open it first, e.g. by `with`: {self!r}")
+            raise InvalidArgument(f"{self!r} is not open; open it first, e.g. in a `with` block")
         return self._key.current
 
     def _raise_if_lost(self) -> None:
-        """Raise ClaimLost if it is lost, or ClientClosed if that is the reason."""
+        """Raise ClaimLost if the claim is lost, or ClientClosed if closing the client caused it."""
         lost = self._lost
         assert lost is not None
         if lost.reason is LossReason.CLOSED and isinstance(lost.cause, ClientClosed):
@@ -245,19 +254,19 @@ class Claim:
         lost.check()
 
     def _on_deleted(self, cause: BaseException | None = None) -> None:
-        """Record that its key is gone, or cannot be watched any more because of an error."""
+        """Record that the key was deleted, or that an error prevents watching it."""
         assert self._lost is not None
         closed = isinstance(cause, ClientClosed)
         self._lost.end(LossReason.CLOSED if closed else LossReason.DELETED, cause)
 
     def _on_loss(self) -> None:
-        """End the wait. If the key is gone, let another claim on the same lease have its name."""
+        """End the wait. If the key is gone, free its name for another claim on the same lease."""
         if self._lost is not None and self._lost.reason is not LossReason.RESIGNED:
             self._key.free()
         if (watch := self._watch) is not None:
             watch._end()
 
-    # Leaving the queue
+    # Releasing
 
     def __enter__(self) -> Self:
         return self.open()
@@ -271,9 +280,9 @@ class Claim:
         self._leave(raises=kind is None and not self._has_own_lease)
 
     def _leave(self, *, raises: bool) -> None:
-        """Leave the queue on leaving the block; ``raises``: say if that has failed.
+        """Leave the queue, and propagate a failure only if ``raises`` is true.
 
-        Then the key stays until the background has deleted it, or its lease ends.
+        After a failure, the key remains until a background retry deletes it or its lease ends.
         """
         try:
             self._release(None if raises else self._core.backlog.patience_seconds)
@@ -286,7 +295,7 @@ class Claim:
 
     @shielded
     def _release(self, timeout: float | None) -> None:
-        """Leave the queue, held or not."""
+        """Leave the queue, whether or not the claim is held."""
         if self._key.is_gone:
             return
         self._stop()
@@ -298,7 +307,7 @@ class Claim:
 
     @postponable
     def _leave_later(self) -> None:
-        """Stop renewing and watching at once; release in the background what is still held."""
+        """Stop renewing and watching now, and release the key or lease in the background."""
         self._stop()
         if self._has_own_lease:
             self._key.free()
@@ -309,28 +318,28 @@ class Claim:
     def _stop(self) -> None:
         """Stop watching the key, and report the claim as lost."""
         if self._core.is_forked:
-            return  # the thread that holds a lock may not exist in this process
+            return  # the thread that holds a mutex may not exist in this process
         if self._deletion is not None:
             self._deletion.stop()
         if self._lost is not None:
             self._lost.end(LossReason.RESIGNED)
 
-    # For people
+    # Diagnostics
 
     def __bool__(self) -> bool:
-        """Return True, for ``with lock or nullcontext():``; warn later if it is never opened."""
+        """Return True, so ``with lock or nullcontext():`` works. Warn later if never opened."""
         self._was_tested = True
         return True
 
     def __del__(self) -> None:
         if self._was_tested and not self._begun and not sys.is_finalizing():
-            text = f"{self!r} was taken for held, but never opened, e.g. by `with`"
+            text = f"{self!r} was tested for truth but never opened; use it in a `with` block"
             warnings.warn(text, RuntimeWarning, stacklevel=2)
 
     def __repr__(self) -> str:
         own = self._key.current
         what = (own.key if own else self._queue.prefix).decode(errors="replace")
-        state = "given up" if self._key.is_gone else "held" if self._holds else "not held"
+        state = "released" if self._key.is_gone else "held" if self._holds else "not held"
         return f"<{self._kind} {what} {state}>"
 
     @property
@@ -339,7 +348,7 @@ class Claim:
 
 
 class ClaimLoss(LossSignal):
-    """Whether a lock or leadership is lost: like a threading.Event, with a reason."""
+    """The loss signal of a lock or leadership. It works like a threading.Event with a reason."""
 
     def __init__(self, key: bytes, lease_loss: LeaseLoss, on_end: Callable[[], None]) -> None:
         super().__init__()
@@ -348,23 +357,30 @@ class ClaimLoss(LossSignal):
         self._on_end = on_end
         self._own_reason: LossReason | None = None
         self.cause: BaseException | None = None
-        """The error that it was lost for, if there is one."""
+        """The exception that caused the loss, if any."""
         lease_loss.add_callback(self.end)
 
     @property
     def reason(self) -> LossReason | None:
-        """Why it is lost; None: it is not."""
+        """The reason for the loss, or None if the claim is still held."""
         if self._own_reason is None and (reason := self._lease_loss.reason):
             self.end(reason)
         return self._own_reason
 
     def check(self) -> None:
-        """Raise ClaimLost if it is lost."""
+        """Raise an exception if the claim is lost.
+
+        Raises:
+            ClaimLost: The claim was lost or released.
+        """
         if reason := self.reason:
             raise ClaimLost(self._key, reason.value) from self.cause
 
     def end(self, reason: LossReason, cause: BaseException | None = None) -> None:
-        """Record that it has ended. The first reason counts; one of the lease is more precise."""
+        """Record the loss. The first reason wins, and the lease's more precise reason is preferred.
+
+        :meta private:
+        """
         if self._own_reason is None:
             self._own_reason = self._lease_loss.reason or reason
             self.cause = cause or self._lease_loss.cause
@@ -374,12 +390,12 @@ class ClaimLoss(LossSignal):
 
 
 def not_held(queue: LockQueue, waited_seconds: float, holder: KeyValue | None) -> WaitTimedOut:
-    """Return the error of a wait that has ended, which says who holds the lock."""
-    text = f"{queue.name!r} was not held within {waited_seconds:g} s, and given up"
+    """Build the timeout error for a claim, naming the current holder."""
+    text = f"could not acquire {queue.name!r} within {waited_seconds:g} s"
     if holder:
-        text += f": {holder.key.decode(errors='replace')!r} has it, on lease {holder.lease:x}"
+        text += f": held by {holder.key.decode(errors='replace')!r} on lease {holder.lease:x}"
         if holder.value:
-            text += f", with {holder.value[:MAX_SHOWN_BYTES]!r}"
+            text += f" with value {holder.value[:MAX_SHOWN_BYTES]!r}"
     error = WaitTimedOut(text)
     error.holder = holder
     return error

@@ -1,5 +1,5 @@
 # Generated from client/aio/election.py by client/regenerate.py: edit that file instead.
-"""Elections, as candidates and observers see them."""
+"""Leader election: campaigning and observing."""
 
 from __future__ import annotations
 
@@ -33,12 +33,13 @@ MAX_BACKOFF_SECONDS: Final = 5.0
 
 
 class Election:
-    """An election, by its name: who leads, and how to become leader."""
+    """A named leader election. Create it with :meth:`Client.election`."""
 
     def __init__(self, core: SyncCore, name: KeyLike) -> None:
         self._core = core
         self._prefix = prefix_of(name)
         self.name = to_bytes(name)
+        """The name of the election."""
 
     def campaign(
         self,
@@ -48,12 +49,24 @@ class Election:
         lease: Lease | None = None,
         timeout: float | None = None,
     ) -> Leadership:
-        """Return a candidacy, with a value that observers see; ``with`` begins it.
+        """Create a candidacy. The campaign starts when you enter it with ``with``.
 
-        Give either ``ttl``, the seconds that the candidacy outlives this process, on a lease of its
-        own; or ``lease``, one that is already kept alive. ``timeout``: seconds to wait for
-        leadership, 0: only if there is no leader; None: no limit. Other calls have the client's
-        timeout.
+        Pass exactly one of ``ttl`` and ``lease``.
+
+        Args:
+            value: The value that observers see while this candidate leads. Empty by default.
+            ttl: The TTL in seconds of a dedicated lease. If this process dies, the candidacy
+                expires within this time.
+            lease: An existing lease that is being kept alive.
+            timeout: The maximum time in seconds to wait for leadership. 0 succeeds only if there is
+                no leader, and None waits indefinitely. Each request uses the client's timeout.
+
+        Returns:
+            The unopened candidacy.
+
+        Raises:
+            InvalidArgument: An argument is invalid, or not exactly one of ``ttl`` and ``lease`` is
+                set.
         """
         return Leadership(self._core, LockQueue.of(self.name), value, ttl, lease, timeout)
 
@@ -64,12 +77,25 @@ class Election:
         *,
         ttl: int = 10,
     ) -> T:
-        """Do some work on one client at a time, and return its result.
+        """Wait for leadership, run a function as the leader, and then resign.
 
-        Waits until this client leads, and calls ``work(leadership)``. If leadership is lost before
-        it has ended, it is cancelled, and this client stands again; so it does after an outage, for
-        as long as that takes. With threads nothing can be cancelled: the work has to look at
-        ``leadership.lost`` itself. An error of the work is raised, unless leadership was lost.
+        If leadership is lost before ``work`` finishes, its result or exception is discarded, and
+        this client campaigns again and reruns it. Campaigning is retried indefinitely during an
+        outage. The asyncio client cancels ``work`` when leadership is lost. Threads cannot be
+        canceled, so with the blocking client ``work`` must check ``leadership.lost`` itself.
+
+        Args:
+            work: The function to run, called as ``work(leadership)``. Its exceptions propagate
+                unless leadership was lost.
+            value: The value that observers see while this client leads. Empty by default.
+            ttl: The TTL in seconds of the candidacy's lease.
+
+        Returns:
+            The return value of ``work``.
+
+        Raises:
+            InvalidArgument: ``value`` or ``ttl`` is invalid.
+            CallError: Campaigning failed with a permanent error, such as ``PermissionDenied``.
         """
         while True:
             leadership = self._stand(value, ttl)
@@ -84,8 +110,8 @@ class Election:
                 leadership.__exit__(None, None, None)
 
     def _stand(self, value: KeyLike, ttl: int) -> Leadership:
-        """Wait until this client leads, for as long as an outage takes."""
-        pauses = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+        """Campaign until this client leads, retrying indefinitely during an outage."""
+        backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         while True:
             leadership = self.campaign(value, ttl=ttl)
             try:
@@ -93,14 +119,28 @@ class Election:
             except EtcdError as error:
                 if not isinstance(error, ClaimLost) and not is_temporary(error):
                     raise
-            sleep(pauses.next_seconds())
+            sleep(backoff.next_seconds())
 
     def leader(self, *, timeout: float | None = None) -> KeyValue | None:
-        """Read the present leader's key, value, lease and revisions; None: there is none."""
+        """Read the current leader.
+
+        Args:
+            timeout: The call timeout in seconds. None uses the client's timeout.
+
+        Returns:
+            The leader's key with its value, lease and revisions, or None if there is no leader.
+
+        Raises:
+            CallError: The read failed.
+        """
         return read_holder(self._core, self._prefix, timeout)
 
     def observe(self) -> LeaderWatch:
-        """Follow who leads; see :class:`LeaderWatch`."""
+        """Create a watch on the election's leader.
+
+        Returns:
+            An unopened :class:`LeaderWatch`. Use it in ``with``.
+        """
         return LeaderWatch(self._core, self._prefix)
 
     def __repr__(self) -> str:
@@ -108,12 +148,14 @@ class Election:
 
 
 class LeaderWatch:
-    """The leaders of an election, one after the other; made with :meth:`Election.observe`.
+    """An iterator over an election's leaders. Create it with :meth:`Election.observe`.
 
     Use it in ``with``, and iterate over it in one thread; any thread may close it. It yields the
-    present leader first, and then each change: another leader, another value, or None while there
-    is no leader. No change is repeated or missed when its stream breaks; only if the history that
-    it needs was compacted away does it go on with the leader of that moment.
+    current leader first and then every change: a new leader, a new value, or None when there is no
+    leader.
+
+    No change is duplicated or missed when the stream reconnects. If the required history has been
+    compacted, the iterator skips ahead to the current leader.
     """
 
     def __init__(self, core: SyncCore, prefix: bytes) -> None:
@@ -122,42 +164,60 @@ class LeaderWatch:
         self._pauses = BackoffSequence(Random())
         self._state = ElectionState()
         self._watch: Watch | None = None
-        """Keeps the state current; None: it has to be read (again) first."""
+        """The watch that keeps the state current, or None if the state must be read first."""
         self._begun = self._closed = False
         self._has_news = False
-        """Whether the caller has not received the latest leader yet."""
+        """Whether the latest leader has yet to be returned to the caller."""
 
     @property
     def leader(self) -> KeyValue | None:
-        """The leader as of :attr:`revision`; None: there is none, or this is not open."""
+        """The leader as of :attr:`revision`, or None if there is none or the watch is unopened."""
         return self._state.leader
 
     @property
     def revision(self) -> int:
-        """The revision up to which the leader is known; 0: this is not open."""
+        """The revision up to which the leader is known, or 0 if the watch is unopened."""
         return self._state.revision
 
     @undone_by(lambda leaders, _: leaders._end())
     def open(self) -> Self:
-        """Read the present leader, and watch from there; entering ``with`` does this."""
+        """Read the current leader and start watching. Entering ``with`` calls this.
+
+        Returns:
+            This object.
+
+        Raises:
+            InvalidArgument: The watch was already opened.
+            CallError: The leader could not be read, or the watch could not be created.
+        """
         if self._begun:
-            raise InvalidArgument("it can be opened once; make another one")
+            raise InvalidArgument("a leader watch can only be opened once; create a new one")
         self._begun = True
         self._start()
         return self
 
     def close(self) -> None:
-        """End it; iterations over it end. May be called twice."""
+        """Close the watch and end any iteration over it. This method is idempotent."""
         self._end()
 
     def next_leader(self, timeout: float | None = None) -> KeyValue | None:
-        """Wait for the next leader, or the leader's next value; None: there is no leader now.
+        """Wait for the next change of the leader or its value.
 
-        Raises WaitTimedOut when nothing changed within ``timeout`` seconds; it goes on after that.
+        The first call returns the current leader immediately.
+
+        Args:
+            timeout: The maximum time to wait, in seconds. None waits indefinitely.
+
+        Returns:
+            The leader's key and value, or None if there is now no leader.
+
+        Raises:
+            WaitTimedOut: Nothing changed within ``timeout``. The watch stays open.
+            InvalidArgument: The watch is unopened or closed.
         """
         news = self._next(timeout)
         if news is None:
-            raise InvalidArgument("it is closed")
+            raise InvalidArgument("the leader watch is closed")
         return news[0]
 
     def __iter__(self) -> Self:
@@ -191,12 +251,13 @@ class LeaderWatch:
 
     @undone_by(lambda leaders, news: leaders._take_back(news))
     def _next(self, timeout: float | None) -> tuple[KeyValue | None] | None:
-        """Wait for the next leader, and return it in a tuple; None: it is closed.
+        """Wait for the next leader and return it in a tuple, or return None once closed.
 
-        A caller that read ``leader`` itself could be interrupted before it has the value.
+        A caller that read ``leader`` separately could be interrupted before it got the value.
         """
         if not self._begun:
-            raise InvalidArgument("open it first: with client.election(...).observe() as leaders")
+            fix = "open it first: with client.election(...).observe() as leaders"
+            raise InvalidArgument(f"the leader watch is not open; {fix}")
         deadline = monotonic() + patience("timeout", timeout)
         while not self._closed:
             if self._has_news:
@@ -206,14 +267,14 @@ class LeaderWatch:
         return None
 
     def _take_back(self, news: tuple[KeyValue | None] | None) -> None:
-        """Have the latest leader returned again, which the caller has not received."""
+        """Mark the latest leader as undelivered, because the caller was interrupted."""
         self._has_news = news is not None
 
     def _follow(self, deadline: float) -> None:
-        """Apply the next revision that the watch has; if the watch has ended, start over."""
+        """Apply the watch's next revision, or restart if the watch has ended."""
         watch = self._watch
         if watch is None or watch.revision > self._state.revision:
-            # In the latter case Ctrl-C came after a revision was read and before it was applied
+            # In the second case, Ctrl-C arrived between reading a revision and applying it.
             self._restart(deadline)
             return
         try:
@@ -222,13 +283,15 @@ class LeaderWatch:
             self._watch = None
             watch._end()
         except WaitTimedOut:
-            raise WaitTimedOut("no news of the leader in time; the watch goes on") from None
+            raise WaitTimedOut(
+                "timed out waiting for a leader change (the watch is still open)"
+            ) from None
         else:
             if batch is not None:
                 self._has_news = self._state.apply(batch)
 
     def _restart(self, deadline: float) -> None:
-        """Start over; after a temporary failure, pause for the caller to try again."""
+        """Restart the watch. After a transient failure, back off and let the caller retry."""
         try:
             self._start()
         except EtcdError as error:
@@ -236,13 +299,13 @@ class LeaderWatch:
                 raise
             left = deadline - monotonic()
             if left <= 0:
-                raise WaitTimedOut("the leader could not be read in time") from error
+                raise WaitTimedOut("timed out reading the current leader") from error
             sleep(min(self._pauses.next_seconds(), left))
         else:
             self._pauses.reset()
 
     def _start(self) -> None:
-        """Read all candidates, and watch from that revision on."""
+        """Read all candidates and watch for changes after that revision."""
         call = self._core.call
         found = self._core.run(range_(call, self._prefix, prefix=True))
         options = watch_after(call, found.revision, self._prefix, prefix=True)

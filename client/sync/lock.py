@@ -1,5 +1,5 @@
 # Generated from client/aio/lock.py by client/regenerate.py: edit that file instead.
-"""Locks, and leadership of an election; both are claims (claim.py)."""
+"""Distributed locks and election leadership, both built on claims (claim.py)."""
 
 from __future__ import annotations
 
@@ -24,25 +24,25 @@ from .lease import Lease
 
 
 class LockClaim(Claim):
-    """One attempt to take a lock."""
+    """One attempt to acquire a lock."""
 
     _waited_seconds = 0.0
     _others: Condition | None = None
 
     def take(self, wait_seconds: float, waited_seconds: float, others: Condition) -> None:
-        """Open it, with what is left of its time. ``others`` are notified when it is lost."""
+        """Open the claim with the remaining wait time. ``others`` is notified if it is lost."""
         self._wait_seconds, self._waited_seconds = wait_seconds, waited_seconds
         self._others = others
         self.open()
 
     def check_client(self) -> None:
-        """Raise ClientClosed if that has ended it."""
+        """Raise ClientClosed if closing the client ended the claim."""
         if self._lost is not None and isinstance(closed := self._lost.cause, ClientClosed):
             raise closed.with_traceback(None)
 
     @property
     def holder(self) -> KeyValue | None:
-        """Who holds the lock, as far as it knows."""
+        """The last known holder of the lock."""
         return self._key.current if self._holds else self._holder
 
     def _seconds_to_wait(self) -> float:
@@ -64,15 +64,16 @@ class LockClaim(Claim):
 
 
 class Lock:
-    """A lock, made with :meth:`Client.lock`; use it in ``with``.
+    """A distributed lock. Create it with :meth:`Client.lock` and use it in ``with``.
 
-    Entering waits until it is held, leaving releases it; :meth:`acquire` and :meth:`release` do the
-    same. From then on :attr:`lost` says whether it is still held. Writes that only the holder may
-    make belong in a transaction with ``when(lock.condition)``: the lock can be lost between a check
-    of ``lost`` and a write.
+    Entering the block acquires the lock and leaving releases it, as do :meth:`acquire` and
+    :meth:`release`. Once the lock is acquired, :attr:`lost` reports whether it has been lost. The
+    lock can be lost between checking ``lost`` and writing, so guard writes with
+    ``when(lock.condition)`` in a transaction.
 
-    It can be taken again after it was released, which a lost one has to be, too. One thread or task
-    has it at a time. Each time is a claim of its own, with another ``key``, ``fence`` and ``lost``.
+    One thread or task holds this object at a time. It can be acquired again after a release, and a
+    lost lock must also be released first. Each acquisition is a separate claim with its own
+    ``key``, ``fence`` and ``lost``.
     """
 
     def __init__(
@@ -88,31 +89,43 @@ class Lock:
         self._queue = queue
         self._make_claim = partial(LockClaim, core, queue, value, ttl, lease, timeout)
         self._claim = self._make_claim()
-        """The latest one."""
+        """The most recent claim."""
         self._wait_seconds = self._claim._wait_seconds
         self._user: object | None = None
-        """The thread or task that has the claim. Others wait here, even if it is lost: with their
-        claim in its place, the user's writes would pass the fence."""
+        """The thread or task that owns the claim. Others wait even if the claim is lost: if their
+        claim replaced it, the owner's writes would pass the new fence."""
         self._is_in_block = False
-        """Whether the user has it until the end of a ``with`` block, released or not."""
+        """Whether the owner keeps this object until a ``with`` block ends, even after a release."""
         self._freed = Condition()
 
-    # Taking it
+    # Acquiring
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
-        """Take the lock, as ``threading.Lock`` does; return False if it was not free in time.
+        """Acquire the lock, like ``threading.Lock.acquire``.
 
-        ``blocking``: False: only if it is free. ``timeout``: seconds to wait for it; -1: no limit;
-        None: as given to ``lock``. Raises as :meth:`open` does, also if etcd cannot be reached when
-        it begins.
+        Args:
+            blocking: Whether to wait for the lock. If false, acquire it only if it is free.
+            timeout: The maximum time to wait, in seconds. -1 waits indefinitely, and None uses the
+                timeout passed to :meth:`Client.lock`.
+
+        Returns:
+            True if the lock was acquired, or False if it did not become free in time.
+
+        Raises:
+            ClaimLost: The lease or the claim's key was lost during the wait.
+            InvalidArgument: An argument is invalid, this client already uses the same lease for the
+                same name, or the caller would wait forever inside its own block for this lock.
+            CallError: A request failed, for example because etcd was unreachable at the start.
         """
         if not flag("blocking", blocking):
             if timeout not in (None, -1):
-                raise InvalidArgument("timeout: there is none without blocking")
+                raise InvalidArgument(
+                    f"timeout must not be set when blocking is False; got {timeout!r}"
+                )
             timeout = 0
-        asked = math.inf if timeout == -1 else seconds("timeout", timeout, or_zero=True)
-        wait_seconds = self._wait_seconds if asked is None else asked
-        # Outside a block the same thread may work for another caller by now, as in a pool
+        requested = math.inf if timeout == -1 else seconds("timeout", timeout, or_zero=True)
+        wait_seconds = self._wait_seconds if requested is None else requested
+        # Outside a block, the owning thread may be running a different job by now, as in a pool.
         is_endless = self._is_in_block and wait_seconds == math.inf
         try:
             self._take(self._new_user() if is_endless else running(), wait_seconds)
@@ -121,12 +134,20 @@ class Lock:
         return True
 
     def open(self) -> Self:
-        """Join the queue, and wait until it is held; entering ``with`` does this.
+        """Join the queue and wait until the lock is held, as entering ``with`` does.
 
-        Raises WaitTimedOut when it was not held in time, ClaimLost when the lease or the claim's
-        key was lost while it waited, InvalidArgument when this client already uses the same lease
-        for the same name, or the caller holds this lock already. After any error the claim leaves
-        the queue; if that fails, and ``lease`` lives on, it is tried again in the background.
+        After any error, the claim leaves the queue. If that cleanup fails, it is retried in the
+        background.
+
+        Returns:
+            This lock.
+
+        Raises:
+            WaitTimedOut: The lock was not acquired within its timeout.
+            ClaimLost: The lease or the claim's key was lost during the wait.
+            InvalidArgument: The caller already holds this lock, or this client already uses the
+                same lease for the same name.
+            CallError: A request failed, for example because etcd was unreachable at the start.
         """
         return self._take(self._new_user(), self._wait_seconds)
 
@@ -134,16 +155,16 @@ class Lock:
         return self._take(self._new_user(), self._wait_seconds, in_block=True)
 
     def _new_user(self) -> object:
-        """Return the caller. Raises InvalidArgument if it would wait for itself."""
+        """Return the calling thread or task, or raise InvalidArgument if it would self-deadlock."""
         user = running()
         if self._user is user:
-            end = "leave its block" if self._is_in_block else "release it"
-            raise InvalidArgument(f"a lock can be opened once at a time, {end} first: {self!r}")
+            fix = "leave its block" if self._is_in_block else "release it"
+            raise InvalidArgument(f"{self!r} is not reentrant; {fix} first")
         return user
 
     @undone_by(lambda lock, _: lock.__exit__(None, None, None))
     def _take(self, user: object, wait_seconds: float, *, in_block: bool = False) -> Self:
-        self._core.begin()  # before taking a lock, whose holder does not exist in a forked child
+        self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
         began = monotonic()
         claim = self._become_user(user, wait_seconds)
         try:
@@ -155,7 +176,7 @@ class Lock:
         return self
 
     def _become_user(self, user: object, wait_seconds: float) -> LockClaim:
-        """Wait until no other thread or task has this object; return a claim that is not open."""
+        """Wait until no other thread or task owns this object, and return an unopened claim."""
         deadline = monotonic() + wait_seconds
         with self._freed:
             while self._user is not None:
@@ -168,7 +189,7 @@ class Lock:
             self._user = user
             return self._claim
 
-    # While it is held
+    # While held
 
     @property
     def key(self) -> bytes:
@@ -177,39 +198,67 @@ class Lock:
 
     @property
     def fence(self) -> int:
-        """The key's create revision, which is larger for each holder than for all before it.
+        """The fencing token: the key's create revision, which increases with each new holder.
 
-        Other systems can reject late writes of earlier holders by it. In etcd's own transactions
-        use ``condition``.
+        External systems can use it to reject delayed writes from earlier holders. In etcd
+        transactions, use ``condition`` instead.
         """
         return self._claim.fence
 
     @property
     def condition(self) -> Compare:
-        """True in a transaction as long as the lock is held: ``txn().when(lock.condition)``."""
+        """A comparison that is true while the lock is held: ``txn().when(lock.condition)``."""
         return self._claim.condition
 
     @property
     def lost(self) -> ClaimLoss:
-        """Whether it is lost, and why."""
+        """The signal that reports whether the lock was lost, and why."""
         return self._claim.lost
 
     def holder(self, *, timeout: float | None = None) -> KeyValue | None:
-        """Read who has it now: the key with its value and lease; None: it is free."""
+        """Read the lock's current holder.
+
+        Args:
+            timeout: The call timeout in seconds. None uses the client's timeout.
+
+        Returns:
+            The holder's key with its value and lease, or None if the lock is free.
+
+        Raises:
+            CallError: The read failed.
+        """
         return read_holder(self._core, self._queue.prefix, timeout)
 
     def locked(self, *, timeout: float | None = None) -> bool:
-        """Read whether any client has it now."""
+        """Check whether any client currently holds the lock.
+
+        Args:
+            timeout: The call timeout in seconds. None uses the client's timeout.
+
+        Returns:
+            True if the lock is held.
+
+        Raises:
+            CallError: The read failed.
+        """
         return self.holder(timeout=timeout) is not None
 
-    # Giving it back
+    # Releasing
 
     @shielded
     def release(self, *, timeout: float | None = None) -> None:
-        """Give the lock to the next in the queue; leaving ``with`` does this.
+        """Release the lock to the next waiter, as leaving ``with`` does.
 
-        May be called twice, unless another thread or task may take this object in between. If it
-        fails, and ``lease`` lives on, it is tried again in the background.
+        Calling this twice is safe, unless another thread or task may acquire this object in
+        between.
+
+        Args:
+            timeout: The call timeout in seconds. None uses the client's timeout.
+
+        Raises:
+            InvalidArgument: The lock was never acquired.
+            CallError: The release failed. If the lock uses the caller's ``lease``, the release is
+                retried in the background.
         """
         claim = self._claim
         claim._held()
@@ -233,16 +282,16 @@ class Lock:
 
     @postponable
     def _free(self, claim: Claim) -> None:
-        """Let other threads and tasks have this object, when the latest claim is over."""
+        """Hand this object to other threads or tasks once the most recent claim has ended."""
         if self._core.is_forked:
-            return  # the thread that holds a lock may not exist in this process
+            return  # the thread that holds a mutex may not exist in this process
         with self._freed:
             if claim is self._claim and not self._is_in_block:
                 self._user = None
                 self._freed.notify_all()
 
     def __bool__(self) -> bool:
-        """Return True, for ``with lock or nullcontext():``; warn later if it is never opened."""
+        """Return True, so ``with lock or nullcontext():`` works. Warn later if never opened."""
         return bool(self._claim)
 
     def __repr__(self) -> str:
@@ -250,20 +299,27 @@ class Lock:
 
 
 class Leadership(Claim):
-    """Leadership of an election, made with :meth:`Election.campaign`.
+    """Leadership of an election. Create it with :meth:`Election.campaign`.
 
-    Use it in ``with``: entering waits until this candidate leads, leaving resigns. From then
-    on :attr:`lost` says whether it still leads. Writes that only the leader may make belong in a
-    transaction with ``when(leadership.condition)``: leadership can be lost between a check of
-    ``lost`` and a write.
+    Entering ``with`` waits until this candidate is elected, and leaving resigns. Once it is
+    elected, :attr:`lost` reports whether leadership has been lost. Leadership can be lost between
+    checking ``lost`` and writing, so guard writes with ``when(leadership.condition)`` in a
+    transaction.
     """
 
     @shielded
     def proclaim(self, value: KeyLike, *, timeout: float | None = None) -> None:
         """Change the value that observers see.
 
-        Raises ClaimLost. After OutcomeUnknown it may be called again: a value is written at most
-        once.
+        Args:
+            value: The new value.
+            timeout: The call timeout in seconds. None uses the client's timeout.
+
+        Raises:
+            ClaimLost: Leadership was lost.
+            InvalidArgument: This candidate was never elected, or ``value`` is invalid.
+            CallError: The write failed. Retrying after ``OutcomeUnknown`` is safe, because the
+                value is written at most once.
         """
         self._held()
         new_value = to_bytes(value, "value")
@@ -273,17 +329,24 @@ class Leadership(Claim):
             self.lost.check()
 
     def resign(self, *, timeout: float | None = None) -> None:
-        """Give leadership to the next candidate; leaving ``with`` does this.
+        """Hand leadership to the next candidate, as leaving ``with`` does.
 
-        May be called twice. If it fails, and ``lease`` lives on, it is tried again in the
-        background.
+        This method is idempotent.
+
+        Args:
+            timeout: The call timeout in seconds. None uses the client's timeout.
+
+        Raises:
+            InvalidArgument: This candidate was never elected.
+            CallError: Resigning failed. If the candidacy uses the caller's ``lease``, resigning is
+                retried in the background.
         """
         self._held()
         self._release(timeout)
 
 
 def read_holder(core: SyncCore, prefix: bytes, timeout: float | None) -> KeyValue | None:
-    """Read the claim that holds a lock, or leads an election; None: there is none."""
+    """Read the key of a lock's holder or an election's leader, or None if there is none."""
     oldest = range_(
         core.call,
         prefix,

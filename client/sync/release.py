@@ -1,5 +1,5 @@
 # Generated from client/aio/release.py by client/regenerate.py: edit that file instead.
-"""Releases what a client holds, when it closes, and what it could not release at once.
+"""Release of leases and claims when the client closes, and retries of failed releases.
 
 See streams/release.py.
 """
@@ -17,45 +17,45 @@ from ..runtime.waiting import shielded, sleep
 from ..streams.release import RETRY_SECONDS
 
 WORKERS: Final = 8
-"""How many things a closing client releases at the same time."""
+"""The maximum number of concurrent releases when a client closes."""
 
 T = TypeVar("T")
 
 
 class Held(Protocol):
-    """What a client holds until it releases it."""
+    """A resource that the client must release when it closes."""
 
     def _end_on_close(self, seconds: float) -> None:
-        """Release it within so many seconds, because the client closes. Raises EtcdError."""
+        """Release the resource within ``seconds``, or raise EtcdError."""
 
 
 class ReleaseAll:
-    """Releases all that a closing client holds; several workers may share it."""
+    """A work queue, shared by several workers, of the resources that a closing client holds."""
 
     def __init__(self, held: Iterable[Held], seconds: float, clock: Callable[[], float]) -> None:
         self._held = deque(held)
         self._clock = clock
         self._deadline = clock() + seconds
         self.workers = min(len(self._held), WORKERS)
-        """How many workers should share it."""
+        """The number of workers to start."""
 
     def seconds_left(self) -> float:
         return max(self._deadline - self._clock(), 0.0)
 
     @shielded
     def work(self) -> None:
-        """Release one thing after the other until none is left or time is up."""
+        """Release resources one at a time until none remain or the deadline passes."""
         while (left := self.seconds_left()) and (held := _pop(self._held)) is not None:
-            with suppress(EtcdError):  # then it ends when its lease expires
+            with suppress(EtcdError):  # the resource is released when its lease expires
                 held._end_on_close(left)
 
 
-def retry_while(wanted: Callable[[], bool], attempt: Callable[[], T]) -> T | None:
-    """Repeat a call until it succeeds, and return its result.
+def retry_while(is_needed: Callable[[], bool], attempt: Callable[[], T]) -> T | None:
+    """Retry a call after transient errors, and return its result.
 
-    None: it was refused, the client was closed, or it is no longer ``wanted``.
+    Return None if the call is rejected, the client is closed, or ``is_needed`` returns False.
     """
-    while wanted():
+    while is_needed():
         try:
             return attempt()
         except EtcdError as error:

@@ -1,5 +1,5 @@
 # Generated from client/aio/snapshot.py by client/regenerate.py: edit that file instead.
-"""Saving a member's snapshot to a file, or iterating over its bytes."""
+"""Snapshot download, to a file or as a stream of chunks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .drivers.server_stream import responses
 from .drivers.streams import SyncCore
 
 WRITE_BYTES: Final = 1 << 20
-"""How much is written to the file at once."""
+"""The number of bytes to buffer before each write to the file."""
 
 
 def save(
@@ -28,7 +28,7 @@ def save(
     progress: SnapshotProgress | None = None,
     timeout: float | None = None,
 ) -> Snapshot:
-    """Save a member's snapshot; see Maintenance.snapshot."""
+    """Save a member's snapshot to a file. See ``Maintenance.snapshot``."""
     receiver = SnapshotReceiver()
     block = bytearray()
     with PartialFile(path) as file:
@@ -51,7 +51,7 @@ def save(
 
 
 def verified_chunks(core: SyncCore, endpoint: str | None, timeout: float | None) -> Iterator[bytes]:
-    """Yield a snapshot's bytes; raise at the end if their digest is wrong."""
+    """Yield a snapshot's chunks, then raise SnapshotCorrupt if the digest does not match."""
     receiver = SnapshotReceiver()
     with closing(
         responses(

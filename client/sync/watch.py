@@ -1,9 +1,10 @@
 # Generated from client/aio/watch.py by client/regenerate.py: edit that file instead.
-"""A watch, which delivers every change of some keys once and in order.
+"""A watch that delivers every change to a key range exactly once and in order.
 
-It is one of many on a stream that the client's watches share. A machine without I/O decides when to
-open that stream, and resumes its watches when it breaks (streams/watch_machine.py); a pump connects
-it to the network (streams/pump.py). The :class:`.Watcher` keeps what was not read yet.
+A client multiplexes its watches on a shared stream. A sans-I/O state machine
+(streams/watch_machine.py) decides when to open the stream and resumes the watches after a
+disconnect. A pump (streams/pump.py) connects that machine to the network, and the
+:class:`.Watcher` buffers unread events.
 """
 
 from __future__ import annotations
@@ -23,15 +24,18 @@ from .drivers.streams import SyncCore
 
 
 class Watch:
-    """A watch, made with :meth:`Client.watch`; use it in ``with``, and iterate over it.
+    """A watch on a key or range. Create it with :meth:`Client.watch`.
 
-    Entering returns when the server has created it: no later change is missed. Iteration yields
-    events; :meth:`batches` yields whole revisions. When its stream breaks, the watch resumes where
-    it was: no event is lost or repeated. Iteration ends when the watch is closed. When it cannot
-    go on, it raises Compacted, HistoryLost, PermissionDenied, WatchInterrupted, ..., after all
-    earlier events.
+    Use it in ``with`` and iterate over it. Entering the block returns once the server has
+    created the watch, so no later change is missed. Iteration yields events and ends when the watch
+    is closed. Use :meth:`batches` to receive whole revisions.
 
-    Any thread may use or close it. It may be made, used and closed while iterating over another.
+    After a disconnect, the watch resumes without losing or duplicating events. If it cannot resume,
+    it delivers all earlier events and then raises an error such as ``Compacted``, ``HistoryLost``,
+    ``PermissionDenied`` or ``WatchInterrupted``.
+
+    Any thread may use or close the watch, including while iterating over another watch. It is also
+    safe to create a watch during such an iteration.
     """
 
     def __init__(self, core: SyncCore, options: WatchOptions) -> None:
@@ -46,12 +50,20 @@ class Watch:
 
     @undone_by(lambda watch, _: watch._end())
     def open(self) -> Self:
-        """Create the watch on the server; entering ``with`` does this.
+        """Create the watch on the server. Entering ``with`` calls this.
 
-        Raises NotSent or TimedOut when that takes longer than its timeout.
+        Returns:
+            This watch.
+
+        Raises:
+            NotSent: No member was reachable within the watch's timeout.
+            TimedOut: The server did not confirm the watch within its timeout.
+            Refused: The server rejected the watch, for example with ``PermissionDenied``.
+            WatchInterrupted: The watch was closed while it was being created.
+            InvalidArgument: The watch was already opened.
         """
         if self._watcher.state is not WatcherState.NEW:
-            raise InvalidArgument("a watch can be opened once; make another one")
+            raise InvalidArgument("a watch can only be opened once; create a new one")
         self._core.begin()
         self._pump.subscribe(self._watcher, self._notify)
         self._pump.update(lambda now: self._machine.add(self._watcher, now))
@@ -74,53 +86,62 @@ class Watch:
         if watcher.error is not None:
             raise watcher.error
         if watcher.state is WatcherState.ENDED:
-            raise WatchInterrupted("closed while it was being created", next_revision=0)
+            raise WatchInterrupted("the watch was closed during creation", next_revision=0)
         raise self._core.unanswered_error(
             self._machine, WATCH_WATCH, self._options.timeout_seconds, watcher.attempts
         )
 
     @property
     def revision(self) -> int:
-        """The last revision that was read completely; 0: none yet.
+        """The last revision that was fully consumed, or 0 if there is none yet.
 
-        A new watch with ``start_revision=watch.revision + 1`` continues without loss.
+        A new watch with ``start_revision=watch.revision + 1`` resumes without losing events.
         """
         return self._reading.revision
 
     @property
     def established(self) -> bool:
-        """Whether a member serves it at the moment, or it is paused because its buffer is full."""
+        """Whether a member is serving the watch, or the watch is paused on a full buffer."""
         return self._watcher.state in (WatcherState.LIVE, WatcherState.PAUSED)
 
     def close(self) -> None:
-        """End the watch, on the server too; iterations over it end. May be called twice."""
+        """Cancel the watch on the server and end any iteration. This method is idempotent."""
         self._end()
 
     cancel = close
 
     def _end(self) -> None:
-        """Do what ``close`` does, also from a callback."""
+        """Close the watch without blocking, which is safe in a callback."""
         if self._core.is_forked:
-            return  # the thread that holds a lock may not exist in this process
+            return  # the thread that holds a mutex may not exist in this process
         self._pump.update(lambda now: self._machine.remove(self._watcher, now))
         self._pump.unsubscribe(self._watcher)
 
     def request_progress(self) -> None:
-        """Ask the server how far this watch has got; the answer is a batch without events.
+        """Request a progress notification, which arrives as a batch without events.
 
-        The server answers only when every watch of its stream has caught up, so the question is
-        repeated until then. The bundled server and recent etcd (PR 20229) also wait for each
-        ``start_revision`` in the future. etcd before 3.4.25 and 3.5.8 answers at once, and the
-        answer may overtake earlier events (etcd issue 15220).
+        The server responds only when every watch on the stream has caught up, so the client repeats
+        the request until then. The bundled server and recent etcd versions (etcd PR 20229) also
+        wait until every future ``start_revision`` is reached. etcd before 3.4.25 and 3.5.8 responds
+        immediately, and the notification may overtake earlier events (etcd issue 15220).
         """
         self._pump.update(lambda now: self._machine.ask_progress(self._watcher, now))
 
     @undone_by(lambda watch, event: watch._take_back([event] if event else []))
     def next_event(self, timeout: float | None = None) -> WatchEvent | None:
-        """Wait for the next event; None: the watch was closed.
+        """Wait for the next event.
 
-        Raises WaitTimedOut, a TimeoutError, when there is none within ``timeout`` seconds; the
-        watch goes on. Also raises what ends an iteration.
+        Args:
+            timeout: The maximum time to wait, in seconds. None waits indefinitely.
+
+        Returns:
+            The event, or None if the watch was closed.
+
+        Raises:
+            WaitTimedOut: No event arrived within ``timeout``. The watch stays open. This exception
+                is also a ``TimeoutError``.
+            InvalidArgument: The watch has not been opened, or ``timeout`` is invalid.
+            EtcdError: The watch cannot resume. See :class:`Watch`.
         """
         deadline = _deadline(timeout)
         self._check_usable()
@@ -134,9 +155,20 @@ class Watch:
 
     @undone_by(lambda watch, batch: watch._take_back(reversed(batch.events) if batch else []))
     def next_batch(self, timeout: float | None = None) -> WatchBatch | None:
-        """Wait for the next whole revision, or progress; otherwise as :meth:`next_event`.
+        """Wait for the next complete revision or progress notification.
 
-        After events were taken one by one, the rest of their revision comes first.
+        If :meth:`next_event` consumed part of a revision, the rest of it is returned first.
+
+        Args:
+            timeout: The maximum time to wait, in seconds. None waits indefinitely.
+
+        Returns:
+            The batch, or None if the watch was closed. A progress notification has no events.
+
+        Raises:
+            WaitTimedOut: No batch arrived within ``timeout``. The watch stays open.
+            InvalidArgument: The watch has not been opened, or ``timeout`` is invalid.
+            EtcdError: The watch cannot resume. See :class:`Watch`.
         """
         deadline = _deadline(timeout)
         self._check_usable()
@@ -147,7 +179,12 @@ class Watch:
             return None if taken is None else self._reading.batch(taken)
 
     def batches(self) -> Iterator[WatchBatch]:
-        """Iterate over whole revisions, and progress, which is a batch without events."""
+        """Iterate over complete revisions instead of single events.
+
+        Returns:
+            An iterator with one batch per revision, and a batch without events for each progress
+            notification.
+        """
         return Batches(self)
 
     def __iter__(self) -> Self:
@@ -176,7 +213,7 @@ class Watch:
     # Waiting
 
     def _check_usable(self) -> None:
-        self._core.check_process()  # before taking a lock: its holder may not exist here
+        self._core.check_process()  # before taking a mutex, whose holder may not exist after a fork
         if self._watcher.state is WatcherState.NEW:
             raise InvalidArgument("open the watch first: with client.watch(...) as watch")
 
@@ -185,7 +222,7 @@ class Watch:
             self._news.notify_all()
 
     def _take(self, deadline: float) -> RawBatch | None:
-        """Wait for a revision, within ``self._news``; None: the watch was closed."""
+        """Wait for a revision, or return None once closed. The caller holds ``self._news``."""
         while True:
             taken = self._pump.ask(lambda now: self._machine.take(self._watcher, now))
             if taken is not None or self._is_over():
@@ -194,7 +231,7 @@ class Watch:
                 raise wait_error()
 
     def _is_over(self) -> bool:
-        """Return whether its user closed it. Raises the error if it ended otherwise."""
+        """Return whether the application closed the watch, or raise the error that ended it."""
         if self._watcher.state is not WatcherState.ENDED:
             return False
         if self._watcher.error is not None:
@@ -202,12 +239,12 @@ class Watch:
         return True
 
     def _wait(self, deadline: float) -> bool:
-        """Wait for news; return False when time is up."""
+        """Wait for a notification. Return False if the deadline has already passed."""
         left = deadline - monotonic()
         return left > 0 and (self._news.wait(left) or True)
 
     def _take_back(self, events: Iterable[WatchEvent]) -> None:
-        """Have events returned again that the caller has not received, given latest first."""
+        """Push back events that an interrupted caller did not receive, given newest first."""
         with self._news:
             self._reading.take_back(events)
 
@@ -217,7 +254,7 @@ def _deadline(timeout: float | None) -> float:
 
 
 class Batches:
-    """Iterates over a watch's revisions."""
+    """An iterator over a watch's batches."""
 
     def __init__(self, watch: Watch) -> None:
         self._watch = watch

@@ -1,1 +1,1 @@
-"""What differs between event loops and threads: the runtime, streams, waiting, transports."""
+"""The parts of the client that are specific to threads. Unlike the rest, they are not generated."""

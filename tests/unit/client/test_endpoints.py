@@ -1,4 +1,4 @@
-"""Endpoints as users write them."""
+"""Endpoint parsing and normalization."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_forms(written: str, url: str, target: str) -> None:
         "[::1:2379",
     ],
 )
-def test_what_is_no_endpoint(written: str) -> None:
+def test_a_malformed_endpoint_is_rejected(written: str) -> None:
     with pytest.raises(ConfigError) as caught:
         Endpoint(written)
     assert caught.value.field == "url"
@@ -69,6 +69,6 @@ def test_any_text_is_an_endpoint_or_a_config_error(text: str) -> None:
     assert normalise(url) == url
 
 
-def test_many_in_one_string() -> None:
+def test_a_comma_separated_list() -> None:
     urls = [endpoint.url for endpoint in parse_endpoints("a:1,b:2 , https://c")]
     assert urls == ["http://a:1", "http://b:2", "https://c:2379"]

@@ -27,9 +27,7 @@ def test_prefix_end(prefix: bytes, end: bytes) -> None:
 
 
 @given(st.binary(max_size=5), st.binary(max_size=8))
-def test_a_key_is_in_the_prefixs_range_exactly_if_it_starts_with_it(
-    prefix: bytes, key: bytes
-) -> None:
+def test_a_key_is_in_the_prefix_range_only_if_it_starts_with_it(prefix: bytes, key: bytes) -> None:
     start, end = to_range(prefix, None, True, False)
     if not key:
         return  # there is no empty key
@@ -45,7 +43,7 @@ def test_from_key_and_one_key() -> None:
 
 
 @pytest.mark.parametrize("two", [("l", True, False), ("l", False, True), (None, True, True)])
-def test_a_range_is_said_one_way(two: tuple[str | None, bool, bool]) -> None:
+def test_range_options_are_mutually_exclusive(two: tuple[str | None, bool, bool]) -> None:
     with pytest.raises(InvalidArgument):
         to_range("k", *two)
 
@@ -60,7 +58,7 @@ def test_to_bytes(value: str | bytes) -> None:
 
 
 @pytest.mark.parametrize("value", [None, 5, 1.0, ["a"], object()])
-def test_what_is_not_bytes(value: object) -> None:
+def test_other_types_are_rejected(value: object) -> None:
     with pytest.raises(InvalidArgument, match=type(value).__name__):
         to_bytes(value)  # type: ignore[arg-type]
 

@@ -1,4 +1,4 @@
-"""An argument of the wrong kind is refused by its name, before anything is sent."""
+"""An invalid argument is rejected by name before anything is sent."""
 
 from __future__ import annotations
 
@@ -25,20 +25,20 @@ FITTING = {
     "endpoint": NOWHERE,
     "txn": Txn().then(etcd_pinwheel.put("k")),
 }
-"""For arguments that must be given while another one is wrong."""
+"""Valid values for required arguments, used while another argument is invalid."""
 WRONG: dict[str, list[Any]] = {
     "int": [object(), "1", 1.5, 2**70, [1]],
     "bool": [object(), "yes", 1.5, 2**70],
     "KeyLike": [object(), 1, None, "\ud800"],
     "float | None": [object(), "1", -1, True],
 }
-"""By annotation; everything else gets an object()."""
+"""Invalid values by annotation. Any other annotation gets an object()."""
 TRUTHY = {("get", "serializable"), ("list", "serializable")}
-"""Where any value will do."""
+"""The parameters that accept any value."""
 
 
 def operations(etcd: Client) -> Iterator[tuple[str, Callable[..., Any]]]:
-    """Everything whose methods are made of operations, and the functions of transactions."""
+    """Yield every method that is built from an operation, and the transaction builders."""
     for group in (etcd, etcd.members, etcd.maintenance):
         for name, method in inspect.getmembers(type(group), inspect.isfunction):
             if method.__module__ in MODULES and name not in STREAMS:
@@ -49,7 +49,7 @@ def operations(etcd: Client) -> Iterator[tuple[str, Callable[..., Any]]]:
 
 
 def misuses(name: str, method: Callable[..., Any]) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Each argument in turn, wrong in each way."""
+    """Yield each parameter with each of its invalid values."""
     parameters = inspect.signature(method).parameters.values()
     needed = {one.name: FITTING[one.name] for one in parameters if one.default is one.empty}
     for one in parameters:
@@ -60,9 +60,9 @@ def misuses(name: str, method: Callable[..., Any]) -> Iterator[tuple[str, dict[s
 
 
 def told(method: Callable[..., Any], given: dict[str, Any]) -> str:
-    """What is said to a call; nothing if it goes so far as to be sent."""
+    """Return the call's InvalidArgument message, or '' if it passes validation."""
     try:
-        for _ in method(**given):  # pages are asked for one by one
+        for _ in method(**given):  # pages() validates on the first iteration
             break
     except InvalidArgument as error:
         return str(error)

@@ -1,4 +1,4 @@
-"""What is wrong about leases, locks, elections and watches is told by the argument's name."""
+"""Leases, locks, elections and watches reject an invalid argument by name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Answers that are drafted, and are the frozen values of their classes all the same."""
+"""Results built on the fast path behave like normally constructed frozen dataclasses."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def constructed() -> list[Any]:
     return [kv, PutResult(5, HEADER, kv)]
 
 
-def test_they_are_as_if_they_had_been_constructed() -> None:
+def test_drafted_results_equal_constructed_ones() -> None:
     for made, expected in zip(drafted(), constructed(), strict=True):
         assert type(made) is type(expected)
         assert made == expected
@@ -36,7 +36,7 @@ def test_they_are_as_if_they_had_been_constructed() -> None:
 
 
 @pytest.mark.parametrize("made", drafted(), ids=lambda made: type(made).__name__)
-def test_they_are_frozen(made: Any) -> None:
+def test_drafted_results_are_frozen(made: Any) -> None:
     for name in type(made).__dataclass_fields__:
         with pytest.raises(FrozenInstanceError):
             setattr(made, name, 0)
@@ -46,20 +46,20 @@ def test_they_are_frozen(made: Any) -> None:
         made.another = 0
 
 
-def test_they_are_copied_changed_and_pickled() -> None:
+def test_drafted_results_support_copy_replace_and_pickle() -> None:
     (kv, _) = drafted()
     assert pickle.loads(pickle.dumps(kv)) == copy.deepcopy(kv) == kv
     assert replace(kv, version=9).version == 9
 
 
-def test_nothing_before_is_none() -> None:
+def test_a_missing_prev_kv_is_none() -> None:
     assert PutResult.of(pb.PutResponse(header=HEADER)) == PutResult(5, HEADER, None)
 
 
-def test_a_key_tells_as_of_when_it_was_read() -> None:
+def test_a_key_has_the_revision_of_the_read() -> None:
     later = pb.ResponseHeader(revision=9)
     read = RangeResult.of(pb.RangeResponse(header=later, kvs=[KV]))
     assert [kv.revision for kv in read] == [9]
-    assert read[0] == KeyValue.of(KV), "which makes it no other key"
+    assert read[0] == KeyValue.of(KV), "the revision does not affect equality"
     for unknown in (KeyValue.of(KV), KeyValue(b"k", b"v", 2, 5, 3, 77)):
-        assert unknown.revision == 5, "what is known of it"
+        assert unknown.revision == 5, "it defaults to mod_revision"

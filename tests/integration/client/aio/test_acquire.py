@@ -1,4 +1,4 @@
-"""A lock with the methods of ``threading.Lock``: taken again and again, and shared."""
+"""The ``threading.Lock`` interface of a lock: reacquiring it and sharing it."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_a_lock_is_taken_again_with_a_larger_fence(etcd: Any, direct: Client) ->
 
 
 @pytest.mark.parametrize("how", [{"blocking": False}, {"timeout": 0}, {"timeout": 0.05}, {}])
-def test_a_lock_that_another_has_is_not_acquired(etcd: Any, direct: Client, how: Any) -> None:
+def test_a_lock_held_by_another_client_is_not_acquired(etcd: Any, direct: Client, how: Any) -> None:
     lock = etcd.lock("door", ttl=TTL, timeout=None if how else 0.05)
     with direct.lock("door", ttl=TTL):
         assert lock.acquire(**how) is False
@@ -65,7 +65,7 @@ def test_without_a_limit_it_waits_longer_than_the_locks_timeout(etcd: Any, direc
 @pytest.mark.parametrize(
     "how", [{"blocking": False, "timeout": 1}, {"timeout": -2}, {"timeout": "1"}, {"blocking": 5}]
 )
-def test_wrong_arguments_are_refused(etcd: Any, how: Any) -> None:
+def test_wrong_arguments_are_rejected(etcd: Any, how: Any) -> None:
     with pytest.raises(InvalidArgument, match=r"timeout|blocking"):
         etcd.lock("door", ttl=TTL).acquire(**how)
 
@@ -102,7 +102,7 @@ def test_a_block_does_not_wait_for_itself(direct: Client) -> None:
 
 
 def test_a_lost_lock_is_taken_again_only_after_its_release(direct: Client) -> None:
-    """The same thread may be another job of a pool by then."""
+    """In a pool, the same thread may be running another job by then."""
     lock = direct.lock("door", ttl=TTL).open()
     direct.delete(lock.key)
     assert lock.lost.wait(SOON)
@@ -114,7 +114,7 @@ def test_a_lost_lock_is_taken_again_only_after_its_release(direct: Client) -> No
     assert lock.holder().key == lock.key
 
 
-async def test_acquiring_waits_for_a_release_that_is_under_way(server: LocalMember) -> None:
+async def test_acquiring_waits_for_a_release_in_progress(server: LocalMember) -> None:
     async with AsyncClient(server.endpoint) as etcd:
         lock = await etcd.lock("door", ttl=TTL).open()
         assert await asyncio.gather(lock.release(), lock.acquire()) == [None, True]
@@ -135,7 +135,7 @@ async def test_closing_the_client_ends_the_wait_for_a_shared_object(server: Loca
 
 @pytest.mark.parametrize("ends_by", ["loss", "release"])
 def test_no_other_thread_gets_the_object_within_a_block(direct: Client, ends_by: str) -> None:
-    """The writes of the block would pass the fence of the other, and its end release that lock."""
+    """The block's writes would pass the other thread's fence, and its exit would release it."""
     with ThreadPoolExecutor(1) as pool:
         with direct.lock("door", ttl=TTL, timeout=0) as lock:
             lock.release() if ends_by == "release" else direct.delete(lock.key)

@@ -1,4 +1,4 @@
-"""Elections on clusters of three, one of whose members is killed.
+"""Elections on a three-member cluster when a member is killed.
 
 The killed member is the one that serves the client's streams: for pinned policies, the pinned one.
 """
@@ -99,10 +99,10 @@ def test_the_queue_stays_the_same_when_a_member_dies(
 
 
 @pytest.mark.parametrize("policy", POLICIES)
-def test_campaigns_go_on_while_members_die(
+def test_campaigns_continue_while_members_die(
     policy: str, cluster: LocalCluster, connect: Connect, election: str
 ) -> None:
-    """Each leadership begins, is observed and ends, although answers are lost."""
+    """Each leadership begins, is observed and ends despite lost responses."""
     settings = {"balancer": policy, "timeout": SOON, "reconnect_backoff_max": 0.5}
     candidate = connect(cluster.endpoints, **settings)
     observer = connect(cluster.endpoints, **settings)

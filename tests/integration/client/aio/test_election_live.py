@@ -132,7 +132,7 @@ def test_a_timeout_leaves_no_key(etcd: Any, direct: Client, timeout: float) -> N
     leases = set(direct.leases.list())
     with direct.election("job").campaign("first", ttl=TTL):
         with (
-            pytest.raises(WaitTimedOut, match="given up"),
+            pytest.raises(WaitTimedOut, match="could not acquire"),
             etcd.election("job").campaign("me", ttl=TTL, timeout=timeout),
         ):
             raise AssertionError("entered")
@@ -266,7 +266,7 @@ def test_a_lease_given_by_the_user_is_not_revoked(etcd: Any, direct: Client) -> 
         raise AssertionError("entered")
 
 
-def test_nobody_there(connect: Connect) -> None:
+def test_an_unreachable_cluster(connect: Connect) -> None:
     client = connect(["127.0.0.1:1"], timeout=SHORT)
     with pytest.raises(NotSent):
         client.election("job").campaign("a", ttl=TTL).open()
@@ -292,10 +292,10 @@ def test_leaving_the_block_during_an_outage_raises_nothing(
         lead()
 
 
-def test_leaving_the_block_raises_if_the_lease_lives_on(
+def test_leaving_the_block_raises_if_the_lease_stays_alive(
     proxy: FaultProxy, connect: Connect, set_timeout: Any
 ) -> None:
-    """Because the key stays until it can be deleted."""
+    """The caller must know, because the key remains until it can be deleted."""
     client = connect([proxy.endpoint])
     lease = client.lease(ttl=TTL)
     lease.open()
@@ -337,7 +337,7 @@ def test_closing_the_client_ends_the_leadership(
             waiting.result(SOON)
 
 
-# Cancelling
+# Cancellation
 
 
 async def test_a_cancelled_candidate_leaves_the_queue(server: LocalMember, direct: Client) -> None:
@@ -418,7 +418,7 @@ def test_a_candidate_interrupted_by_ctrl_c_leaves_the_queue(
 
 
 def test_a_lease_has_one_entry_in_a_queue(etcd: Any) -> None:
-    """The key is named for the lease: a second entry would find it and hold the lock too."""
+    """The key is named after the lease, so a second entry would find it and hold the lock too."""
     with etcd.lease(ttl=TTL) as lease:
         mine = getattr(lease, "_inner", lease)
         with etcd.lock("door", lease=mine) as lock:
@@ -463,9 +463,7 @@ def test_a_released_lock_counts_as_lost(etcd: Any, direct: Client) -> None:
         with pytest.raises(WaitTimedOut) as busy:
             direct.lock("l", ttl=TTL, timeout=0).open()
         assert busy.value.holder == direct.get(lock.key)
-        assert f"'l' was not held within 0 s, and given up: '{lock.key.decode()}' has it" in str(
-            busy.value
-        )
+        assert f"acquire 'l' within 0 s: held by '{lock.key.decode()}'" in str(busy.value)
         lock.release()
         with direct.lock("l", ttl=TTL, timeout=0) as next_one:
             assert next_one.fence > lock.fence

@@ -1,4 +1,4 @@
-"""An AsyncClient and its event loop, of which either may outlive the other."""
+"""An AsyncClient may outlive its event loop, and vice versa."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.process
 
 @pytest.fixture(scope="module")
 def endpoint() -> Iterator[str]:
-    """Which server it is makes no difference here."""
+    """Yield a server's endpoint. The server implementation does not matter here."""
     with LocalMember(QUICK, binary=BINARIES["etcd"]) as member:
         yield member.endpoint
 
@@ -34,17 +34,17 @@ async def use(client: AsyncClient) -> None:
 
 
 def run(new_loop: NewLoop, work: Coroutine[Any, Any, Any]) -> None:
-    """Do something on a loop of its own, which is closed then."""
+    """Run a coroutine on a new event loop, then close the loop."""
     with asyncio.Runner(loop_factory=new_loop) as runner, warnings.catch_warnings():
         runner.run(work)
-        warnings.simplefilter("ignore", ResourceWarning)  # uvloop's, of what is left open
+        warnings.simplefilter("ignore", ResourceWarning)  # uvloop warns about open resources
         runner.close()
 
 
 def test_a_client_that_outlived_its_loop_can_be_closed_on_another(
     endpoint: str, new_loop: NewLoop
 ) -> None:
-    first = AsyncClient(endpoint)  # for grpc.aio makes a pair of sockets, once
+    first = AsyncClient(endpoint)  # grpc.aio creates a socket pair on first use
     with asyncio.Runner(loop_factory=new_loop) as runner:
         runner.run(use(first))
         runner.run(first.close())
@@ -102,10 +102,10 @@ def run_script(script: str, endpoint: str, new_loop: NewLoop) -> subprocess.Comp
     return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
 
 
-def test_a_loop_may_be_closed_with_streams_and_calls_under_way(
+def test_a_loop_may_be_closed_with_streams_and_calls_in_flight(
     endpoint: str, new_loop: NewLoop
 ) -> None:
-    """What Python and grpc say of tasks that were never ended is theirs to say."""
+    """Warnings from Python and grpc about unfinished tasks are acceptable."""
     done = run_script(CLOSED_IN_THE_MIDST, endpoint, new_loop)
     assert (done.stdout, done.returncode) == ("closed\n", 0), done.stderr
 
@@ -163,7 +163,7 @@ def test_cancelled_calls_leave_nothing_to_the_next_loop(endpoint: str, new_loop:
     assert (done.stderr, done.returncode) == ("", 0)
 
 
-async def test_a_client_that_is_dropped_lets_go_of_its_connections(endpoint: str) -> None:
+async def test_a_client_that_is_dropped_closes_its_connections(endpoint: str) -> None:
     loop = asyncio.get_running_loop()
     async with AsyncClient(endpoint) as another:
         await another.put("k", "v")

@@ -18,13 +18,13 @@ QUOTA = "--quota-backend-bytes=2000000"
 
 
 def fill(etcd: Any) -> None:
-    """Write until that is refused: the quota is checked against the size at the last commit."""
+    """Write until a put is rejected. The quota is checked against the last committed size."""
     for number in count():
         etcd.put(f"large/{number}", b"x" * 50_000)
 
 
 def test_a_lock_in_a_full_store_is_released(make: str, connect: Callable[..., Any]) -> None:
-    """etcd before 3.5.7 then refuses every transaction, but no plain deletion."""
+    """Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete."""
     with LocalMember(QUICK, QUOTA, binary=BINARIES[make]) as member:
         etcd = connect([member.endpoint], timeout=30)
         lease = etcd.lease(ttl=60).open()

@@ -1,4 +1,4 @@
-"""What the tests of locks and elections need."""
+"""Fixtures for lock and election tests."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.support.client.virtual_loop import seed_jitter
 
 @pytest.fixture(scope="module")
 def virtual_time() -> Iterator[None]:
-    """Let locks and elections go by the event loop's time, which may be virtual."""
+    """Make locks and elections use the event loop's clock, which may be virtual."""
     with pytest.MonkeyPatch.context() as patch:
         for module in (claim, claim_key, election, lock, watch):
             patch.setattr(module, "monotonic", lambda: asyncio.get_running_loop().time())

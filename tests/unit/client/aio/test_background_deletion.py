@@ -1,4 +1,4 @@
-"""Entries on a lease that lives on, whose key could not be deleted at once."""
+"""Background deletion of a claim's key when its lease stays alive and the first attempt fails."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def queued(store: Store) -> tuple[Candidate, Candidate]:
 
 
 def time_out(candidate: Candidate) -> None:
-    """Let its time to wait run out during an outage."""
+    """Let the candidate's wait time out during an outage."""
     candidate.loop.pass_time(3.0)
     while candidate.busy:
         candidate.fail(OUTAGE)
@@ -78,7 +78,7 @@ def test_a_key_that_may_not_exist_is_deleted_in_the_background(lost_answer: bool
 
 
 def test_a_key_created_while_the_client_closes_is_deleted() -> None:
-    """It does not exist yet when the client releases what it holds."""
+    """The key does not exist yet when the client releases its resources."""
     store = Store()
     (one,) = on_one_lease(store, 1)
     one.start()
@@ -145,7 +145,7 @@ def test_the_next_claim_on_the_lease_deletes_the_key_of_the_last_one() -> None:
         other.advance()
     assert store.keys[KEY].create_revision > store.keys[b"job/behind"].create_revision
     one.work()
-    assert KEY in store.keys, "the background goes by the fence of the last claim"
+    assert KEY in store.keys, "the background deletion uses the earlier claim's fence"
     assert other.busy, "it joins the queue behind later clients"
     assert one.core.claims == {KEY: other.claim._key}
     store.delete(AHEAD)
@@ -156,7 +156,7 @@ def test_the_next_claim_on_the_lease_deletes_the_key_of_the_last_one() -> None:
 
 @pytest.mark.parametrize("in_flight", [True, False])
 def test_the_next_claim_waits_while_a_key_that_may_not_exist_is_deleted(in_flight: bool) -> None:
-    """The deletion goes by the lease alone, and would delete the next claim's key."""
+    """The deletion is conditional on the lease alone, so it would delete the next claim's key."""
     store = Store()
     one, other = on_one_lease(store, 2)
     one.waits = other.waits = True
@@ -165,7 +165,7 @@ def test_the_next_claim_waits_while_a_key_that_may_not_exist_is_deleted(in_fligh
         one.fail(OUTAGE if one.is_leaving else LOST)
         one.loop.skip_pause()
     [leaving] = one.background
-    if not in_flight:  # it failed, and is sent again after a pause
+    if not in_flight:  # it failed, and is retried after a backoff
         one.core.fail(leaving, OUTAGE)
     other.start()
     for _ in range(5):
@@ -214,7 +214,7 @@ def test_a_key_in_use_is_not_deleted_for_the_next_claim() -> None:
     assert KEY in store.keys
 
 
-def test_a_refused_deletion_is_not_repeated() -> None:
+def test_a_rejected_deletion_is_not_retried() -> None:
     store = Store()
     one, _ = queued(store)
     time_out(one)
@@ -234,7 +234,7 @@ def test_nothing_runs_in_the_background_of_a_closed_client(closed: Exception) ->
     assert one.core.claims == {}
 
 
-def test_an_own_lease_is_revoked_in_the_background() -> None:
+def test_an_owned_lease_is_revoked_in_the_background() -> None:
     store = Store()
     store.put(AHEAD, b"")
     one = Candidate(store, 1, own_lease=True, wait=3.0)
@@ -250,7 +250,7 @@ def test_an_own_lease_is_revoked_in_the_background() -> None:
 
 @pytest.mark.parametrize("own_lease", [True, False])
 def test_the_key_that_filled_the_store_is_deleted(own_lease: bool) -> None:
-    """etcd carries out the write, and then answers that there is no space."""
+    """etcd applies the write and then responds with NOSPACE."""
     store = Store()
     one = Candidate(store, 1, own_lease=own_lease, wait=3.0)
     one.unanswered = NoSpaceOutcomeUnknown("...", code=Code.RESOURCE_EXHAUSTED)

@@ -27,7 +27,7 @@ State = tuple[int, int] | None
 
 
 class Observer:
-    """An observer of the store's election, which waits for nothing."""
+    """A non-blocking observer of the store's election."""
 
     def __init__(self, store: Store) -> None:
         self.store = store
@@ -37,7 +37,7 @@ class Observer:
         self.told: list[State] = []
 
     def do(self, work: Any, *failures: EtcdError) -> Any:
-        """Run some work to its end; its first requests fail with these errors."""
+        """Run a coroutine to completion, failing its first requests with these errors."""
         left = list(failures)
         task = self.loop.create_task(work)
         self.loop.settle()
@@ -48,7 +48,7 @@ class Observer:
                 else:
                     self.core.answer(requests[0])
             else:
-                assert self.loop.skip_pause(), "it waits for ever"
+                assert self.loop.skip_pause(), "it waits forever"
         return task.result()
 
     def open(self) -> Observer:
@@ -57,7 +57,7 @@ class Observer:
 
     @property
     def watches(self) -> list[Any]:
-        """Its watches that the server has."""
+        """The observer's watches that exist on the server."""
         return list(self.core.watches.watches.values())
 
     def deliver(self) -> None:
@@ -91,7 +91,7 @@ class Observer:
         self.loop.settle()
 
     def lose_one(self) -> None:
-        """Take a revision from the watch that is then not applied."""
+        """Consume a revision from the watch without applying it."""
         self.deliver()
         if watch := self.leaders._watch:
             with suppress(WaitTimedOut, Compacted):
@@ -103,7 +103,7 @@ def state(leader: Any) -> State:
 
 
 def leads(store: Store) -> State:
-    """Return the leader, computed in another way than in the client."""
+    """Return the leader, computed independently of the client."""
     keys = sorted(store.keys.items(), key=lambda item: (item[1].create_revision, item[0]))
     return next((state(kv) for key, kv in keys if key.startswith(JOB)), None)
 
@@ -112,7 +112,7 @@ leases = st.integers(1, 4)
 changes = st.lists(
     st.tuples(st.sampled_from(["put", "delete"]), leases), min_size=1, max_size=3, unique_by=repr
 )
-"""The changes of one revision: to several keys if a lease ends, or by a transaction."""
+"""The changes in one revision. A lease expiry or a transaction changes several keys."""
 
 
 def change(store: Store, what: list[tuple[str, int]]) -> None:
@@ -185,22 +185,22 @@ def test_after_a_gap_the_latest_leader_is_reported(program: list[Any]) -> None:
     assert len(observer.watches) == 1, "no other watch is left open"
 
 
-def test_an_outage_while_it_starts_over_delays_it() -> None:
+def test_an_outage_delays_a_restart() -> None:
     store = Store()
     observer = Observer(store).open()
     observer.take_all()
     change(store, [("put", 1)])
     observer.compact()
-    outage = [NotSent("nobody there", code=Code.UNAVAILABLE)] * 3
+    outage = [NotSent("unreachable", code=Code.UNAVAILABLE)] * 3
     refused = PermissionDenied("...", code=Code.PERMISSION_DENIED)
     with pytest.raises(PermissionDenied):
         observer.do(observer.leaders.next_leader(), *outage, refused)
-    assert observer.loop.now > 0.0, "it has paused"
+    assert observer.loop.now > 0.0, "it backed off"
     observer.take_all()
     assert observer.told == [None, leads(store)]
 
 
-def test_it_can_be_closed_at_any_time() -> None:
+def test_an_observer_can_be_closed_at_any_time() -> None:
     store = Store()
     observer = Observer(store)
     with pytest.raises(InvalidArgument, match="open it first"):

@@ -156,7 +156,7 @@ def test_a_claim_that_is_found_gets_the_new_value() -> None:
 
 
 def test_the_same_value_is_written_again() -> None:
-    """Observers are to see that it was proclaimed."""
+    """Observers must see the proclamation."""
     store = Store()
     candidate = leader(store)
     candidate.run(candidate.claim.proclaim(b"v"))
@@ -164,7 +164,7 @@ def test_the_same_value_is_written_again() -> None:
     assert store.keys[candidate.key_name].version == 2
 
 
-def test_all_writes_are_sent_as_repeatable() -> None:
+def test_all_writes_are_sent_as_idempotent() -> None:
     store = Store()
     candidate = leader(store)
     candidate.run(candidate.claim.proclaim(b"w"))
@@ -176,7 +176,7 @@ def test_all_writes_are_sent_as_repeatable() -> None:
 
 
 def repeatedly(candidate: Candidate, counts: list[int], late: list[Any]) -> None:
-    """Answer its requests over a network that repeats them, and delivers some after later ones."""
+    """Serve the candidate's requests over a network that duplicates and reorders them."""
     store = candidate.store
     while request := candidate.request:
         for _ in range(counts.pop() if counts else 0):
@@ -191,7 +191,7 @@ def repeatedly(candidate: Candidate, counts: list[int], late: list[Any]) -> None
     st.lists(st.sampled_from([b"a", b"b", b"c"]), min_size=1, max_size=8),
     st.lists(st.integers(0, 5), max_size=30),
 )
-def test_each_value_is_written_once_whatever_is_repeated(
+def test_each_value_is_written_once_despite_duplicates(
     values: list[bytes], counts: list[int]
 ) -> None:
     store = Store()
@@ -218,7 +218,7 @@ def test_the_key_is_read_again_until_that_succeeds() -> None:
     candidate.waits = True
     candidate.compact()
     assert candidate.work(NotSent("...", code=Code.UNAVAILABLE)) == 2
-    assert candidate.own_watches, "it goes on from there"
+    assert candidate.own_watches, "it watches from that revision"
     assert not candidate.claim.lost
 
 

@@ -1,4 +1,4 @@
-"""The queue of candidates, for any order of their steps: one leads at a time, in order."""
+"""Under any interleaving, candidates lead one at a time in order of arrival."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def queue_of(
 
 
 def leader_of(store: Store) -> Candidate:
-    """Make a candidate that leads, on a lease of its own."""
+    """Make a candidate that leads, on a dedicated lease."""
     (candidate,) = queue_of(store, 1)
     candidate.start()
     settle([candidate])
@@ -60,7 +60,7 @@ def check(store: Store, candidates: list[Candidate]) -> None:
 
 
 VERBS = (
-    *("start", "advance", "advance", "advance", "deliver", "lose an answer"),
+    *("start", "advance", "advance", "advance", "deliver", "lose a response"),
     *("cancel", "release", "expire", "expire unnoticed", "delete", "compact"),
 )
 
@@ -77,7 +77,7 @@ def test_one_leads_at_a_time_and_each_gets_its_turn(
     for verb, number in program:
         candidate = candidates[number]
         match verb:
-            case "lose an answer":
+            case "lose a response":
                 candidate.advance(answered=False)
             case "expire unnoticed":
                 store.revoke(candidate.lease_id)
@@ -105,7 +105,7 @@ def finish(store: Store, candidates: list[Candidate]) -> None:
         candidate.release()
     settle(candidates)
     for candidate in candidates:
-        assert not candidate.busy, f"{candidate} waits for ever"
+        assert not candidate.busy, f"{candidate} waits forever"
         assert not candidate.watches_ahead
         assert not candidate.own_watches or not candidate.over
         if candidate.claim._begun:
@@ -147,14 +147,14 @@ def test_an_interrupt_at_any_step_leaves_no_key(steps: int, own_lease: bool) -> 
 
 
 @pytest.mark.parametrize("own_lease", [True, False])
-def test_a_request_without_an_answer_is_repeated(own_lease: bool) -> None:
+def test_a_request_without_a_response_is_retried(own_lease: bool) -> None:
     store = Store()
     (candidate,) = queue_of(store, 1, own_lease=own_lease)
     candidate.start()
     if own_lease:
         candidate.advance()  # granting its lease
     candidate.advance(answered=False)
-    assert store.keys, "it was carried out"
+    assert store.keys, "the write was applied"
     settle([candidate])
     assert candidate.is_leading
     candidate.release()
@@ -165,7 +165,7 @@ def test_a_request_without_an_answer_is_repeated(own_lease: bool) -> None:
 
 
 @pytest.mark.parametrize("own_lease", [True, False])
-def test_a_candidate_that_gets_no_answer_leaves_the_queue(own_lease: bool) -> None:
+def test_a_candidate_that_gets_no_response_leaves_the_queue(own_lease: bool) -> None:
     store = Store()
     (candidate,) = queue_of(store, 1, own_lease=own_lease)
     candidate.start()
@@ -190,11 +190,11 @@ def test_an_outage_does_not_change_the_position_in_the_queue() -> None:
         assert candidate.busy
         candidate.advance()
     settle([candidate])
-    for _ in range(5):  # what it waits for was compacted meanwhile
+    for _ in range(5):  # the watched revision was compacted in the meantime
         (watch,) = candidate.watches_ahead
         candidate.core.watches.end(watch, compacted=store.revision)
         candidate.loop.settle()
-        assert candidate.request, "it looks at the queue again"
+        assert candidate.request, "it rereads the queue"
         candidate.fail(outage)
         assert candidate.loop.skip_pause()
         settle([candidate])
@@ -205,7 +205,7 @@ def test_an_outage_does_not_change_the_position_in_the_queue() -> None:
 
 @pytest.mark.parametrize("how", ["lease", "key"])
 def test_a_candidate_whose_key_is_lost_stops_waiting(how: str) -> None:
-    """In clientv3 it waits for ever (etcd issue 19597)."""
+    """In clientv3 it waits forever (etcd issue 19597)."""
     store = Store()
     store.put(b"job/ahead", b"")
     (candidate,) = queue_of(store, 1)
@@ -233,7 +233,7 @@ def test_a_candidate_waits_only_until_its_timeout() -> None:
     candidate.loop.pass_time(0.1)
     settle([candidate])
     assert isinstance(candidate.ended_by, WaitTimedOut)
-    assert "given up" in str(candidate.ended_by)
+    assert "could not acquire" in str(candidate.ended_by)
     assert list(store.keys) == [b"job/ahead"]
 
 

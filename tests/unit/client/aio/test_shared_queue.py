@@ -24,7 +24,7 @@ def queue_of(store: Store, queues: list[LockQueue]) -> list[Candidate]:
 
 
 def holders(candidates: list[Candidate]) -> list[Candidate]:
-    """Return those who hold it; nobody may who excludes another one."""
+    """Return the current holders, and check that none of them conflict."""
     held = [each for each in candidates if each.is_leading]
     queues = [each.queue for each in held]
     assert len(held) <= 1 or all(queue.is_shared for queue in queues) or queues == [PAIR, PAIR]
@@ -42,7 +42,7 @@ def holders(candidates: list[Candidate]) -> list[Candidate]:
         max_size=60,
     ),
 )
-def test_only_those_hold_who_may(queues: list[LockQueue], program: list[tuple[str, int]]) -> None:
+def test_holders_never_conflict(queues: list[LockQueue], program: list[tuple[str, int]]) -> None:
     store = Store()
     candidates = queue_of(store, queues)
     for verb, number in program:
@@ -55,7 +55,7 @@ def test_only_those_hold_who_may(queues: list[LockQueue], program: list[tuple[st
             break
         held[0].release()
     for candidate in candidates:
-        assert not candidate.busy, f"{candidate} waits for ever"
+        assert not candidate.busy, f"{candidate} waits forever"
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_only_those_hold_who_may(queues: list[LockQueue], program: list[tuple[st
         ([PAIR, PAIR, PAIR], [1, 2]),
     ],
 )
-def test_who_gets_in_first(queues: list[LockQueue], expected: list[int]) -> None:
+def test_admission_order(queues: list[LockQueue], expected: list[int]) -> None:
     """In order of arrival: a reader that comes after a waiting writer waits, too."""
     store = Store()
     candidates = queue_of(store, queues)

@@ -1,4 +1,4 @@
-"""The error of a claim's write when an early attempt may have been carried out."""
+"""The error of a claim's write when an early attempt may have been applied."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def refusal(row: Refusal) -> tuple[Code, str]:
 def end_of(
     policy: str, write: Callable[[Caller], Flow[Any]], *failures: tuple[Code, str]
 ) -> tuple[Exception, Scene]:
-    """Run a write whose attempts fail in this order, the last failure for ever."""
+    """Run a write whose attempts fail in this order, repeating the last failure forever."""
     scene = Scene(policy, A, B, C)
     left = list(failures)
 
@@ -78,12 +78,12 @@ def end_of(
     [UNREACHABLE, refusal(table.NO_LEADER), refusal(table.REQUEST_TOO_LARGE)],
     ids=["unreachable", "no leader", "too large"],
 )
-def test_a_write_that_may_have_been_carried_out_does_not_end_in_a_refusal(
+def test_a_write_that_may_have_been_applied_does_not_raise_refused(
     write: Callable[[Caller], Flow[Any]], policy: str, later: tuple[Code, str]
 ) -> None:
     error, scene = end_of(policy, write, RESET, later)
     assert isinstance(error, ConnectionLost)
-    assert error.text.startswith(RESET[1]), "the failure that leaves it open"
+    assert error.text.startswith(RESET[1]), "the ambiguous failure"
     assert len(scene.sent) > 1
 
 
@@ -106,7 +106,7 @@ def test_the_error_describes_all_attempts() -> None:
         (refusal(table.REQUEST_TOO_LARGE), RequestTooLarge),
     ],
 )
-def test_a_write_that_was_not_carried_out_ends_in_its_own_error(
+def test_a_write_that_was_not_applied_raises_its_own_error(
     write: Callable[[Caller], Flow[Any]],
     policy: str,
     failure: tuple[Code, str],
@@ -118,6 +118,8 @@ def test_a_write_that_was_not_carried_out_ends_in_its_own_error(
 
 @each_policy
 @pytest.mark.parametrize("write", [entering, revoking], ids=["enter", "revoke"])
-def test_a_missing_lease_leaves_no_doubt(write: Callable[[Caller], Flow[Any]], policy: str) -> None:
+def test_a_missing_lease_is_a_definite_outcome(
+    write: Callable[[Caller], Flow[Any]], policy: str
+) -> None:
     error, _ = end_of(policy, write, RESET, refusal(table.LEASE_NOT_FOUND))
     assert type(error) is LeaseNotFound

@@ -93,7 +93,7 @@ def test_a_url_works_wherever_endpoints_do(read, toml):
         ),
     ],
 )
-def test_what_a_url_says(url, settings):
+def test_a_url_is_parsed_into_settings(url, settings):
     assert Config.from_url(url) == Config(**settings)
 
 
@@ -109,7 +109,7 @@ def test_a_url_ranks_just_below_the_source_that_has_it():
     assert resolve_config(environ=variables(endpoints=URL, timeout=9)).timeout == 9
 
 
-def test_an_overridden_url_does_not_lend_its_password_to_another_cluster():
+def test_an_overridden_url_does_not_leak_its_password_to_another_cluster():
     environ = variables(endpoints="etcd://root:secret@prod?timeout=9")
     assert resolve_config(arguments={"endpoints": "staging"}, environ=environ) == Config(
         endpoints="staging"
@@ -265,7 +265,7 @@ def test_the_applications_keys_in_a_shared_file_are_ignored(toml, text):
     assert Config.from_toml(toml(text)) == Config()
 
 
-def test_another_source_settles_whose_endpoints_they_are(toml):
+def test_another_source_resolves_ambiguous_endpoints(toml):
     path = toml('endpoints = "https://api"\npassword = "x"\n[etcd_pinwheel]\ntimeout = 3')
     assert Config.from_toml(path, endpoints="b") == Config(endpoints="b", timeout=3)
 
