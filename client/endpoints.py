@@ -84,7 +84,7 @@ class Endpoint:
     """Whether the URL had an explicit scheme, which then determines whether TLS is used."""
 
     def __post_init__(self) -> None:
-        url = normalise(self.url)
+        url = normalize(self.url)
         object.__setattr__(self, "scheme_given", _has_scheme(self.url))
         if self.tls is not None and not self.scheme_given:
             url = _with_tls(url)
@@ -176,13 +176,13 @@ def _parse(field: str, given: EndpointLike, has_tls: bool) -> Endpoint:
             case _:
                 problem = f"must be a string or an Endpoint; got {type(given).__name__}"
                 raise ConfigError("url", problem)
-        return _secured(endpoint) if has_tls else endpoint
+        return _require_tls(endpoint) if has_tls else endpoint
     except ConfigError as error:
         suffix = "" if error.field == "url" else f".{error.field}"
         raise ConfigError(f"{field}{suffix}", error.problem) from error
 
 
-def _secured(endpoint: Endpoint) -> Endpoint:
+def _require_tls(endpoint: Endpoint) -> Endpoint:
     """Enable TLS on an endpoint without a scheme, and reject an explicit ``http://`` endpoint.
 
     A Unix socket may stay plaintext, because its traffic never leaves the machine.
@@ -209,7 +209,7 @@ def _from_mapping(given: Mapping[str, Any]) -> Endpoint:
     return Endpoint(url, Tls(**settings) if settings else None)
 
 
-def normalise(url: str) -> str:
+def normalize(url: str) -> str:
     """Return an endpoint's normalized URL, such as ``http://10.0.0.1:2379``."""
     if not is_text(url):
         _reject_credentials("url", repr(url))
@@ -217,7 +217,7 @@ def normalise(url: str) -> str:
         raise ConfigError("url", problem)
     text = url.strip()
     if text.startswith(_UNIX):
-        return _normalise_unix(text)
+        return _normalize_unix(text)
     if is_connection_url(text):
         fix = "pass it alone, as the endpoints of a new client or to Config.from_url"
         raise ConfigError("url", f"a connection URL is not a single endpoint; {fix}")
@@ -237,7 +237,7 @@ def find_url(written: str, urls: Container[str]) -> str:
 
     The result may not be in ``urls``. Raises ConfigError if the address is malformed.
     """
-    url = normalise(written)
+    url = normalize(written)
     return url if url in urls or _has_scheme(written) else _with_tls(url)
 
 
@@ -275,7 +275,7 @@ def _host_and_port(url: str, text: str) -> str:
     return f"{name}:{DEFAULT_PORT if port is None else port}"
 
 
-def _normalise_unix(text: str) -> str:
+def _normalize_unix(text: str) -> str:
     scheme, _, path = text.partition(":")
     path = path.removeprefix("//")
     if not path:

@@ -116,16 +116,16 @@ class KeyValue:
 
         :meta private:
         """
-        made: Any = _new(_KeyValueDraft)
-        made.key = kv.key
-        made.value = kv.value
-        made.create_revision = kv.create_revision
-        made.mod_revision = kv.mod_revision
-        made.version = kv.version
-        made.lease = kv.lease
-        made.revision = revision or kv.mod_revision
-        made.__class__ = KeyValue
-        result: KeyValue = made
+        draft: Any = _new(_KeyValueDraft)
+        draft.key = kv.key
+        draft.value = kv.value
+        draft.create_revision = kv.create_revision
+        draft.mod_revision = kv.mod_revision
+        draft.version = kv.version
+        draft.lease = kv.lease
+        draft.revision = revision or kv.mod_revision
+        draft.__class__ = KeyValue
+        result: KeyValue = draft
         return result
 
 
@@ -133,7 +133,7 @@ _KeyValueDraft = _draft_of(KeyValue)
 
 
 @dataclass(frozen=True, slots=True)
-class _Answer:
+class _Result:
     """The fields that all results share."""
 
     revision: int
@@ -147,7 +147,7 @@ class _Answer:
 
 
 @dataclass(frozen=True, slots=True)
-class PutResult(_Answer):
+class PutResult(_Result):
     """The result of a put."""
 
     prev_kv: KeyValue | None
@@ -159,12 +159,12 @@ class PutResult(_Answer):
 
         :meta private:
         """
-        made: Any = _new(_PutResultDraft)
-        made._header = header = reply.header
-        made.revision = header.revision
-        made.prev_kv = KeyValue.of(reply.prev_kv) if reply.HasField("prev_kv") else None
-        made.__class__ = PutResult
-        result: PutResult = made
+        draft: Any = _new(_PutResultDraft)
+        draft._header = header = reply.header
+        draft.revision = header.revision
+        draft.prev_kv = KeyValue.of(reply.prev_kv) if reply.HasField("prev_kv") else None
+        draft.__class__ = PutResult
+        result: PutResult = draft
         return result
 
 
@@ -172,7 +172,7 @@ _PutResultDraft = _draft_of(PutResult)
 
 
 @dataclass(frozen=True, slots=True)
-class DeleteResult(_Answer):
+class DeleteResult(_Result):
     """The result of a delete. It is truthy, and has a new revision, only if a key was deleted."""
 
     deleted: int
@@ -194,7 +194,7 @@ class DeleteResult(_Answer):
 
 
 @dataclass(frozen=True, slots=True)
-class RangeResult(_Answer):
+class RangeResult(_Result):
     """The result of a range read. It supports iteration, indexing and ``len()``."""
 
     kvs: tuple[KeyValue, ...]
@@ -230,7 +230,7 @@ class RangeResult(_Answer):
 
 
 @dataclass(frozen=True, slots=True)
-class TxnResult(_Answer):
+class TxnResult(_Result):
     """The result of a transaction. It is truthy if the transaction succeeded."""
 
     succeeded: bool
@@ -265,7 +265,7 @@ def _response_of(op: pb.ResponseOp) -> PutResult | RangeResult | DeleteResult | 
 
 
 @dataclass(frozen=True, slots=True)
-class CompactResult(_Answer):
+class CompactResult(_Result):
     """The result of a compaction."""
 
     @classmethod

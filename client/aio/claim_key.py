@@ -17,7 +17,7 @@ from .drivers.streams import AsyncCore
 from .lease import AsyncLease
 from .release import retry_while
 
-PAUSE_SECONDS: Final = 0.05
+POLL_SECONDS: Final = 0.05
 
 
 class ClaimKey:
@@ -113,12 +113,12 @@ class ClaimKey:
             return
         self._is_deleting = True
         try:
-            self._core.backlog.add(self._delete_at_last)
+            self._core.backlog.add(self._delete_with_retries)
         except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
             self._is_deleting = False
             self.free()
 
-    async def _delete_at_last(self) -> None:
+    async def _delete_with_retries(self) -> None:
         async def attempt() -> bool:
             await self._delete(None)
             return True
@@ -153,7 +153,7 @@ class ClaimKey:
             return
         deadline = monotonic() + self._core.call.timeout_seconds
         while self._is_deleting and monotonic() < deadline:
-            await sleep(PAUSE_SECONDS)
+            await sleep(POLL_SECONDS)
 
     async def _delete(self, timeout: float | None) -> None:
         fence = self.current.create_revision if self.current else None

@@ -97,7 +97,7 @@ class AsyncElection:
             CallError: Campaigning failed with a permanent error, such as ``PermissionDenied``.
         """
         while True:
-            leadership = await self._stand(value, ttl)
+            leadership = await self._campaign_with_retries(value, ttl)
             try:
                 result = await run_until(leadership.lost.wait, partial(work, leadership))
                 if not leadership.lost:
@@ -108,7 +108,7 @@ class AsyncElection:
             finally:
                 await leadership.__aexit__(None, None, None)
 
-    async def _stand(self, value: KeyLike, ttl: int) -> AsyncLeadership:
+    async def _campaign_with_retries(self, value: KeyLike, ttl: int) -> AsyncLeadership:
         """Campaign until this client leads, retrying indefinitely during an outage."""
         backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         while True:
@@ -160,12 +160,12 @@ class AsyncLeaderWatch:
     def __init__(self, core: AsyncCore, prefix: bytes) -> None:
         self._core = core
         self._prefix = prefix
-        self._pauses = BackoffSequence(Random())
+        self._backoff = BackoffSequence(Random())
         self._state = ElectionState()
         self._watch: AsyncWatch | None = None
         """The watch that keeps the state current, or None if the state must be read first."""
         self._begun = self._closed = False
-        self._has_news = False
+        self._has_update = False
         """Whether the latest leader has yet to be returned to the caller."""
 
     @property
@@ -214,19 +214,19 @@ class AsyncLeaderWatch:
             WaitTimedOut: Nothing changed within ``timeout``. The watch stays open.
             InvalidArgument: The watch is unopened or closed.
         """
-        news = await self._next(timeout)
-        if news is None:
+        update = await self._next(timeout)
+        if update is None:
             raise InvalidArgument("the leader watch is closed")
-        return news[0]
+        return update[0]
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> KeyValue | None:
-        news = await self._next(None)
-        if news is None:
+        update = await self._next(None)
+        if update is None:
             raise StopAsyncIteration
-        return news[0]
+        return update[0]
 
     async def __aenter__(self) -> Self:
         return await self.open()
@@ -248,7 +248,7 @@ class AsyncLeaderWatch:
         if self._watch is not None:
             self._watch._end()
 
-    @undone_by(lambda leaders, news: leaders._take_back(news))
+    @undone_by(lambda leaders, update: leaders._push_back(update))
     async def _next(self, timeout: float | None) -> tuple[KeyValue | None] | None:
         """Wait for the next leader and return it in a tuple, or return None once closed.
 
@@ -259,15 +259,15 @@ class AsyncLeaderWatch:
             raise InvalidArgument(f"the leader watch is not open; {fix}")
         deadline = monotonic() + patience("timeout", timeout)
         while not self._closed:
-            if self._has_news:
-                self._has_news = False
+            if self._has_update:
+                self._has_update = False
                 return (self.leader,)
             await self._follow(deadline)
         return None
 
-    def _take_back(self, news: tuple[KeyValue | None] | None) -> None:
+    def _push_back(self, update: tuple[KeyValue | None] | None) -> None:
         """Mark the latest leader as undelivered, because the caller was interrupted."""
-        self._has_news = news is not None
+        self._has_update = update is not None
 
     async def _follow(self, deadline: float) -> None:
         """Apply the watch's next revision, or restart if the watch has ended."""
@@ -287,7 +287,7 @@ class AsyncLeaderWatch:
             ) from None
         else:
             if batch is not None:
-                self._has_news = self._state.apply(batch)
+                self._has_update = self._state.apply(batch)
 
     async def _restart(self, deadline: float) -> None:
         """Restart the watch. After a transient failure, back off and let the caller retry."""
@@ -299,9 +299,9 @@ class AsyncLeaderWatch:
             left = deadline - monotonic()
             if left <= 0:
                 raise WaitTimedOut("timed out reading the current leader") from error
-            await sleep(min(self._pauses.next_seconds(), left))
+            await sleep(min(self._backoff.next_seconds(), left))
         else:
-            self._pauses.reset()
+            self._backoff.reset()
 
     async def _start(self) -> None:
         """Read all candidates and watch for changes after that revision."""
@@ -311,7 +311,7 @@ class AsyncLeaderWatch:
         watch = AsyncWatch(self._core, options)
         await watch.open()
         earlier, self._watch = self._watch, watch
-        self._has_news = self._state.replace(found, found.revision)
+        self._has_update = self._state.replace(found, found.revision)
         if earlier is not None:
             earlier._end()
         if self._closed:

@@ -15,7 +15,7 @@ from ..streams.watch import WatchFilter, watch_after
 from .drivers.streams import AsyncCore
 from .release import retry_while
 
-PAUSE_SECONDS: Final = 1.0
+RETRY_DELAY_SECONDS: Final = 1.0
 
 
 class KeyDeletion:
@@ -61,8 +61,8 @@ class KeyDeletion:
 
     async def _read_again(self, error: Exception | None) -> None:
         if not isinstance(error, Compacted):  # an idle watch often falls behind a compaction
-            await sleep(PAUSE_SECONDS)
-        revision = await retry_while(lambda: not self._stopped, self._revision_if_there)
+            await sleep(RETRY_DELAY_SECONDS)
+        revision = await retry_while(lambda: not self._stopped, self._revision_if_exists)
         if self._stopped:
             return
         if revision:
@@ -70,7 +70,7 @@ class KeyDeletion:
         else:
             self._on_deleted(self._core.call.channel.closed or error)
 
-    async def _revision_if_there(self) -> int:
+    async def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""
         found = await self._core.run(range_(self._core.call, self._own.key))
         exists = found.kvs and found[0].create_revision == self._own.create_revision

@@ -15,7 +15,7 @@ from ..errors import EtcdError
 from ..runtime.async_waiting import shielded, sleep
 from ..streams.release import RETRY_SECONDS
 
-WORKERS: Final = 8
+MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
 
 T = TypeVar("T")
@@ -35,7 +35,7 @@ class ReleaseAll:
         self._held = deque(held)
         self._clock = clock
         self._deadline = clock() + seconds
-        self.workers = min(len(self._held), WORKERS)
+        self.workers = min(len(self._held), MAX_WORKERS)
         """The number of workers to start."""
 
     def seconds_left(self) -> float:

@@ -45,7 +45,7 @@ class AsyncWatch:
         self._machine, self._pump = core.for_watches(
             require_leader=options.require_leader, stream=options.stream
         )
-        self._news = self._pump.condition()
+        self._changed = self._pump.condition()
 
     @undone_by(lambda watch, _: watch._end())
     async def open(self) -> Self:
@@ -76,7 +76,7 @@ class AsyncWatch:
     async def _await_creation(self) -> None:
         watcher = self._watcher
         deadline = _deadline(self._options.timeout_seconds)
-        with self._news:
+        with self._changed:
             while not (watcher.created or watcher.state is WatcherState.ENDED):
                 if not await self._wait(deadline):
                     break
@@ -126,7 +126,7 @@ class AsyncWatch:
         """
         self._pump.update(lambda now: self._machine.ask_progress(self._watcher, now))
 
-    @undone_by(lambda watch, event: watch._take_back([event] if event else []))
+    @undone_by(lambda watch, event: watch._push_back([event] if event else []))
     async def next_event(self, timeout: float | None = None) -> WatchEvent | None:
         """Wait for the next event.
 
@@ -144,7 +144,7 @@ class AsyncWatch:
         """
         deadline = _deadline(timeout)
         self._check_usable()
-        with self._news:
+        with self._changed:
             while (event := self._reading.next_event()) is None:
                 taken = await self._take(deadline)
                 if taken is None:
@@ -152,7 +152,7 @@ class AsyncWatch:
                 self._reading.begin(taken)
         return event
 
-    @undone_by(lambda watch, batch: watch._take_back(reversed(batch.events) if batch else []))
+    @undone_by(lambda watch, batch: watch._push_back(reversed(batch.events) if batch else []))
     async def next_batch(self, timeout: float | None = None) -> WatchBatch | None:
         """Wait for the next complete revision or progress notification.
 
@@ -171,7 +171,7 @@ class AsyncWatch:
         """
         deadline = _deadline(timeout)
         self._check_usable()
-        with self._news:
+        with self._changed:
             if rest := self._reading.rest():
                 return rest
             taken = await self._take(deadline)
@@ -217,11 +217,11 @@ class AsyncWatch:
             raise InvalidArgument("open the watch first: with client.watch(...) as watch")
 
     def _notify(self) -> None:
-        with self._news:
-            self._news.notify_all()
+        with self._changed:
+            self._changed.notify_all()
 
     async def _take(self, deadline: float) -> RawBatch | None:
-        """Wait for a revision, or return None once closed. The caller holds ``self._news``."""
+        """Wait for a revision, or return None once closed. The caller holds ``self._changed``."""
         while True:
             taken = self._pump.ask(lambda now: self._machine.take(self._watcher, now))
             if taken is not None or self._is_over():
@@ -240,11 +240,11 @@ class AsyncWatch:
     async def _wait(self, deadline: float) -> bool:
         """Wait for a notification. Return False if the deadline has already passed."""
         left = deadline - monotonic()
-        return left > 0 and (await self._news.wait(left) or True)
+        return left > 0 and (await self._changed.wait(left) or True)
 
-    def _take_back(self, events: Iterable[WatchEvent]) -> None:
+    def _push_back(self, events: Iterable[WatchEvent]) -> None:
         """Push back events that an interrupted caller did not receive, given newest first."""
-        with self._news:
+        with self._changed:
             self._reading.take_back(events)
 
 

@@ -14,7 +14,7 @@ from ..endpoints import PathLike, is_connection_url
 from ..errors import ConfigError
 from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, check_names, parse_texts
 from .source import Source
-from .suggestions import is_made_by_others
+from .suggestions import is_injected
 
 ENVIRONMENT_PREFIX: Final = "ETCD_PINWHEEL_"
 CONFIG_VARIABLE: Final = f"{ENVIRONMENT_PREFIX}CONFIG"
@@ -69,7 +69,7 @@ def _read_environment(environ: Mapping[str, str]) -> Source:
         for variable, text in environ.items()
         if variable.startswith(ENVIRONMENT_PREFIX)
         and variable != CONFIG_VARIABLE
-        and not is_made_by_others(variable.removeprefix(ENVIRONMENT_PREFIX), text)
+        and not is_injected(variable.removeprefix(ENVIRONMENT_PREFIX), text)
     }
     texts = {name: environ[variable] for name, variable in variables.items()}
     return Source(parse_texts(texts, label=variables.__getitem__), merges_options=True)

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-_MADE_BY_OTHERS: Final = re.compile(
+_INJECTED: Final = re.compile(
     r"""
     (.+_)? (
         SERVICE_HOST=.* | SERVICE_PORT(_.+)?=.*              # Kubernetes services
@@ -18,16 +18,16 @@ _MADE_BY_OTHERS: Final = re.compile(
 )
 
 
-def is_made_by_others(name: str, text: str) -> bool:
+def is_injected(name: str, text: str) -> bool:
     """Return whether Kubernetes or Docker set ``ETCD_PINWHEEL_<name>``, rather than the user.
 
     A service or container named ``etcd-pinwheel`` or ``etcd-pinwheel-...`` injects such variables
     into other containers. If the name could also be a setting or a typo, the value decides.
     """
-    return _MADE_BY_OTHERS.fullmatch(f"{name}={text}") is not None
+    return _INJECTED.fullmatch(f"{name}={text}") is not None
 
 
-_ELSEWHERE: Final = {
+_ALIASES: Final = {
     "policy": "balancer",
     "lb_policy": "balancer",
     "load_balancer": "balancer",
@@ -64,5 +64,5 @@ def what_is_meant(name: str, given: Mapping[str, Any], known: Sequence[str]) -> 
     from difflib import get_close_matches
 
     written = str(name).lower().replace("-", "_")
-    meant = [_ELSEWHERE[name]] if name in _ELSEWHERE else get_close_matches(written, known, 1, 0.8)
+    meant = [_ALIASES[name]] if name in _ALIASES else get_close_matches(written, known, 1, 0.8)
     return f"did you mean {meant[0]}?" if meant else f"valid settings: {', '.join(known)}"

@@ -209,7 +209,7 @@ class Claim:
         """Return the remaining wait time, or raise a WaitTimedOut that names the holder."""
         if (left := self._deadline - monotonic()) > 0:
             return left
-        raise not_held(self._queue, self._wait_seconds, self._holder)
+        raise acquire_timeout_error(self._queue, self._wait_seconds, self._holder)
 
     # While held
 
@@ -389,7 +389,9 @@ class ClaimLoss(LossSignal):
         self.notify()
 
 
-def not_held(queue: LockQueue, waited_seconds: float, holder: KeyValue | None) -> WaitTimedOut:
+def acquire_timeout_error(
+    queue: LockQueue, waited_seconds: float, holder: KeyValue | None
+) -> WaitTimedOut:
     """Build the timeout error for a claim, naming the current holder."""
     text = f"could not acquire {queue.name!r} within {waited_seconds:g} s"
     if holder:

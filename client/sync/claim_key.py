@@ -18,7 +18,7 @@ from .drivers.streams import SyncCore
 from .lease import Lease
 from .release import retry_while
 
-PAUSE_SECONDS: Final = 0.05
+POLL_SECONDS: Final = 0.05
 
 
 class ClaimKey:
@@ -114,12 +114,12 @@ class ClaimKey:
             return
         self._is_deleting = True
         try:
-            self._core.backlog.add(self._delete_at_last)
+            self._core.backlog.add(self._delete_with_retries)
         except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
             self._is_deleting = False
             self.free()
 
-    def _delete_at_last(self) -> None:
+    def _delete_with_retries(self) -> None:
         def attempt() -> bool:
             self._delete(None)
             return True
@@ -154,7 +154,7 @@ class ClaimKey:
             return
         deadline = monotonic() + self._core.call.timeout_seconds
         while self._is_deleting and monotonic() < deadline:
-            sleep(PAUSE_SECONDS)
+            sleep(POLL_SECONDS)
 
     def _delete(self, timeout: float | None) -> None:
         fence = self.current.create_revision if self.current else None

@@ -98,7 +98,7 @@ class Election:
             CallError: Campaigning failed with a permanent error, such as ``PermissionDenied``.
         """
         while True:
-            leadership = self._stand(value, ttl)
+            leadership = self._campaign_with_retries(value, ttl)
             try:
                 result = run_until(leadership.lost.wait, partial(work, leadership))
                 if not leadership.lost:
@@ -109,7 +109,7 @@ class Election:
             finally:
                 leadership.__exit__(None, None, None)
 
-    def _stand(self, value: KeyLike, ttl: int) -> Leadership:
+    def _campaign_with_retries(self, value: KeyLike, ttl: int) -> Leadership:
         """Campaign until this client leads, retrying indefinitely during an outage."""
         backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         while True:
@@ -161,12 +161,12 @@ class LeaderWatch:
     def __init__(self, core: SyncCore, prefix: bytes) -> None:
         self._core = core
         self._prefix = prefix
-        self._pauses = BackoffSequence(Random())
+        self._backoff = BackoffSequence(Random())
         self._state = ElectionState()
         self._watch: Watch | None = None
         """The watch that keeps the state current, or None if the state must be read first."""
         self._begun = self._closed = False
-        self._has_news = False
+        self._has_update = False
         """Whether the latest leader has yet to be returned to the caller."""
 
     @property
@@ -215,19 +215,19 @@ class LeaderWatch:
             WaitTimedOut: Nothing changed within ``timeout``. The watch stays open.
             InvalidArgument: The watch is unopened or closed.
         """
-        news = self._next(timeout)
-        if news is None:
+        update = self._next(timeout)
+        if update is None:
             raise InvalidArgument("the leader watch is closed")
-        return news[0]
+        return update[0]
 
     def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> KeyValue | None:
-        news = self._next(None)
-        if news is None:
+        update = self._next(None)
+        if update is None:
             raise StopIteration
-        return news[0]
+        return update[0]
 
     def __enter__(self) -> Self:
         return self.open()
@@ -249,7 +249,7 @@ class LeaderWatch:
         if self._watch is not None:
             self._watch._end()
 
-    @undone_by(lambda leaders, news: leaders._take_back(news))
+    @undone_by(lambda leaders, update: leaders._push_back(update))
     def _next(self, timeout: float | None) -> tuple[KeyValue | None] | None:
         """Wait for the next leader and return it in a tuple, or return None once closed.
 
@@ -260,15 +260,15 @@ class LeaderWatch:
             raise InvalidArgument(f"the leader watch is not open; {fix}")
         deadline = monotonic() + patience("timeout", timeout)
         while not self._closed:
-            if self._has_news:
-                self._has_news = False
+            if self._has_update:
+                self._has_update = False
                 return (self.leader,)
             self._follow(deadline)
         return None
 
-    def _take_back(self, news: tuple[KeyValue | None] | None) -> None:
+    def _push_back(self, update: tuple[KeyValue | None] | None) -> None:
         """Mark the latest leader as undelivered, because the caller was interrupted."""
-        self._has_news = news is not None
+        self._has_update = update is not None
 
     def _follow(self, deadline: float) -> None:
         """Apply the watch's next revision, or restart if the watch has ended."""
@@ -288,7 +288,7 @@ class LeaderWatch:
             ) from None
         else:
             if batch is not None:
-                self._has_news = self._state.apply(batch)
+                self._has_update = self._state.apply(batch)
 
     def _restart(self, deadline: float) -> None:
         """Restart the watch. After a transient failure, back off and let the caller retry."""
@@ -300,9 +300,9 @@ class LeaderWatch:
             left = deadline - monotonic()
             if left <= 0:
                 raise WaitTimedOut("timed out reading the current leader") from error
-            sleep(min(self._pauses.next_seconds(), left))
+            sleep(min(self._backoff.next_seconds(), left))
         else:
-            self._pauses.reset()
+            self._backoff.reset()
 
     def _start(self) -> None:
         """Read all candidates and watch for changes after that revision."""
@@ -312,7 +312,7 @@ class LeaderWatch:
         watch = Watch(self._core, options)
         watch.open()
         earlier, self._watch = self._watch, watch
-        self._has_news = self._state.replace(found, found.revision)
+        self._has_update = self._state.replace(found, found.revision)
         if earlier is not None:
             earlier._end()
         if self._closed:

@@ -16,7 +16,7 @@ from ..streams.watch import WatchFilter, watch_after
 from .drivers.streams import SyncCore
 from .release import retry_while
 
-PAUSE_SECONDS: Final = 1.0
+RETRY_DELAY_SECONDS: Final = 1.0
 
 
 class KeyDeletion:
@@ -62,8 +62,8 @@ class KeyDeletion:
 
     def _read_again(self, error: Exception | None) -> None:
         if not isinstance(error, Compacted):  # an idle watch often falls behind a compaction
-            sleep(PAUSE_SECONDS)
-        revision = retry_while(lambda: not self._stopped, self._revision_if_there)
+            sleep(RETRY_DELAY_SECONDS)
+        revision = retry_while(lambda: not self._stopped, self._revision_if_exists)
         if self._stopped:
             return
         if revision:
@@ -71,7 +71,7 @@ class KeyDeletion:
         else:
             self._on_deleted(self._core.call.channel.closed or error)
 
-    def _revision_if_there(self) -> int:
+    def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""
         found = self._core.run(range_(self._core.call, self._own.key))
         exists = found.kvs and found[0].create_revision == self._own.create_revision

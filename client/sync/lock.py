@@ -18,7 +18,7 @@ from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
 from ..streams.keep_alive import LossReason
-from .claim import Claim, ClaimLoss, not_held
+from .claim import Claim, ClaimLoss, acquire_timeout_error
 from .drivers.streams import SyncCore
 from .lease import Lease
 
@@ -91,7 +91,7 @@ class Lock:
         self._claim = self._make_claim()
         """The most recent claim."""
         self._wait_seconds = self._claim._wait_seconds
-        self._user: object | None = None
+        self._owner: object | None = None
         """The thread or task that owns the claim. Others wait even if the claim is lost: if their
         claim replaced it, the owner's writes would pass the new fence."""
         self._is_in_block = False
@@ -128,7 +128,7 @@ class Lock:
         # Outside a block, the owning thread may be running a different job by now, as in a pool.
         is_endless = self._is_in_block and wait_seconds == math.inf
         try:
-            self._take(self._new_user() if is_endless else running(), wait_seconds)
+            self._take(self._new_owner() if is_endless else running(), wait_seconds)
         except WaitTimedOut:
             return False
         return True
@@ -149,44 +149,44 @@ class Lock:
                 same lease for the same name.
             CallError: A request failed, for example because etcd was unreachable at the start.
         """
-        return self._take(self._new_user(), self._wait_seconds)
+        return self._take(self._new_owner(), self._wait_seconds)
 
     def __enter__(self) -> Self:
-        return self._take(self._new_user(), self._wait_seconds, in_block=True)
+        return self._take(self._new_owner(), self._wait_seconds, in_block=True)
 
-    def _new_user(self) -> object:
+    def _new_owner(self) -> object:
         """Return the calling thread or task, or raise InvalidArgument if it would self-deadlock."""
-        user = running()
-        if self._user is user:
+        owner = running()
+        if self._owner is owner:
             fix = "leave its block" if self._is_in_block else "release it"
             raise InvalidArgument(f"{self!r} is not reentrant; {fix} first")
-        return user
+        return owner
 
     @undone_by(lambda lock, _: lock.__exit__(None, None, None))
-    def _take(self, user: object, wait_seconds: float, *, in_block: bool = False) -> Self:
+    def _take(self, owner: object, wait_seconds: float, *, in_block: bool = False) -> Self:
         self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
-        began = monotonic()
-        claim = self._become_user(user, wait_seconds)
+        started = monotonic()
+        claim = self._become_owner(owner, wait_seconds)
         try:
-            claim.take(wait_seconds, monotonic() - began, self._freed)
+            claim.take(wait_seconds, monotonic() - started, self._freed)
         except BaseException:
             self._free(claim)
             raise
         self._is_in_block = in_block
         return self
 
-    def _become_user(self, user: object, wait_seconds: float) -> LockClaim:
+    def _become_owner(self, owner: object, wait_seconds: float) -> LockClaim:
         """Wait until no other thread or task owns this object, and return an unopened claim."""
         deadline = monotonic() + wait_seconds
         with self._freed:
-            while self._user is not None:
+            while self._owner is not None:
                 self._claim.check_client()
                 if (left := deadline - monotonic()) <= 0:
-                    raise not_held(self._queue, wait_seconds, self._claim.holder)
+                    raise acquire_timeout_error(self._queue, wait_seconds, self._claim.holder)
                 self._freed.wait(left)
             if self._claim._begun:
                 self._claim = self._make_claim()
-            self._user = user
+            self._owner = owner
             return self._claim
 
     # While held
@@ -287,7 +287,7 @@ class Lock:
             return  # the thread that holds a mutex may not exist in this process
         with self._freed:
             if claim is self._claim and not self._is_in_block:
-                self._user = None
+                self._owner = None
                 self._freed.notify_all()
 
     def __bool__(self) -> bool:

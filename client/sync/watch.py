@@ -46,7 +46,7 @@ class Watch:
         self._machine, self._pump = core.for_watches(
             require_leader=options.require_leader, stream=options.stream
         )
-        self._news = self._pump.condition()
+        self._changed = self._pump.condition()
 
     @undone_by(lambda watch, _: watch._end())
     def open(self) -> Self:
@@ -77,7 +77,7 @@ class Watch:
     def _await_creation(self) -> None:
         watcher = self._watcher
         deadline = _deadline(self._options.timeout_seconds)
-        with self._news:
+        with self._changed:
             while not (watcher.created or watcher.state is WatcherState.ENDED):
                 if not self._wait(deadline):
                     break
@@ -127,7 +127,7 @@ class Watch:
         """
         self._pump.update(lambda now: self._machine.ask_progress(self._watcher, now))
 
-    @undone_by(lambda watch, event: watch._take_back([event] if event else []))
+    @undone_by(lambda watch, event: watch._push_back([event] if event else []))
     def next_event(self, timeout: float | None = None) -> WatchEvent | None:
         """Wait for the next event.
 
@@ -145,7 +145,7 @@ class Watch:
         """
         deadline = _deadline(timeout)
         self._check_usable()
-        with self._news:
+        with self._changed:
             while (event := self._reading.next_event()) is None:
                 taken = self._take(deadline)
                 if taken is None:
@@ -153,7 +153,7 @@ class Watch:
                 self._reading.begin(taken)
         return event
 
-    @undone_by(lambda watch, batch: watch._take_back(reversed(batch.events) if batch else []))
+    @undone_by(lambda watch, batch: watch._push_back(reversed(batch.events) if batch else []))
     def next_batch(self, timeout: float | None = None) -> WatchBatch | None:
         """Wait for the next complete revision or progress notification.
 
@@ -172,7 +172,7 @@ class Watch:
         """
         deadline = _deadline(timeout)
         self._check_usable()
-        with self._news:
+        with self._changed:
             if rest := self._reading.rest():
                 return rest
             taken = self._take(deadline)
@@ -218,11 +218,11 @@ class Watch:
             raise InvalidArgument("open the watch first: with client.watch(...) as watch")
 
     def _notify(self) -> None:
-        with self._news:
-            self._news.notify_all()
+        with self._changed:
+            self._changed.notify_all()
 
     def _take(self, deadline: float) -> RawBatch | None:
-        """Wait for a revision, or return None once closed. The caller holds ``self._news``."""
+        """Wait for a revision, or return None once closed. The caller holds ``self._changed``."""
         while True:
             taken = self._pump.ask(lambda now: self._machine.take(self._watcher, now))
             if taken is not None or self._is_over():
@@ -241,11 +241,11 @@ class Watch:
     def _wait(self, deadline: float) -> bool:
         """Wait for a notification. Return False if the deadline has already passed."""
         left = deadline - monotonic()
-        return left > 0 and (self._news.wait(left) or True)
+        return left > 0 and (self._changed.wait(left) or True)
 
-    def _take_back(self, events: Iterable[WatchEvent]) -> None:
+    def _push_back(self, events: Iterable[WatchEvent]) -> None:
         """Push back events that an interrupted caller did not receive, given newest first."""
-        with self._news:
+        with self._changed:
             self._reading.take_back(events)
 
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import ConfigError, Endpoint
-from etcd_pinwheel.client.endpoints import normalise, parse_endpoints
+from etcd_pinwheel.client.endpoints import normalize, parse_endpoints
 
 
 @pytest.mark.parametrize(
@@ -32,7 +32,7 @@ def test_forms(written: str, url: str, target: str) -> None:
     assert endpoint.url == url
     assert endpoint.target == target
     assert endpoint.secure == url.startswith(("https", "unixs"))
-    assert normalise(url) == url
+    assert normalize(url) == url
 
 
 @pytest.mark.parametrize(
@@ -63,10 +63,10 @@ def test_a_malformed_endpoint_is_rejected(written: str) -> None:
 @given(st.text(max_size=30))
 def test_any_text_is_an_endpoint_or_a_config_error(text: str) -> None:
     try:
-        url = normalise(text)
+        url = normalize(text)
     except ConfigError:
         return
-    assert normalise(url) == url
+    assert normalize(url) == url
 
 
 def test_a_comma_separated_list() -> None:

@@ -14,7 +14,7 @@ from etcd_pinwheel.client.sync import kv, maintenance, members
 MODULES = {each.__name__ for each in (kv, members, maintenance)}
 STREAMS = {"watch", "lease", "snapshot", "snapshot_chunks"}
 NOWHERE = "http://127.0.0.1:1"
-FITTING = {
+VALID = {
     "key": "k",
     "prefix": "k",
     "revision": 1,
@@ -26,7 +26,7 @@ FITTING = {
     "txn": Txn().then(etcd_pinwheel.put("k")),
 }
 """Valid values for required arguments, used while another argument is invalid."""
-WRONG: dict[str, list[Any]] = {
+INVALID: dict[str, list[Any]] = {
     "int": [object(), "1", 1.5, 2**70, [1]],
     "bool": [object(), "yes", 1.5, 2**70],
     "KeyLike": [object(), 1, None, "\ud800"],
@@ -51,15 +51,15 @@ def operations(etcd: Client) -> Iterator[tuple[str, Callable[..., Any]]]:
 def misuses(name: str, method: Callable[..., Any]) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield each parameter with each of its invalid values."""
     parameters = inspect.signature(method).parameters.values()
-    needed = {one.name: FITTING[one.name] for one in parameters if one.default is one.empty}
+    required = {one.name: VALID[one.name] for one in parameters if one.default is one.empty}
     for one in parameters:
         if (name, one.name) in TRUTHY:
             continue
-        for wrong in WRONG.get(str(one.annotation), [object()]):
-            yield one.name, {**needed, one.name: wrong}
+        for wrong in INVALID.get(str(one.annotation), [object()]):
+            yield one.name, {**required, one.name: wrong}
 
 
-def told(method: Callable[..., Any], given: dict[str, Any]) -> str:
+def error_message(method: Callable[..., Any], given: dict[str, Any]) -> str:
     """Return the call's InvalidArgument message, or '' if it passes validation."""
     try:
         for _ in method(**given):  # pages() validates on the first iteration
@@ -74,14 +74,14 @@ def told(method: Callable[..., Any], given: dict[str, Any]) -> str:
 def test_misuse_names_the_argument() -> None:
     with Client(NOWHERE, timeout=0.01) as etcd:
         # A list, because the client and transactions both have a get(), a put() and a delete()
-        answers = [
-            (f"{name}({argument}={given[argument]!r})", argument, told(method, given))
+        results = [
+            (f"{name}({argument}={given[argument]!r})", argument, error_message(method, given))
             for name, method in operations(etcd)
             for argument, given in misuses(name, method)
         ]
     unnamed = [
-        (call, text) for call, name, text in answers if not re.search(f"{name}(:| must) ", text)
+        (call, text) for call, name, text in results if not re.search(f"{name}(:| must) ", text)
     ]
     assert not unnamed
-    calls = {call for call, _, _ in answers}
+    calls = {call for call, _, _ in results}
     assert {"put(value=1)", "pages(page_size='1')", "commit(timeout='1')"} <= calls

@@ -73,7 +73,7 @@ def ctl(server: LocalMember) -> Iterator[Start]:
 
 
 @pytest.fixture
-def beside() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
+def in_thread() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
     """Run a function on another thread, in parallel to the test."""
     with ThreadPoolExecutor(2) as pool:
         yield pool.submit
@@ -102,7 +102,7 @@ def test_etcdctl_waits_for_our_leader(etcd: Any, direct: Client, ctl: Start) -> 
 
 
 def test_our_candidate_waits_for_etcdctls_leader(
-    etcd: Any, direct: Client, ctl: Start, beside: Any
+    etcd: Any, direct: Client, ctl: Start, in_thread: Any
 ) -> None:
     theirs = ctl("elect", "job", "theirs")
     key, value = theirs.lines(2)
@@ -111,7 +111,7 @@ def test_our_candidate_waits_for_etcdctls_leader(
     with pytest.raises(WaitTimedOut):
         etcd.election("job").campaign("ours", ttl=TTL, timeout=0.3).open()
     ours = etcd.election("job").campaign("ours", ttl=TTL)
-    waiting = beside(ours.open)
+    waiting = in_thread(ours.open)
     await_entries(direct, "job/", 2)
     assert not waiting.done()
     theirs.interrupt()
@@ -143,14 +143,14 @@ def test_etcdctl_waits_for_our_lock(etcd: Any, direct: Client, ctl: Start) -> No
 
 
 def test_our_lock_waits_for_etcdctls_lock(
-    etcd: Any, direct: Client, ctl: Start, beside: Any
+    etcd: Any, direct: Client, ctl: Start, in_thread: Any
 ) -> None:
     theirs = ctl("lock", "door")
     theirs.lines(1)
     with pytest.raises(WaitTimedOut):
         etcd.lock("door", ttl=TTL, timeout=0).open()
     ours = etcd.lock("door", ttl=TTL)
-    waiting = beside(ours.open)
+    waiting = in_thread(ours.open)
     await_entries(direct, "door/", 2)
     theirs.interrupt()
     waiting.result(SOON)

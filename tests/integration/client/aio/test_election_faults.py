@@ -25,7 +25,7 @@ TTL = 60
 
 
 @pytest.fixture
-def beside() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
+def in_thread() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
     """Run a function on another thread, in parallel to the test."""
     with ThreadPoolExecutor(4) as pool:
         yield pool.submit
@@ -78,11 +78,11 @@ def test_an_observer_continues_after_a_compaction(
 
 
 def test_a_leader_and_a_candidate_continue_after_a_compaction(
-    proxy: FaultProxy, connect: Connect, direct: Client, beside: Any
+    proxy: FaultProxy, connect: Connect, direct: Client, in_thread: Any
 ) -> None:
     client = connect([proxy.endpoint], reconnect_backoff_max=0.2)
     with client.election("job").campaign("a", ttl=TTL) as leadership:
-        waiting = beside(client.election("job").campaign("b", ttl=TTL).open)
+        waiting = in_thread(client.election("job").campaign("b", ttl=TTL).open)
         candidates(direct, 2)
         for _ in range(3):
             proxy.refuse()
@@ -127,7 +127,7 @@ def test_closing_the_client_ends_the_leaderships_background_work(
 
 
 def test_the_queue_stays_the_same_when_the_server_restarts(
-    own_server: LocalMember, connect: Connect, beside: Any
+    own_server: LocalMember, connect: Connect, in_thread: Any
 ) -> None:
     """microsoft/etcd3#176: two leaders, or none, after a restart."""
     client = connect([own_server.endpoint], reconnect_backoff_max=0.2)
@@ -135,7 +135,7 @@ def test_the_queue_stays_the_same_when_the_server_restarts(
         assert leaders.next_leader(SOON) is None
         with client.election("job").campaign("a", ttl=TTL) as leadership:
             assert leaders.next_leader(SOON).value == b"a"
-            waiting = beside(client.election("job").campaign("b", ttl=TTL).open)
+            waiting = in_thread(client.election("job").campaign("b", ttl=TTL).open)
             candidates(client, 2)
             own_server.kill()
             own_server.restart()

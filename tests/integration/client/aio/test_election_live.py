@@ -45,7 +45,7 @@ TTL = 60
 
 
 @pytest.fixture
-def beside() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
+def in_thread() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
     """Run a function on another thread, in parallel to the test."""
     with ThreadPoolExecutor(4) as pool:
         yield pool.submit
@@ -83,14 +83,14 @@ def test_a_campaign_is_won_and_resigned(etcd: Any, direct: Client) -> None:
         leadership.open()
 
 
-def test_candidates_lead_in_order_of_arrival(etcd: Any, direct: Client, beside: Any) -> None:
+def test_candidates_lead_in_order_of_arrival(etcd: Any, direct: Client, in_thread: Any) -> None:
     first = etcd.election("job").campaign("first", ttl=TTL)
     first.open()
     second = etcd.election("job").campaign("second", ttl=TTL)
-    waiting = beside(second.open)
+    waiting = in_thread(second.open)
     candidates(direct, 2)
     third = direct.election("job").campaign("third", ttl=TTL)
-    waiting_too = beside(third.open)
+    waiting_too = in_thread(third.open)
     candidates(direct, 3)
     first.resign()
     first.resign()
@@ -106,15 +106,15 @@ def test_candidates_lead_in_order_of_arrival(etcd: Any, direct: Client, beside: 
 
 
 def test_a_candidate_that_leaves_the_queue_does_not_block_the_next(
-    etcd: Any, direct: Client, beside: Any
+    etcd: Any, direct: Client, in_thread: Any
 ) -> None:
     with etcd.election("job").campaign("first", ttl=TTL) as first:
         with direct.lease(ttl=TTL) as lease:
             middle = direct.election("job").campaign("middle", lease=lease)
-            leaving = beside(middle.open)
+            leaving = in_thread(middle.open)
             candidates(direct, 2)
             last = etcd.election("job").campaign("last", ttl=TTL)
-            waiting = beside(last.open)
+            waiting = in_thread(last.open)
             candidates(direct, 3)
         with pytest.raises(ClaimLost):
             leaving.result(SOON)
@@ -164,7 +164,7 @@ def test_values_are_proclaimed_and_observed(etcd: Any, direct: Client) -> None:
         leaders.next_leader()
 
 
-def test_leaders_are_iterated_over(etcd: Any, direct: Client, beside: Any) -> None:
+def test_leaders_are_iterated_over(etcd: Any, direct: Client, in_thread: Any) -> None:
     observer = etcd.election("job").observe()
     observer.open()
     seen = []
@@ -175,7 +175,7 @@ def test_leaders_are_iterated_over(etcd: Any, direct: Client, beside: Any) -> No
         elif len(seen) == 2:
             leadership.resign()
         else:
-            beside(observer.close)
+            in_thread(observer.close)
     assert seen == [None, b"a", None]
 
 
@@ -206,17 +206,17 @@ def test_the_fence_guards_writes(etcd: Any) -> None:
 
 def test_leadership_is_lost_with_the_key(etcd: Any, direct: Client) -> None:
     """microsoft/etcd3#176, #158: two leaders, because only the lease was watched."""
-    told: list[LossReason] = []
+    reported: list[LossReason] = []
     with etcd.election("job").campaign("a", ttl=TTL) as leadership:
-        leadership.lost.add_callback(told.append)
+        leadership.lost.add_callback(reported.append)
         direct.delete(leadership.key)
         assert leadership.lost.wait(SOON)
         with pytest.raises(ClaimLost, match="deleted"):
             leadership.lost.check()
         with pytest.raises(ClaimLost):
             leadership.proclaim("b")
-        assert wait_until(lambda: bool(told), SOON)
-        assert told == [LossReason.DELETED]
+        assert wait_until(lambda: bool(reported), SOON)
+        assert reported == [LossReason.DELETED]
     assert direct.count("job/", prefix=True) == 0
 
 
@@ -228,7 +228,7 @@ def test_leadership_is_lost_with_the_lease(etcd: Any, direct: Client) -> None:
 
 
 def test_leadership_is_lost_before_another_candidate_leads(
-    proxy: FaultProxy, connect: Connect, direct: Client, beside: Any
+    proxy: FaultProxy, connect: Connect, direct: Client, in_thread: Any
 ) -> None:
     """microsoft/etcd3#110: the loss was not detected on a half-open connection."""
 
@@ -238,7 +238,7 @@ def test_leadership_is_lost_before_another_candidate_leads(
 
     with connect([proxy.endpoint]).election("job").campaign("a", ttl=4) as leadership:
         proxy.stall()
-        successor = beside(take_over)
+        successor = in_thread(take_over)
         assert leadership.lost.wait(SOON)
         assert leadership.lost.reason is LossReason.UNANSWERED
         fence, was_lost = successor.result(SOON)
@@ -312,26 +312,26 @@ def test_leaving_the_block_raises_if_the_lease_stays_alive(
 
 @pytest.mark.parametrize("role", ["leader", "candidate", "observer"])
 def test_closing_the_client_ends_the_leadership(
-    role: str, server: LocalMember, connect: Connect, direct: Client, beside: Any
+    role: str, server: LocalMember, connect: Connect, direct: Client, in_thread: Any
 ) -> None:
     client = connect([server.endpoint])
     if role == "leader":
         leadership = client.election("job").campaign("a", ttl=TTL)
         leadership.open()
-        waiting = beside(leadership.lost.wait)
+        waiting = in_thread(leadership.lost.wait)
         client.close()
         assert waiting.result(SOON)
         assert leadership.lost.reason is LossReason.CLOSED
         return
     with direct.election("job").campaign("first", ttl=TTL):
         if role == "candidate":
-            waiting = beside(client.election("job").campaign("a", ttl=TTL).open)
+            waiting = in_thread(client.election("job").campaign("a", ttl=TTL).open)
             candidates(direct, 2)
         else:
             observer = client.election("job").observe()
             observer.open()
             observer.next_leader(SOON)
-            waiting = beside(observer.next_leader)
+            waiting = in_thread(observer.next_leader)
         client.close()
         with pytest.raises(ClientClosed):
             waiting.result(SOON)

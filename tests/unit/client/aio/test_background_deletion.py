@@ -60,18 +60,18 @@ def test_a_key_that_cannot_be_deleted_is_deleted_in_the_background() -> None:
     assert one.core.claims == {}
 
 
-@pytest.mark.parametrize("lost_answer", [True, False])
-def test_a_key_that_may_not_exist_is_deleted_in_the_background(lost_answer: bool) -> None:
+@pytest.mark.parametrize("lost_response", [True, False])
+def test_a_key_that_may_not_exist_is_deleted_in_the_background(lost_response: bool) -> None:
     store = Store()
     (one,) = on_one_lease(store, 1)
     one.waits = True
     one.start()
-    if lost_answer:
+    if lost_response:
         one.advance(answered=False)
     one.cancel()
     one.cancel()  # and again, while it leaves the queue
     assert isinstance(one.ended_by, asyncio.CancelledError)
-    assert (KEY in store.keys) is lost_answer
+    assert (KEY in store.keys) is lost_response
     one.work()
     assert store.keys == {}
     assert one.core.claims == {}

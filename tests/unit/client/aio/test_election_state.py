@@ -34,7 +34,7 @@ class Observer:
         self.loop = fresh_loop()
         self.core = StoreStreams(store, self.loop)
         self.leaders = AsyncLeaderWatch(self.core, JOB)
-        self.told: list[State] = []
+        self.reported: list[State] = []
 
     def do(self, work: Any, *failures: EtcdError) -> Any:
         """Run a coroutine to completion, failing its first requests with these errors."""
@@ -76,7 +76,7 @@ class Observer:
         while True:
             self.deliver()
             try:
-                self.told.append(state(self.do(self.leaders.next_leader(0.0))))
+                self.reported.append(state(self.do(self.leaders.next_leader(0.0))))
             except WaitTimedOut:
                 if not any(watch.next_events(self.store) for watch in self.watches):
                     return False
@@ -133,13 +133,13 @@ def change(store: Store, what: list[tuple[str, int]]) -> None:
     st.lists(changes, max_size=5),
     st.lists(st.one_of(changes, st.sampled_from(["take", "elsewhere"])), max_size=40),
 )
-def test_every_leader_is_reported_once_and_in_order(before: list[Any], program: list[Any]) -> None:
+def test_every_leader_is_reported_once_and_in_order(before: list[Any], steps: list[Any]) -> None:
     store = Store()
     for step in before:
         change(store, step)
     observer = Observer(store).open()
     expected = [leads(store)]
-    for step in program:
+    for step in steps:
         if step == "take":
             observer.take_one()
         elif step == "elsewhere":
@@ -149,7 +149,7 @@ def test_every_leader_is_reported_once_and_in_order(before: list[Any], program: 
             if leads(store) != expected[-1]:
                 expected.append(leads(store))
     observer.take_all()
-    assert observer.told == expected
+    assert observer.reported == expected
     assert len(observer.core.watches.created) == 1, "nothing was read again"
 
 
@@ -159,13 +159,13 @@ steps = st.one_of(
 
 
 @given(st.lists(steps, max_size=40))
-def test_after_a_gap_the_latest_leader_is_reported(program: list[Any]) -> None:
+def test_after_a_gap_the_latest_leader_is_reported(steps: list[Any]) -> None:
     """Compactions and interrupts skip leaders, but not the latest, and none is repeated."""
     store = Store()
     change(store, [("put", 1)])
     observer = Observer(store).open()
     happened = [leads(store)]
-    for step in program:
+    for step in steps:
         if step == "take":
             observer.take_one()
         elif isinstance(step, str):
@@ -178,10 +178,14 @@ def test_after_a_gap_the_latest_leader_is_reported(program: list[Any]) -> None:
             if leads(store) != happened[-1]:
                 happened.append(leads(store))
     observer.take_all()
-    assert observer.told[-1] == leads(store)
-    assert all(one != other for one, other in zip(observer.told, observer.told[1:], strict=False))
+    assert observer.reported[-1] == leads(store)
+    assert all(
+        one != other for one, other in zip(observer.reported, observer.reported[1:], strict=False)
+    )
     remaining = iter(happened)
-    assert all(told in remaining for told in observer.told), "in the order of the history"
+    assert all(reported in remaining for reported in observer.reported), (
+        "in the order of the history"
+    )
     assert len(observer.watches) == 1, "no other watch is left open"
 
 
@@ -197,7 +201,7 @@ def test_an_outage_delays_a_restart() -> None:
         observer.do(observer.leaders.next_leader(), *outage, refused)
     assert observer.loop.now > 0.0, "it backed off"
     observer.take_all()
-    assert observer.told == [None, leads(store)]
+    assert observer.reported == [None, leads(store)]
 
 
 def test_an_observer_can_be_closed_at_any_time() -> None:

@@ -200,13 +200,13 @@ def test_each_value_is_written_once_despite_duplicates(
     candidate.run(key.reserve())
     candidate.run(key.create(b"first"))
     repeatedly(candidate, counts, late)
-    told = [b"first"]
+    reported = [b"first"]
     for value in values:
         candidate.run(key.set_value(value))
         repeatedly(candidate, counts, late)
         assert key.current == KeyValue.of(store.keys[key.name])
-        told.append(value)
-    assert [event.kv.value for _, event in store.history] == told
+        reported.append(value)
+    assert [event.kv.value for _, event in store.history] == reported
     candidate.run(key.delete(None))
     repeatedly(candidate, counts, [])
     assert store.keys == {}
@@ -225,10 +225,10 @@ def test_the_key_is_read_again_until_that_succeeds() -> None:
 @pytest.mark.parametrize("how", ["refused", "gone", "stopped", "closed"])
 def test_a_key_that_cannot_be_watched_is_reported(how: str) -> None:
     store = Store()
-    candidate, told = Candidate(store, 1, own_lease=False), []
+    candidate, reported = Candidate(store, 1, own_lease=False), []
     candidate.waits = True
     own = join(store, 1).own
-    deletion = KeyDeletion(candidate.core, own, told.append)
+    deletion = KeyDeletion(candidate.core, own, reported.append)
     candidate.loop.call_soon(deletion.start, store.revision)
     candidate.loop.settle()
     if how == "gone":
@@ -242,4 +242,4 @@ def test_a_key_that_cannot_be_watched_is_reported(how: str) -> None:
     refused = PermissionDenied("...", code=Code.PERMISSION_DENIED)
     candidate.work(*[refused] * (how == "refused"))
     expected = {"stopped": [], "closed": [ClientClosed]}.get(how, [Compacted])
-    assert [type(each) for each in told] == expected
+    assert [type(each) for each in reported] == expected

@@ -284,15 +284,15 @@ def test_a_lease_cannot_be_used_again_before_the_key_is_deleted() -> None:
 def test_a_loss_is_reported_once() -> None:
     store = Store()
     candidate = leader_of(store)
-    lost, told = candidate.claim.lost, []
-    lost.add_callback(told.append)
+    lost, reported = candidate.claim.lost, []
+    lost.add_callback(reported.append)
     candidate.compact()
     assert not lost.is_set(), "the key existed when it was read"
     candidate.deliver()
     store.delete(candidate.key_name)
     candidate.deliver()
     candidate.expire()
-    assert told == [LossReason.DELETED]
+    assert reported == [LossReason.DELETED]
     with pytest.raises(ClaimLost, match="deleted"):
         lost.check()
     candidate.run(candidate.claim.proclaim("v"))
@@ -319,12 +319,12 @@ def test_closing_the_client_reports_the_loss_at_once() -> None:
 def test_resigning_calls_no_callback() -> None:
     store = Store()
     candidate = leader_of(store)
-    told: list[LossReason] = []
-    candidate.claim.lost.add_callback(told.append)
+    reported: list[LossReason] = []
+    candidate.claim.lost.add_callback(reported.append)
     candidate.release()
     settle([candidate])
     assert candidate.claim.lost.reason is LossReason.RESIGNED
-    assert told == []
+    assert reported == []
     assert store.keys == {}
 
 

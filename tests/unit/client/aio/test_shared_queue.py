@@ -42,10 +42,10 @@ def holders(candidates: list[Candidate]) -> list[Candidate]:
         max_size=60,
     ),
 )
-def test_holders_never_conflict(queues: list[LockQueue], program: list[tuple[str, int]]) -> None:
+def test_holders_never_conflict(queues: list[LockQueue], steps: list[tuple[str, int]]) -> None:
     store = Store()
     candidates = queue_of(store, queues)
-    for verb, number in program:
+    for verb, number in steps:
         candidate = candidates[number % len(candidates)]
         getattr(candidate, verb)()
         holders(candidates)
