@@ -286,7 +286,7 @@ def test_nor_does_the_error_about_a_bad_one(password: Any) -> None:
         ({"cert_cert": "cert.pem", "cert_key": "key.pem"}, "did you mean cert?"),
         ({"tiemout": 5}, "did you mean timeout?"),
         ({"Keepalive-Time": 5}, "did you mean keepalive_time?"),
-        ({"colour": "blue"}, "there are: endpoints, "),
+        ({"colour": "blue"}, "valid settings: endpoints, "),
     ],
 )
 @pytest.mark.parametrize("face", [Client, AsyncClient])
@@ -385,7 +385,7 @@ def test_a_file_in_another_encoding(tmp_path: Path) -> None:
 def test_a_file_in_an_encoding_that_it_does_not_name(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "etcd.toml"
     path.write_bytes("timeout = 3\n".encode(encoding))
-    with pytest.raises(ConfigError, match=r"etcd\.toml: .*save it in UTF-8"):
+    with pytest.raises(ConfigError, match=r"etcd\.toml: .*save it as UTF-8"):
         Config.from_toml(path)
 
 
@@ -400,7 +400,7 @@ def test_an_empty_file_has_no_settings(tmp_path: Path) -> None:
         ("[etcd-pinwheel]\ntimeout = 3", "did you mean etcd_pinwheel?"),
         ("[ETCD_PINWHEEL]\ntimeout = 3", "did you mean etcd_pinwheel?"),
         ("[etcd_pinwheel]\nTimeout = 3", "did you mean timeout?"),
-        ("[service]\ntimeout = 3", "there are: endpoints, "),
+        ("[service]\ntimeout = 3", "valid settings: endpoints, "),
     ],
 )
 def test_names_that_are_nearly_right(tmp_path: Path, text: str, instead: str) -> None:

@@ -254,8 +254,8 @@ def test_a_server_that_is_not_etcd_raises(connect: Connect) -> None:
 
 
 NAN, INF = float("nan"), float("inf")
-A_REVISION = "a whole number from 0 to 9223372036854775807"
-A_COUNT = "a whole number from 1 on"
+A_REVISION = "an integer from 0 to 9223372036854775807"
+A_COUNT = "an integer of at least 1"
 A_TIME = "a positive number of seconds"
 
 
@@ -273,15 +273,15 @@ A_TIME = "a positive number of seconds"
         ("prefix", ["no", 2], "True or False"),
         ("from_key", ["no", 2], "True or False"),
         ("range_end", [5], "str or bytes"),
-        ("range_end", ["\ud800"], "a str that can be encoded, or bytes,"),
-        ("key", ["\ud800"], "a str that can be encoded, or bytes,"),
+        ("range_end", ["\ud800"], "bytes or a str that UTF-8 can encode"),
+        ("key", ["\ud800"], "bytes or a str that UTF-8 can encode"),
     ],
 )
 def test_a_wrong_option_raises_at_once(
     etcd: Any, field: str, values: list[Any], needed: str
 ) -> None:
     for value in values:
-        with pytest.raises(InvalidArgument, match=f"^{field}: {needed} is needed"):
+        with pytest.raises(InvalidArgument, match=f"^{field}(:| must be) {needed}"):
             etcd.watch(**{"key": "w", field: value})
 
 

@@ -71,7 +71,7 @@ def test_so_it_is_with_endpoints_that_come_later(face: Any) -> None:
     client = face(SECURE, **NAME)
     client.set_endpoints(["10.0.0.2", "https://10.0.0.3"])
     assert "https://10.0.0.2:2379, https://10.0.0.3:2379" in repr(client)
-    with pytest.raises(ConfigError, match=r"endpoints\[0\]: http://10\.0\.0\.1:2379 speaks no TLS"):
+    with pytest.raises(ConfigError, match=r"endpoints\[0\]: http://10\.0\.0\.1:2379 is plaintext"):
         client.set_endpoints(PLAIN)
     assert "10.0.0.2" in repr(client)
 

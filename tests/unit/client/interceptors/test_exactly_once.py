@@ -274,7 +274,7 @@ def test_the_answer_is_lost_with_the_history() -> None:
         return Fate.ANSWERED
 
     site.fates = [Fate.DONE_AND_BROKEN, done_and_compacted]
-    with pytest.raises(AnswerLost, match=r"carried out at revision .* compacted") as caught:
+    with pytest.raises(AnswerLost, match=r"applied at revision .* compacted") as caught:
         site.do(kv.put, "k", "2", prev_kv=True)
     found = site.store.get(b"k")
     assert found is not None

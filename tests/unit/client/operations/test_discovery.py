@@ -156,7 +156,7 @@ def test_invalid_settings_are_rejected(settings: dict[str, Any], field: str) -> 
 
 def test_without_dnspython_the_error_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "dns", None)
-    with pytest.raises(ConfigError, match=r"dnspython .* pip install .*\[srv\]"):
+    with pytest.raises(ConfigError, match=r"dnspython: .*pip install .*\[srv\]"):
         Client(discovery_srv="example.com")
     other = Client(discovery_srv="example.com", srv_resolver=lambda name: [])
     assert repr(other) == "<Client health_aware over endpoints yet to be found>"
@@ -244,12 +244,12 @@ def test_a_failed_lookup_and_an_empty_response_change_nothing() -> None:
 )
 def test_an_invalid_record_fails_discovery_and_dns_is_queried_again(record: Any) -> None:
     stage = Stage(discovery_srv="example.com")
-    with pytest.raises(DiscoveryFailed, match=r"ssl.* could not be looked up: .* is no SrvRecord"):
+    with pytest.raises(DiscoveryFailed, match=r"ssl.* could not be looked up: .* not a valid SrvRecord"):
         respond(stage.discovery.once(), [[ONE, record]])
     flow = stage.discovery.in_background()
     next(flow)
     step = flow.send([record])
-    assert "is no SrvRecord" in stage.channel.reasons()["discovery_srv"]
+    assert "not a valid SrvRecord" in stage.channel.reasons()["discovery_srv"]
     assert isinstance(step, AwaitChange)
     stage.now += 1
     assert isinstance(flow.send(None), LookUp)

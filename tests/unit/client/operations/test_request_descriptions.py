@@ -75,7 +75,7 @@ def test_a_coroutine_that_is_never_awaited_names_the_call(
 def test_truth_testing_a_lock_that_is_never_opened_warns(
     client_class: type[Client | AsyncClient],
 ) -> None:
-    with pytest.warns(RuntimeWarning, match=r"Lock job/ not held> was taken for held") as caught:
+    with pytest.warns(RuntimeWarning, match=r"Lock job/ not held> was tested for truth") as caught:
         assert client_class().lock("job", ttl=10)
     assert [warning.filename for warning in caught] == [__file__]
 
