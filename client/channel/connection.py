@@ -2,7 +2,7 @@
 
 Each transport has a blocking and an asyncio implementation. In the first, calls block and streams
 are iterators. In the second, calls are awaited and streams are asynchronous iterators. Both raise
-:class:`.CallFailed` for every failure.
+:class:`.AttemptFailed` for every failure.
 """
 
 from __future__ import annotations

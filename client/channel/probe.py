@@ -15,7 +15,7 @@ from ...protos.etcdserverpb import RangeRequest, StatusRequest, StatusResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
 from ..error_handler.classification import GO_DEADLINE_TEXT
-from ..runtime.flow import REQUIRE_LEADER, CallFailed, Flow, Metadata, Send
+from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata, Send
 from .subchannel import Subchannel
 
 HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(
@@ -56,7 +56,7 @@ def examine(
     try:
         serving = yield from _is_serving(subchannel, timeout_seconds)
         status = yield from _status(subchannel, timeout_seconds, token)
-    except CallFailed as failed:
+    except AttemptFailed as failed:
         return Health(serving=False, reason=failed.text, answered=False)
     not_serving = "" if serving else "reports that it is not serving"
     if status is None:
@@ -87,14 +87,14 @@ def _status(
 ) -> Flow[StatusResponse | None]:
     """Return the member's status, or None if it rejects the request.
 
-    Raises CallFailed if there is no response. With authentication enabled, etcd requires a known
+    Raises AttemptFailed if there is no response. With authentication enabled, etcd requires a known
     user for Status (since 3.4.43, 3.5.29, 3.6.10 and 3.7.0), and some releases require root.
     """
     try:
         reply: StatusResponse = yield Send(
             subchannel, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds, token or None
         )
-    except CallFailed as failed:
+    except AttemptFailed as failed:
         if code_meant(failed) in _UNREACHABLE_CODES:
             raise
         return None
@@ -111,12 +111,12 @@ def _has_corrupt_alarm(status: StatusResponse) -> bool:
 
 
 def _is_serving(subchannel: Subchannel, timeout_seconds: float) -> Flow[bool]:
-    """Query grpc.health.v1. Raises CallFailed if there is no response."""
+    """Query grpc.health.v1. Raises AttemptFailed if there is no response."""
     try:
         reply: Any = yield Send(
             subchannel, HEALTH_CHECK, HealthCheckRequest(), timeout_seconds, None
         )
-    except CallFailed as failed:
+    except AttemptFailed as failed:
         if (
             failed.code in _UNREACHABLE_CODES
             and failed.text != table.NOT_SUPPORTED_FOR_LEARNER.text
@@ -135,7 +135,7 @@ def _linearizable_read_error(
     """
     try:
         yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, token or None)
-    except CallFailed as failed:
+    except AttemptFailed as failed:
         return failed.text or failed.code.name if code_meant(failed) in _UNREACHABLE_CODES else ""
     return ""
 
@@ -146,7 +146,7 @@ def _probe_with_read(
     """Probe a member with one linearizable read, which fails fast if there is no leader."""
     try:
         yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, REQUIRE_LEADER + token)
-    except CallFailed as failed:
+    except AttemptFailed as failed:
         if failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text:
             return Health(serving=True, learner=True)
         if failed.text == table.CORRUPT.text:
@@ -160,7 +160,7 @@ def _probe_with_read(
     return Health(serving=True)
 
 
-def code_meant(failed: CallFailed) -> Code:
+def code_meant(failed: AttemptFailed) -> Code:
     """Return a failure's canonical status code. etcd sends some errors with a different one."""
     if failed.text == GO_DEADLINE_TEXT:
         return Code.DEADLINE_EXCEEDED

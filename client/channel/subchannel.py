@@ -11,7 +11,7 @@ from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
-from ..runtime.flow import CLOSED_BEFORE_SEND, CallFailed
+from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from .connection import Connection
 from .endpoint_view import ConnectivityState, EndpointView
 from .reconnect_backoff import ReconnectBackoff
@@ -140,16 +140,16 @@ class Subchannel:
 
     @property
     def connection(self) -> Connection:
-        """The transport's connection. Raises CallFailed if it was just closed."""
+        """The transport's connection. Raises AttemptFailed if it was just closed."""
         handle: Connection | None = self.handle
         if handle is None:
-            raise CallFailed(
+            raise AttemptFailed(
                 Code.UNAVAILABLE, self.unopened or CLOSED_BEFORE_SEND, Delivery.NOT_SENT
             )
         return handle
 
     def callable(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-        """Return the callable for a unary RPC. Raises CallFailed if the connection is closed."""
+        """Return the callable for a unary RPC. Raises AttemptFailed if the connection is closed."""
         return self.callables[rpc]
 
 
@@ -168,7 +168,7 @@ class Tally:
 class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
     """The callables of unary RPCs, created on first use.
 
-    A lookup raises CallFailed if the connection has just been closed.
+    A lookup raises AttemptFailed if the connection has just been closed.
     """
 
     def __init__(self, subchannel: Subchannel) -> None:

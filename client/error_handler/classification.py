@@ -18,7 +18,7 @@ from ...protos.errors import Code
 from ...protos.refusal_effects import PERHAPS_CARRIED_OUT_BY
 from ...protos.rpc import Rpc
 from .. import errors
-from ..runtime.flow import CLOSED_BEFORE_SEND, DEADLINE_TEXT, CallFailed
+from ..runtime.flow import CLOSED_BEFORE_SEND, DEADLINE_TEXT, AttemptFailed
 
 
 class Cause(Enum):
@@ -186,7 +186,7 @@ call is queued in the server. etcd looks up the user for each call, so a retry s
 
 
 def classify(
-    failed: CallFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None = None
+    failed: AttemptFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None = None
 ) -> AttemptError:
     """Classify a failed attempt.
 
@@ -218,7 +218,7 @@ def classify(
     return AttemptError(cause, failure, code, failed.text)
 
 
-def _reports_deadline(failed: CallFailed) -> bool:
+def _reports_deadline(failed: AttemptFailed) -> bool:
     """Check whether a failure is one of the ways in which a deadline ends a call.
 
     The server gets the same deadline as the client, and the two timers race. When etcd's timer

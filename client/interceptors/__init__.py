@@ -9,14 +9,14 @@ This module exports what an application needs to write its own.
 
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
-from ..runtime.flow import CallFailed, Flow
+from ..runtime.flow import AttemptFailed, Flow
 from .api import Interceptor, Proceed
 from .call import Call
 from .options import CallOptions
 
 __all__ = [
+    "AttemptFailed",
     "Call",
-    "CallFailed",
     "CallOptions",
     "Code",
     "Delivery",

@@ -13,7 +13,7 @@ from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError, Unauthenticated
 from ..metadata import override
 from ..runtime import events
-from ..runtime.flow import CallFailed, Flow, Sleep
+from ..runtime.flow import AttemptFailed, Flow, Sleep
 from .api import Interceptor, Proceed
 from .call import Call
 from .login import NEED_NO_TOKEN, Login, NoToken
@@ -45,7 +45,7 @@ class AuthInterceptor(Interceptor):
                 call.headers = override(headers, token.metadata)
             try:
                 response = yield from proceed(call)
-            except CallFailed as error:
+            except AttemptFailed as error:
                 failed = error
             else:
                 if token is not None:

@@ -29,7 +29,7 @@ from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import EtcdError
 from ..metadata import Metadata, override
 from ..runtime.clock import monotonic
-from ..runtime.flow import CallFailed, Flow
+from ..runtime.flow import AttemptFailed, Flow
 from ..telemetry.observer import Observer
 from .api import Interceptor, Proceed, chain
 from .attempts import CallState
@@ -290,7 +290,7 @@ class Caller:
         self,
         rpc: Rpc[Any, Any],
         subchannel: Subchannel,
-        failed: CallFailed,
+        failed: AttemptFailed,
         started: float,
         token: Token | None = None,
     ) -> tuple[Failure, EtcdError]:

@@ -13,7 +13,7 @@ from ..error_handler.decision import Idempotency
 from ..error_handler.request_kinds import is_write
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import ConfigError, InvalidArgument
-from ..runtime.flow import AwaitChange, CallFailed, Flow, Send
+from ..runtime.flow import AttemptFailed, AwaitChange, Flow, Send
 from .api import Interceptor, Proceed
 from .call import Call
 from .tracker import AttemptTracker, raise_for_write
@@ -54,7 +54,7 @@ class PickInterceptor(Interceptor):
                 state.log_move(subchannel)
             call.attempt_timeout = self._attempt_timeout(call, call.deadline - now)
             response = yield from proceed(call)
-        except CallFailed as failed:
+        except AttemptFailed as failed:
             self._report_failure(call, failed)
             raise
         except BaseException:
@@ -106,7 +106,7 @@ class PickInterceptor(Interceptor):
                 )
         return None if left == math.inf else left
 
-    def _report_failure(self, call: Call, failed: CallFailed) -> None:
+    def _report_failure(self, call: Call, failed: AttemptFailed) -> None:
         now = call.clock()
         failure = self._tracker.record(call, failed, now).failure
         if failure is Failure.TIMED_OUT:
@@ -123,7 +123,7 @@ class PickInterceptor(Interceptor):
         call.attempt_timeout = None if call.deadline == math.inf else call.time_left
         try:
             return (yield from proceed(call))
-        except CallFailed as failed:
+        except AttemptFailed as failed:
             self._tracker.record(call, failed, call.clock())
             raise
         finally:

@@ -17,7 +17,7 @@ from ..error_handler.retry_limiter import RetryLimiter
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS, RetryPolicy, RetryState, Wait
 from ..errors import Refused
 from ..runtime import events
-from ..runtime.flow import CallFailed, Flow, Sleep
+from ..runtime.flow import AttemptFailed, Flow, Sleep
 from .api import Interceptor, Proceed
 from .attempts import CallState
 from .call import Call
@@ -44,7 +44,7 @@ class RetryInterceptor(Interceptor):
         try:
             try:
                 return (yield from proceed(call))
-            except CallFailed as error:
+            except AttemptFailed as error:
                 failed = error
             response, failure = yield from self._retry(call, proceed, failed)
         except Exception as error:  # it may come from an interceptor, a balancer or a strategy
@@ -59,8 +59,8 @@ class RetryInterceptor(Interceptor):
         raise final from (final.__cause__ or failure.__cause__ or failure)
 
     def _retry(
-        self, call: Call, proceed: Proceed, failed: CallFailed
-    ) -> Flow[tuple[Any, CallFailed | None]]:
+        self, call: Call, proceed: Proceed, failed: AttemptFailed
+    ) -> Flow[tuple[Any, AttemptFailed | None]]:
         """Retry until an attempt succeeds or the call ends; return the response or last failure."""
         state = self._tracker.state_of(call)
         policy = call.options.retry_policy or _DEFAULT_POLICY
@@ -74,7 +74,7 @@ class RetryInterceptor(Interceptor):
                 break
             try:
                 return (yield from proceed(call)), None
-            except CallFailed as error:
+            except AttemptFailed as error:
                 failed = error
             finally:
                 if is_limited:
@@ -82,7 +82,7 @@ class RetryInterceptor(Interceptor):
         return None, failed
 
     def _next_delay(
-        self, call: Call, state: CallState, retry_state: RetryState, failed: CallFailed
+        self, call: Call, state: CallState, retry_state: RetryState, failed: AttemptFailed
     ) -> float | None:
         """Act on the error handler's decision. Return the delay in seconds, or None to give up."""
         if call.target is not None:

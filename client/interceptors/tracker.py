@@ -10,7 +10,7 @@ from ..error_handler.classification import AttemptError, classify
 from ..error_handler.decision import IDEMPOTENT_WRITES, ErrorTable, Idempotency
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import EtcdError, NotSent
-from ..runtime.flow import CallFailed
+from ..runtime.flow import AttemptFailed
 from .attempts import CallState, raise_after_write
 from .call import Call
 
@@ -34,7 +34,7 @@ class AttemptTracker:
                 state.ambiguous_failures = call.ambiguous_failures
         return state
 
-    def record(self, call: Call, failed: CallFailed, now: float) -> AttemptError:
+    def record(self, call: Call, failed: AttemptFailed, now: float) -> AttemptError:
         """Classify a failed attempt, and record it with the error handler's decision."""
         state = self.state_of(call)
         # Set for each attempt, because an interceptor may have turned a read into a write

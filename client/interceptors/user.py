@@ -17,7 +17,7 @@ from ..error_handler.classification import classify, error_class
 from ..error_handler.decision import Idempotency
 from ..error_handler.request_kinds import consistency_of, idempotency_of, is_write
 from ..errors import NotSent, Refused
-from ..runtime.flow import CallFailed, Flow
+from ..runtime.flow import AttemptFailed, Flow
 from .api import Interceptor, Proceed, chain
 from .attempts import admits_write
 from .call import Call
@@ -116,7 +116,7 @@ class _AttemptBoundary(_Boundary):
     def __init__(self, call: Call, proceed: Proceed) -> None:
         super().__init__(call, proceed)
         call.sent_at = None
-        self._ambiguous: CallFailed | None = None
+        self._ambiguous: AttemptFailed | None = None
 
     def proceed(self, exposed: Call) -> Flow[Any]:
         call, inner = self._call, self._accept(exposed)
@@ -126,7 +126,7 @@ class _AttemptBoundary(_Boundary):
         writes = is_write(call.rpc, inner.request)
         try:
             response = yield from self._proceed(inner)
-        except CallFailed as failed:
+        except AttemptFailed as failed:
             if writes and not self._looks_unapplied(failed):
                 self.may_have_written, self._ambiguous = True, failed
             raise
@@ -134,15 +134,15 @@ class _AttemptBoundary(_Boundary):
         return response
 
     def raise_after_write(self, error: Exception) -> None:
-        if not isinstance(error, CallFailed):
+        if not isinstance(error, AttemptFailed):
             raise_for_write(error, self._call)
         if self._looks_unapplied(error):
-            real = self._ambiguous or CallFailed(
+            real = self._ambiguous or AttemptFailed(
                 Code.UNKNOWN, "an interceptor discarded the response", Delivery.UNKNOWN
             )
-            raise CallFailed(real.code, real.text, real.delivery) from error
+            raise AttemptFailed(real.code, real.text, real.delivery) from error
 
-    def _looks_unapplied(self, failed: CallFailed) -> bool:
+    def _looks_unapplied(self, failed: AttemptFailed) -> bool:
         failure = classify(failed, time_left=True, rpc=self._call.rpc)
         is_rejection = issubclass(error_class(failure), NotSent | Refused)
         return is_rejection or not failure.may_have_been_applied

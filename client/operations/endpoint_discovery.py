@@ -37,7 +37,7 @@ from ..interceptors.caller import Caller
 from ..metadata import override
 from ..runtime import events
 from ..runtime.clock import monotonic
-from ..runtime.flow import AwaitChange, CallFailed, Flow, LookUp, Send
+from ..runtime.flow import AttemptFailed, AwaitChange, Flow, LookUp, Send
 from . import members
 from .members import Member
 
@@ -173,7 +173,7 @@ class Discovery:
                 None if seconds == math.inf else seconds,
                 override(self._call.options.metadata, token) or None,
             )
-        except CallFailed as failed:
+        except AttemptFailed as failed:
             self._call.channel.check_open()
             return None if code_meant(failed) in _NEEDS_TOKEN else failed.text or failed.code.name
         finally:

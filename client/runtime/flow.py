@@ -48,7 +48,7 @@ class Stub(Protocol):
 
 
 class Send(NamedTuple):
-    """A step that sends a unary request. It returns the response or raises CallFailed.
+    """A step that sends a unary request. It returns the response or raises AttemptFailed.
 
     :meth:`.SyncRuntime.run` and :meth:`.AsyncRuntime.run` pass it to the transport.
     """
@@ -95,7 +95,7 @@ Series: TypeAlias = Generator[Flow[T], T, None]
 """A sequence of operations that receives the result of each, such as the pages of a range."""
 
 
-class CallFailed(Exception):
+class AttemptFailed(Exception):
     """The failure of one attempt, before the error handler has classified it.
 
     Per-attempt interceptors see this exception, and may raise it to inject a fault. Applications
@@ -115,7 +115,7 @@ class CallFailed(Exception):
         self.text = text
         self.delivery = delivery
 
-    def __reduce__(self) -> tuple[type[CallFailed], tuple[Code, str, Delivery | None]]:
+    def __reduce__(self) -> tuple[type[AttemptFailed], tuple[Code, str, Delivery | None]]:
         return type(self), (self.code, self.text, self.delivery)
 
 

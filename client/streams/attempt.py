@@ -15,10 +15,10 @@ from ..interceptors.caller import Caller
 from ..metadata import override
 from ..runtime import events
 from ..runtime.clock import monotonic
-from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
+from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from .stream import CancelStream
 
-UNANSWERED: Final = CallFailed(Code.DEADLINE_EXCEEDED, "stream not answered")
+UNANSWERED: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "stream not answered")
 
 
 class StreamAttempt:
@@ -80,10 +80,10 @@ class StreamAttempt:
         return self._call.stream_metadata(self._rpc, self.endpoint, own)
 
     @property
-    def closed_failure(self) -> CallFailed:
+    def closed_failure(self) -> AttemptFailed:
         """The failure of a stream whose connection or client was closed."""
         text = CLOSED_BEFORE_SEND if self.stream is None else CLOSED_UNDER_STREAM
-        return CallFailed(Code.UNAVAILABLE, text)
+        return AttemptFailed(Code.UNAVAILABLE, text)
 
     def attach(
         self, subchannel: Subchannel, on_drain: Callable[[], None], *, picked: bool = True
@@ -104,7 +104,7 @@ class StreamAttempt:
         if self._owes_report and self._subchannel is not None:
             self._report(self._subchannel, None)
 
-    def finish(self, failed: CallFailed | None) -> EtcdError | None:
+    def finish(self, failed: AttemptFailed | None) -> EtcdError | None:
         """End the registration, and return the error for the stream's users.
 
         It returns None if the server ended the stream normally. A stream that the client canceled

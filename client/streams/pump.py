@@ -19,7 +19,7 @@ from ..errors import EtcdError, NotSent, PermissionDenied
 from ..interceptors.caller import Caller
 from ..runtime import events
 from ..runtime.clock import clock_that_counts_sleep
-from ..runtime.flow import REQUIRE_LEADER, CallBlocking, CallFailed, Flow, Metadata
+from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, CallBlocking, Flow, Metadata
 from .attempt import StreamAttempt
 from .stream import (
     Actions,
@@ -148,7 +148,7 @@ class Pump(Generic[Q, R]):
         """
         try:
             return attempt.metadata(self._metadata)
-        except (CallFailed, EtcdError):
+        except (AttemptFailed, EtcdError):
             raise
         except Exception as error:
             events.background_error("interceptor_failed", error)

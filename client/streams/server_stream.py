@@ -29,7 +29,7 @@ from ..errors import (
 )
 from ..interceptors.caller import Caller
 from ..runtime.clock import monotonic
-from ..runtime.flow import CallFailed, Flow, Sleep
+from ..runtime.flow import AttemptFailed, Flow, Sleep
 from .attempt import StreamAttempt
 
 _TRY_ELSEWHERE: Final = (
@@ -43,7 +43,7 @@ _TRY_ELSEWHERE: Final = (
 BEGIN_SHARE: Final = 0.4
 """The share of the remaining time that an endpoint gets to respond, if there are others to try."""
 MIN_BEGIN_SECONDS: Final = 0.2
-_NOT_BEGUN: Final = CallFailed(Code.DEADLINE_EXCEEDED, "no response arrived in time")
+_NOT_BEGUN: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "no response arrived in time")
 
 
 class ServerStreamAttempt(StreamAttempt):
@@ -68,7 +68,7 @@ class ServerStreamAttempt(StreamAttempt):
             self.cancel()
 
     @property
-    def own_failure(self) -> CallFailed | None:
+    def own_failure(self) -> AttemptFailed | None:
         """The failure if the client canceled the stream, or else None."""
         if self._timed_out:
             return _NOT_BEGUN

@@ -19,7 +19,7 @@ from ..errors import (
     WatchCanceled,
     WatchInterrupted,
 )
-from ..runtime.flow import CallFailed
+from ..runtime.flow import AttemptFailed
 from .watcher import Watcher
 
 _STATUS_PREFIX: Final = re.compile(r"rpc error: code = \w+ desc = ")
@@ -35,7 +35,7 @@ def cancellation_error(response: WatchResponse) -> CallError:
         compacted.compact_revision = response.compact_revision
         return compacted
     text = _STATUS_PREFIX.sub("", response.cancel_reason, count=1) or table.WATCH_CANCELED.text
-    attempt_error = classify(CallFailed(Code.UNKNOWN, text), time_left=True)
+    attempt_error = classify(AttemptFailed(Code.UNKNOWN, text), time_left=True)
     kind = error_class(attempt_error)
     if kind in (Refused, OutcomeUnknown):
         kind = WatchCanceled

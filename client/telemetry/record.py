@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..errors import CallError, ClientClosed, InvalidArgument
-from ..runtime.flow import CallFailed
+from ..runtime.flow import AttemptFailed
 
 
 class AttemptRecord(NamedTuple):
@@ -68,7 +68,7 @@ class CallRecord:
 
 def _status_of(error: BaseException) -> tuple[Code, str]:
     """Return a failed attempt's code and message. Any other exception counts as a cancellation."""
-    return (error.code, error.text) if isinstance(error, CallFailed) else (Code.CANCELLED, "")
+    return (error.code, error.text) if isinstance(error, AttemptFailed) else (Code.CANCELLED, "")
 
 
 def code_of(error: BaseException | None) -> Code:

@@ -12,7 +12,7 @@ from ...errors import ClientClosed, EtcdError
 from ...interceptors.caller import Caller
 from ...runtime.async_waiting import Condition
 from ...runtime.callbacks import call_back
-from ...runtime.flow import CallFailed, Metadata
+from ...runtime.flow import AttemptFailed, Metadata
 from ...streams.attempt import StreamAttempt
 from ...streams.pump import Pump
 from ...streams.stream import Actions, CancelStream, Notify, Q, R, StreamMachine
@@ -108,13 +108,13 @@ class AsyncPump(Pump[Q, R]):
     async def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
         subchannel = await self._run(self._place(attempt))
-        failed: CallFailed | None = None
+        failed: AttemptFailed | None = None
         try:
             attempt.attach(subchannel, attempt.move)
             self._last_endpoint = attempt.endpoint
             attempt.stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
             await self._read(attempt)
-        except CallFailed as error:
+        except AttemptFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
         finally:
             attempt.cancel()

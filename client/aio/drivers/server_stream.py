@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable
 
 from ....protos.rpc import Reply, Request, Rpc
-from ...runtime.flow import CallFailed, T
+from ...runtime.flow import AttemptFailed, T
 from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
 from .streams import AsyncCore
 
@@ -25,7 +25,7 @@ async def responses(
     while True:
         attempt = ServerStreamAttempt(core.call, rpc)
         subchannel = await core.run(source.place(attempt))
-        failed: CallFailed | None = None
+        failed: AttemptFailed | None = None
         loop = asyncio.get_running_loop()
         timer = loop.call_later(source.begin_seconds, attempt.cancel_unless_begun)
         try:
@@ -40,7 +40,7 @@ async def responses(
                 timer.cancel()
                 attempt.answered()
                 yield convert(response)
-        except CallFailed as error:
+        except AttemptFailed as error:
             failed = attempt.own_failure or error.with_traceback(None)
         finally:
             timer.cancel()

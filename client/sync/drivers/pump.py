@@ -18,7 +18,7 @@ from ...errors import ClientClosed, EtcdError, NotSent
 from ...interceptors.caller import Caller
 from ...runtime import uwsgi
 from ...runtime.callbacks import call_back
-from ...runtime.flow import CallFailed, Metadata
+from ...runtime.flow import AttemptFailed, Metadata
 from ...runtime.interrupts import postponable, wait
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
@@ -126,13 +126,13 @@ class SyncPump(Pump[Q, R]):
     def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
         subchannel = self._run(self._place(attempt))
-        failed: CallFailed | None = None
+        failed: AttemptFailed | None = None
         try:
             attempt.attach(subchannel, attempt.move)
             self._last_endpoint = attempt.endpoint
             stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
             self._read(attempt, stream)
-        except CallFailed as error:
+        except AttemptFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
         finally:
             attempt.cancel()

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Generator
 
 from ....protos.rpc import Reply, Request, Rpc
-from ...runtime.flow import CallFailed, T
+from ...runtime.flow import AttemptFailed, T
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
 from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
@@ -38,7 +38,7 @@ def _responses(
     while True:
         attempt = ServerStreamAttempt(core.call, rpc)
         subchannel = core.run(source.place(attempt))
-        failed: CallFailed | None = None
+        failed: AttemptFailed | None = None
         timer = threading.Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
         timer.daemon = True
         try:
@@ -54,7 +54,7 @@ def _responses(
                 _stop(timer)
                 attempt.answered()
                 yield convert(response)
-        except CallFailed as error:
+        except AttemptFailed as error:
             failed = attempt.own_failure or error.with_traceback(None)
         finally:
             timer.cancel()

@@ -20,7 +20,7 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
-from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
+from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from .channels import (
     DIAGNOSE_SECONDS,
     ChannelSetup,
@@ -120,7 +120,7 @@ class GrpcioConnection:
                     raise
                 raise failed from error
             if reply is None:  # how grpc.aio reports a response that it cannot parse
-                raise CallFailed(Code.INTERNAL, UNREADABLE)
+                raise AttemptFailed(Code.INTERNAL, UNREADABLE)
             return reply
 
         return send
@@ -147,7 +147,7 @@ class GrpcioStream:
         try:
             self._call = call(requests, timeout=timeout_seconds, metadata=metadata)
         except grpc.aio.UsageError as error:
-            raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
+            raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
         self._replies = aiter(self._call)
 
     async def _iter_requests(self) -> Any:
@@ -178,7 +178,7 @@ class GrpcioStream:
         except asyncio.CancelledError:
             if not _closed_under_call():
                 raise
-            raise CallFailed(Code.UNAVAILABLE, CLOSED_UNDER_STREAM) from None
+            raise AttemptFailed(Code.UNAVAILABLE, CLOSED_UNDER_STREAM) from None
         except BaseException as error:
             failed = _translated(error, CLOSED_UNDER_STREAM)
             if failed is None:
@@ -213,8 +213,8 @@ def _finishes_stream(task: asyncio.Task[Any]) -> bool:
     return any(type(each).__name__ == "_AioCall" and each.done() for each in variables)
 
 
-def _translated(error: BaseException, closed: str) -> CallFailed | None:
-    """Convert a grpc.aio error to CallFailed, or return None for an unrelated exception.
+def _translated(error: BaseException, closed: str) -> AttemptFailed | None:
+    """Convert a grpc.aio error to AttemptFailed, or return None for an unrelated exception.
 
     The traceback is dropped because it would keep the grpcio call alive as long as the error. A
     live call delays its channel's finalization, which could then call into a closed event loop.
@@ -223,11 +223,11 @@ def _translated(error: BaseException, closed: str) -> CallFailed | None:
         error.__traceback__ = None
         return call_failed(error)
     if isinstance(error, grpc.aio.UsageError):  # the channel was closed concurrently
-        return CallFailed(Code.UNAVAILABLE, closed)
+        return AttemptFailed(Code.UNAVAILABLE, closed)
     if isinstance(error, asyncio.CancelledError) and _closed_under_call():
-        return CallFailed(Code.CANCELLED, "the connection was closed")
+        return AttemptFailed(Code.CANCELLED, "the connection was closed")
     if isinstance(error, KeyError):  # older grpc.aio raises it for an unknown status code
-        return CallFailed(Code.UNKNOWN, f"unknown status code: {error}")
+        return AttemptFailed(Code.UNKNOWN, f"unknown status code: {error}")
     return None
 
 
@@ -268,7 +268,7 @@ async def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
     """Return why a channel is failing. grpcio fails calls on it locally, with that reason."""
     try:
         await subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), DIAGNOSE_SECONDS, None)
-    except CallFailed as failed:
+    except AttemptFailed as failed:
         if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)
     return ""

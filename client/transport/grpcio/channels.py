@@ -22,7 +22,7 @@ from ...channel.endpoint_view import ConnectivityState
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls
-from ...runtime.flow import CallFailed
+from ...runtime.flow import AttemptFailed
 from ..certificates import read_certificates
 
 Options: TypeAlias = Sequence[tuple[str, ChannelArgument]]
@@ -143,8 +143,8 @@ DIAGNOSE_SECONDS: Final = 0.2
 _CODES = {status: Code(status.value[0]) for status in grpc.StatusCode}
 
 
-def call_failed(error: grpc.RpcError) -> CallFailed:
-    """Convert a grpcio error to CallFailed.
+def call_failed(error: grpc.RpcError) -> AttemptFailed:
+    """Convert a grpcio error to AttemptFailed.
 
     The traceback is dropped because it would keep the grpcio call alive as long as the error, and
     with it the connection, even after the client is closed.
@@ -152,7 +152,7 @@ def call_failed(error: grpc.RpcError) -> CallFailed:
     error.__traceback__ = None
     text = error.details() or error.debug_error_string() or ""  # type: ignore[attr-defined]
     code = _CODES.get(error.code(), Code.UNKNOWN)
-    return CallFailed(code, text)
+    return AttemptFailed(code, text)
 
 
 _NAME_MISMATCHES: Final = ("Hostname Verification Check failed", "is not in peer certificate")

@@ -22,7 +22,7 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
-from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
+from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from ...runtime.green_threads import check_threads
 from ...runtime.helper_threads import here
 from ...runtime.interrupts import wait
@@ -225,7 +225,7 @@ def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
     """Return why a channel is failing. grpcio fails calls on it locally, with that reason."""
     try:
         subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), DIAGNOSE_SECONDS, None)
-    except CallFailed as failed:
+    except AttemptFailed as failed:
         if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)
     return ""
@@ -254,7 +254,7 @@ class GrpcioConnection:
             except grpc.RpcError as error:
                 raise call_failed(error) from error
             except ValueError as error:  # how grpcio reports a closed channel
-                raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
+                raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
 
         return send
 
@@ -290,7 +290,7 @@ class GrpcioStream:
         try:
             self._call = call(self._iter_requests(), timeout=timeout_seconds, metadata=metadata)
         except ValueError as error:  # how grpcio reports a closed channel
-            raise CallFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
+            raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
 
     def _iter_requests(self) -> Iterator[Any]:
         while (message := self._requests.get()) is not None:
@@ -312,10 +312,10 @@ class GrpcioStream:
             return wait(self.cancel, next, self._call)
         except grpc.RpcError as error:
             if self._is_cancelled:  # grpcio would wait for details that never arrive
-                raise CallFailed(Code.CANCELLED, CLOSED_UNDER_STREAM) from None
+                raise AttemptFailed(Code.CANCELLED, CLOSED_UNDER_STREAM) from None
             raise call_failed(error) from error
         except ValueError as error:  # how grpcio reports a closed channel
-            raise CallFailed(Code.UNAVAILABLE, CLOSED_UNDER_STREAM) from error
+            raise AttemptFailed(Code.UNAVAILABLE, CLOSED_UNDER_STREAM) from error
 
 
 import_module("grpc._channel")  # grpcio would otherwise import it with the first channel

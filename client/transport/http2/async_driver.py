@@ -18,7 +18,7 @@ from ...channel.failure_reason import cause
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...runtime.clock import monotonic
-from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
+from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from .async_dialer import connect
 from .async_socket import Wire
 from .awaited_call import AwaitedCall
@@ -145,12 +145,12 @@ class Http2Connection:
         return self._settled.done()
 
     async def _connected(self, timeout_seconds: float | None) -> None:
-        """Wait for the connection. Raises CallFailed on failure or timeout."""
+        """Wait for the connection. Raises AttemptFailed on failure or timeout."""
         if not self._settled.done():
             await asyncio.wait((self._settled,), timeout=timeout_seconds)
         if self._wire is None:
             text = self._failed or "timed out waiting for the connection"
-            raise CallFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
+            raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
 
     # Calls
 
@@ -193,7 +193,7 @@ class Http2Connection:
         only: Any = None,
     ) -> Http2Stream:
         if self._wire is None:
-            raise CallFailed(
+            raise AttemptFailed(
                 Code.UNAVAILABLE, self._failed or CLOSED_BEFORE_SEND, Delivery.NOT_SENT
             )
         block = self._setup.heads(rpc).block(timeout_seconds, metadata)
@@ -239,7 +239,7 @@ class Http2Stream:
     def cancel(self) -> None:
         if not self._call.ended:
             with suppress(RuntimeError):  # the event loop is closed, which has ended the stream too
-                self._call.abort(CallFailed(Code.CANCELLED, CLOSED_UNDER_STREAM))
+                self._call.abort(AttemptFailed(Code.CANCELLED, CLOSED_UNDER_STREAM))
                 self._wire.flush_soon()
 
     def __aiter__(self) -> Self:

@@ -16,7 +16,7 @@ from ....http2.client import ClientSide, ClientStream, StreamFailure
 from ....http2.delivery import Delivery
 from ....http2.grpc_wire import PREFIX_BYTES, MessageReader, frame, unpack_prefix
 from ....protos.errors import Code, Refused
-from ...runtime.flow import CallFailed
+from ...runtime.flow import AttemptFailed
 from . import failures
 from .response_head import ResponseHead
 
@@ -29,7 +29,7 @@ class GrpcCall(ClientStream[ResponseHead]):
     deadline = math.inf
     """The deadline on the monotonic clock."""
     ended = False
-    failed: CallFailed | None = None
+    failed: AttemptFailed | None = None
     _head: ResponseHead | None = None
     _reader: MessageReader | None = None
 
@@ -49,13 +49,13 @@ class GrpcCall(ClientStream[ResponseHead]):
         """Handle the end of the call."""
         raise NotImplementedError
 
-    def _missing(self) -> CallFailed | None:
+    def _missing(self) -> AttemptFailed | None:
         """Return a failure if the response is incomplete despite an OK status."""
         return None
 
     # Ending
 
-    def abort(self, failed: CallFailed) -> None:
+    def abort(self, failed: AttemptFailed) -> None:
         """Fail the call locally, and reset the stream if the server has not ended it."""
         if not self.ended:
             self._http2.cancel(self)
@@ -65,7 +65,7 @@ class GrpcCall(ClientStream[ResponseHead]):
         """Fail the call at its deadline. Data that it has queued may still be written."""
         self.abort(failures.expired(Delivery.UNKNOWN if self.id else Delivery.NOT_SENT))
 
-    def _finish(self, failed: CallFailed | None) -> None:
+    def _finish(self, failed: AttemptFailed | None) -> None:
         if not self.ended:
             self.failed = failed
             self.ended = True
@@ -92,7 +92,7 @@ class GrpcCall(ClientStream[ResponseHead]):
             cut = failures.malformed("the response ends mid-message") if is_cut else None
             self._finish(cut or self._missing())
         elif head.code is not None:
-            self._finish(CallFailed(head.code, head.text, Delivery.ANSWERED))
+            self._finish(AttemptFailed(head.code, head.text, Delivery.ANSWERED))
         elif head.http_status and not head.is_grpc:
             self._finish(failures.of_non_grpc_response(head))
         else:
@@ -114,7 +114,7 @@ class GrpcCall(ClientStream[ResponseHead]):
             messages = self._reader.feed(data)
         except Refused as refused:
             code, text = refused.refusal.code, refused.refusal.text.removeprefix("grpc: ")
-            self.abort(CallFailed(code, text, Delivery.UNKNOWN))
+            self.abort(AttemptFailed(code, text, Delivery.UNKNOWN))
             return
         for message in messages:
             if not self.ended:
@@ -160,7 +160,7 @@ class UnaryCall(GrpcCall):
         else:
             self.abort(failures.malformed("the response has several messages", Code.UNIMPLEMENTED))
 
-    def _missing(self) -> CallFailed | None:
+    def _missing(self) -> AttemptFailed | None:
         if self.message is None:
             return failures.malformed("the response has no message", Code.UNIMPLEMENTED)
         return None
@@ -225,9 +225,9 @@ class StreamCall(GrpcCall):
 
 
 def parsed(parse: Callable[[Any], Any], message: bytes | None) -> Any:
-    """Deserialize a response. Raises CallFailed if it cannot be decoded."""
+    """Deserialize a response. Raises AttemptFailed if it cannot be decoded."""
     try:
         return parse(message)
     except DecodeError as error:
         text = f"the response is not a message of the expected type: {error}"
-        raise CallFailed(Code.INTERNAL, text, Delivery.UNKNOWN) from error
+        raise AttemptFailed(Code.INTERNAL, text, Delivery.UNKNOWN) from error

@@ -9,7 +9,7 @@ from ....http2.client import StreamFailure
 from ....http2.delivery import Delivery
 from ....http2.frames import ErrorCode
 from ....protos.errors import Code
-from ...runtime.flow import DEADLINE_TEXT, CallFailed
+from ...runtime.flow import DEADLINE_TEXT, AttemptFailed
 from .response_head import ResponseHead
 
 _CODE_OF_RESET: Final[Mapping[int, Code]] = {
@@ -30,32 +30,32 @@ _CODE_OF_HTTP_STATUS: Final[Mapping[int, Code]] = {
 }
 
 
-def of_stream(failure: StreamFailure) -> CallFailed:
+def of_stream(failure: StreamFailure) -> AttemptFailed:
     """Return the failure for a stream that ended without a response."""
     code = Code.UNAVAILABLE
     if failure.code is not None:
         code = _CODE_OF_RESET.get(failure.code, Code.INTERNAL)
-    return CallFailed(code, failure.text, failure.delivery)
+    return AttemptFailed(code, failure.text, failure.delivery)
 
 
-def of_non_grpc_response(head: ResponseHead) -> CallFailed:
+def of_non_grpc_response(head: ResponseHead) -> AttemptFailed:
     """Return the failure for a response that does not come from a gRPC server."""
     if head.http_status != 200:
         code = _CODE_OF_HTTP_STATUS.get(head.http_status, Code.UNKNOWN)
         text = f"received http2 header with status: {head.http_status}"
-        return CallFailed(code, text, Delivery.ANSWERED)
+        return AttemptFailed(code, text, Delivery.ANSWERED)
     text = f"the response is not gRPC; got content type {head.content_type!r}"
-    return CallFailed(Code.UNKNOWN, text, Delivery.ANSWERED)
+    return AttemptFailed(Code.UNKNOWN, text, Delivery.ANSWERED)
 
 
-def malformed(text: str, code: Code = Code.INTERNAL) -> CallFailed:
+def malformed(text: str, code: Code = Code.INTERNAL) -> AttemptFailed:
     """Return the failure for a response that violates the protocol. The outcome is unknown."""
-    return CallFailed(code, text, Delivery.UNKNOWN)
+    return AttemptFailed(code, text, Delivery.UNKNOWN)
 
 
-def expired(delivery: Delivery) -> CallFailed:
+def expired(delivery: Delivery) -> AttemptFailed:
     """Return the failure for a call whose deadline has passed."""
     if delivery is Delivery.NOT_SENT:
         text = "timed out waiting for a free stream on the connection"
-        return CallFailed(Code.UNAVAILABLE, text, delivery)
-    return CallFailed(Code.DEADLINE_EXCEEDED, DEADLINE_TEXT, delivery)
+        return AttemptFailed(Code.UNAVAILABLE, text, delivery)
+    return AttemptFailed(Code.DEADLINE_EXCEEDED, DEADLINE_TEXT, delivery)

@@ -10,7 +10,7 @@ from typing import Final
 from ....http2.delivery import Delivery
 from ....http2.header_blocks import encode
 from ....protos.errors import Code
-from ...runtime.flow import CallFailed, Metadata
+from ...runtime.flow import AttemptFailed, Metadata
 
 _MAX_CACHED_BLOCKS: Final = 64
 _MAX_TIMEOUT_VALUE: Final = 99_999_999
@@ -35,7 +35,7 @@ class RequestHeads:
         self._known: dict[tuple[int, Metadata | None], bytes] = {}
 
     def block(self, timeout_seconds: float | None, metadata: Metadata | None) -> bytes:
-        """Return a request's header block. Raises CallFailed for metadata that cannot be sent.
+        """Return a request's header block. Raises AttemptFailed for metadata that cannot be sent.
 
         The timeout is sent to the server, rounded up to milliseconds so that blocks can be reused.
         """
@@ -61,7 +61,7 @@ def _encode_value(name: str, value: str | bytes) -> bytes:
         return b2a_base64(value, newline=False).rstrip(b"=")
     if _NOT_ALLOWED.search(value):  # a token, which is not validated as metadata
         text = f"the value of metadata {name!r} must contain only printable ASCII"
-        raise CallFailed(Code.INTERNAL, text, Delivery.NOT_SENT)
+        raise AttemptFailed(Code.INTERNAL, text, Delivery.NOT_SENT)
     return value.encode()
 
 

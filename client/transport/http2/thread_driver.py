@@ -18,7 +18,7 @@ from ...channel.failure_reason import cause
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...runtime.clock import monotonic
-from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed, Metadata
+from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from ...runtime.green_threads import check_threads
 from ...runtime.waiting import Event
 from .calls import StreamCall, UnaryCall, parsed
@@ -191,14 +191,14 @@ class Http2Connection:
         return self._socket is not None or self._failed is not None
 
     def _connected(self, timeout_seconds: float | None) -> SharedSocket:
-        """Wait for the connection. Raises CallFailed on failure or timeout."""
+        """Wait for the connection. Raises AttemptFailed on failure or timeout."""
         if timeout_seconds is None:
             self._settled.wait()
         else:
             self._settled.wait(timeout_seconds)
         if self._socket is None:
             text = self._failed or "timed out waiting for the connection"
-            raise CallFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
+            raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
         return self._socket
 
     # Calls
@@ -237,7 +237,7 @@ class Http2Connection:
         only: Any = None,
     ) -> Http2Stream:
         if self._socket is None:
-            raise CallFailed(
+            raise AttemptFailed(
                 Code.UNAVAILABLE, self._failed or CLOSED_BEFORE_SEND, Delivery.NOT_SENT
             )
         block = self._setup.heads(rpc).block(timeout_seconds, metadata)
@@ -293,7 +293,7 @@ class Http2Stream:
         self._shared.send(partial(self._call.send, message.SerializeToString()))
 
     def cancel(self) -> None:
-        failed = CallFailed(Code.CANCELLED, CLOSED_UNDER_STREAM)
+        failed = AttemptFailed(Code.CANCELLED, CLOSED_UNDER_STREAM)
         self._shared.end(self._call, partial(self._call.abort, failed))
 
     def __iter__(self) -> Self:

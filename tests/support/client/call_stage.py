@@ -15,7 +15,7 @@ from etcd_pinwheel.client.error_handler.backoff import Backoff, QuorumBackoff
 from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE
 from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
-from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
     PutRequest,
@@ -28,9 +28,9 @@ from etcd_pinwheel.protos.rpcs import KV_PUT, KV_RANGE
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 
-NOT_SENT = CallFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
-BROKEN = CallFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
-CUT_SHORT = CallFailed(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
+NOT_SENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
+BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
+CUT_SHORT = AttemptFailed(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
 
 
 class NoWorld:
@@ -84,7 +84,7 @@ class Stage:
             while True:
                 try:
                     outcome = self._do(step, outcomes)
-                except CallFailed as failed:
+                except AttemptFailed as failed:
                     step = flow.throw(failed)
                 else:
                     step = flow.send(outcome)
@@ -102,8 +102,8 @@ class Stage:
             case Send():
                 self.sent.append(step.subchannel.endpoint.url)
                 outcome = outcomes(len(self.sent), step)
-                if isinstance(outcome, CallFailed):
-                    raise CallFailed(outcome.code, outcome.text)
+                if isinstance(outcome, AttemptFailed):
+                    raise AttemptFailed(outcome.code, outcome.text)
                 return outcome
         return None
 
@@ -122,5 +122,5 @@ OK = RangeResponse(header=ResponseHeader(revision=7))
 DONE = PutResponse(header=ResponseHeader(revision=8))
 
 
-def failing(first: int, failure: CallFailed, then: Any) -> Callable[[int, Send], Any]:
+def failing(first: int, failure: AttemptFailed, then: Any) -> Callable[[int, Send], Any]:
     return lambda count, _: failure if count <= first else then

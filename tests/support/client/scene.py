@@ -14,7 +14,7 @@ from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
-from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Sleep, Step
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 
@@ -67,13 +67,13 @@ class Scene:
             self.channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
 
     def play(self, flow: Flow[Any], answer: Callable[[Send], Any]) -> Any:
-        """Run a flow; ``answer`` gives each Send its reply, or the CallFailed it ends with."""
+        """Run a flow; ``answer`` gives each Send its reply, or the AttemptFailed it ends with."""
         try:
             step = next(flow)
             while True:
                 outcome = self._do(step, answer)
-                if isinstance(outcome, CallFailed):
-                    step = flow.throw(CallFailed(outcome.code, outcome.text))
+                if isinstance(outcome, AttemptFailed):
+                    step = flow.throw(AttemptFailed(outcome.code, outcome.text))
                 else:
                     step = flow.send(outcome)
         except StopIteration as stop:

@@ -7,7 +7,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from etcd_pinwheel.client.runtime.flow import CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refused
@@ -22,13 +22,13 @@ from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.store import Store
 from tests.support.server_stub.memory_backend import MemoryBackend
 
-NOT_SENT = CallFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
-BROKEN = CallFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
-GAVE_UP = CallFailed(Code.UNAVAILABLE, table.TIMEOUT.text)
-NO_LEADER = CallFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
-FULL = CallFailed(table.NO_SPACE.wire_code, table.NO_SPACE.text)
-FOREIGN = CallFailed(Code.INTERNAL, "a proxy's panic")
-LATE = CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+NOT_SENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
+BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
+GAVE_UP = AttemptFailed(Code.UNAVAILABLE, table.TIMEOUT.text)
+NO_LEADER = AttemptFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
+FULL = AttemptFailed(table.NO_SPACE.wire_code, table.NO_SPACE.text)
+FOREIGN = AttemptFailed(Code.INTERNAL, "a proxy's panic")
+LATE = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
 
 MAX_TXN_OPS = 128
 """etcd's default."""
@@ -157,7 +157,7 @@ class UnreliableStore:
                 check_txn(request.txn, MAX_TXN_OPS)
             return self.apply(request)
         except Refused as refused:
-            return CallFailed(refused.refusal.wire_code, refused.refusal.text)
+            return AttemptFailed(refused.refusal.wire_code, refused.refusal.text)
 
 
 def _takes_room(request: InternalRaftRequest | None) -> bool:

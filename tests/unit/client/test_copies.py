@@ -29,7 +29,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.balancers.api import EndpointStatus
 from etcd_pinwheel.client import errors
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.runtime.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import mvccpb
 from etcd_pinwheel.protos.errors import KEY_NOT_FOUND, Code, Refused
@@ -264,5 +264,5 @@ def test_a_copy_has_the_cause_itself_and_a_pickled_error_its_text(cause: Excepti
 def test_the_errors_below_survive_too(way: Callable[[Any], Any]) -> None:
     refused = way(Refused(KEY_NOT_FOUND))
     assert (refused.refusal, str(refused)) == (KEY_NOT_FOUND, KEY_NOT_FOUND.text)
-    failed = way(CallFailed(Code.UNAVAILABLE, "broken"))
+    failed = way(AttemptFailed(Code.UNAVAILABLE, "broken"))
     assert (failed.code, failed.text, str(failed)) == (Code.UNAVAILABLE, "broken", "broken")

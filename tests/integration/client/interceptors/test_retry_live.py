@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, EtcdError, OutcomeUnknown, Txn, delete, get, put, version
-from etcd_pinwheel.client.runtime.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
@@ -147,7 +147,7 @@ def lose_answers(client: Any, lost: int) -> None:
 
     def lose() -> None:
         if next(left, None) is not None:
-            raise CallFailed(Code.UNAVAILABLE, "Socket closed")
+            raise AttemptFailed(Code.UNAVAILABLE, "Socket closed")
 
     def call(*args: Any, **kwargs: Any) -> Any:
         answer = real(*args, **kwargs)

@@ -16,7 +16,7 @@ import pytest
 
 from etcd_pinwheel import NotSent, Unauthenticated
 from etcd_pinwheel.client.error_handler.backoff import BackoffSequence
-from etcd_pinwheel.client.runtime.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.client.streams import stream
 from etcd_pinwheel.client.transport.grpcio.async_driver import GrpcioStream
 from etcd_pinwheel.protos import errors as table
@@ -185,7 +185,7 @@ async def test_a_write_in_flight_does_not_hide_the_status() -> None:
             for _ in range(10):
                 rejected = GrpcioStream(method, (("token", "t1"),), SOON, None)
                 rejected.send(LeaseKeepAliveRequest(ID=5))
-                with pytest.raises(CallFailed) as caught:
+                with pytest.raises(AttemptFailed) as caught:
                     await anext(rejected)
                 rejected.cancel()
                 assert caught.value.text == table.INVALID_AUTH_TOKEN.text

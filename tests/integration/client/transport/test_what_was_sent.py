@@ -26,7 +26,7 @@ from etcd_pinwheel.client.error_handler.classification import (
     classify,
     error_class,
 )
-from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT
 from tests.support.faults.scripted_server import (
@@ -132,7 +132,7 @@ def send_once(client: Any, endpoint: str, timeout: float) -> AttemptError | None
 
     try:
         client._run(flow())
-    except CallFailed as failed:
+    except AttemptFailed as failed:
         print(failed.code, failed.text)
         return classify(failed, time_left=True)
     return None
@@ -192,7 +192,7 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
         subchannel.callables[KV_PUT] = put  # as held by a call that was about to send
         yield Send(subchannel, KV_PUT, PutRequest(), SOON, None)
 
-    with pytest.raises(CallFailed) as caught:
+    with pytest.raises(AttemptFailed) as caught:
         client._run(flow())
     assert classify(caught.value, time_left=True).cause is Cause.NOT_SENT
     assert server.received[KV_PUT.path] == 1

@@ -20,7 +20,7 @@ from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.operations import lease
 from etcd_pinwheel.client.operations.txn import commit_until_known
 from etcd_pinwheel.client.recipes.lock_queue import LockQueue, change, leave
-from etcd_pinwheel.client.runtime.flow import CallFailed, Flow
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow
 from etcd_pinwheel.client.streams.lease import open_until_known
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code, Refusal
@@ -63,8 +63,8 @@ def end_of(
     scene = Scene(policy, A, B, C)
     left = list(failures)
 
-    def answer(_: Any) -> CallFailed:
-        return CallFailed(*(left.pop(0) if len(left) > 1 else left[0]))
+    def answer(_: Any) -> AttemptFailed:
+        return AttemptFailed(*(left.pop(0) if len(left) > 1 else left[0]))
 
     with pytest.raises(Exception) as raised:
         scene.play(write(scene.call), answer)

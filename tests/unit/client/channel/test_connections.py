@@ -28,7 +28,7 @@ from etcd_pinwheel.balancers.api import (
 from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.runtime.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos.rpcs import KV_RANGE
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
@@ -218,7 +218,7 @@ def test_callers_are_woken_before_connections_are_made_and_closed(
 def test_a_link_just_closed_was_sent_nothing(runtime: Runtime, channel: Channel) -> None:
     subchannel = channel.subchannel(A)
     runtime.close(subchannel)
-    with pytest.raises(CallFailed, match="before the call was sent"):
+    with pytest.raises(AttemptFailed, match="before the call was sent"):
         subchannel.callable(KV_RANGE)
 
 

@@ -12,7 +12,7 @@ from etcd_pinwheel.balancers.api import Health
 from etcd_pinwheel.client.channel.probe import HEALTH_CHECK, examine
 from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.runtime.flow import REQUIRE_LEADER, CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import REQUIRE_LEADER, AttemptFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse, ResponseHeader, StatusResponse
@@ -22,7 +22,7 @@ SERVING = HealthCheckResponse(status=HealthCheckResponse.SERVING)
 NOT_SERVING = HealthCheckResponse(status=HealthCheckResponse.NOT_SERVING)
 FOLLOWER = StatusResponse(leader=7, raftTerm=3, raftAppliedIndex=90)
 LEARNER = StatusResponse(leader=7, isLearner=True)
-TIMED_OUT = CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+TIMED_OUT = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
 ABOUT_USERS = (
     table.USER_EMPTY,
     table.INVALID_AUTH_TOKEN,
@@ -32,11 +32,11 @@ ABOUT_USERS = (
     table.STORE_AUTH_OLD_REVISION,
     table.STORE_PERMISSION_DENIED,
 )
-GOS_TIME_IS_UP = CallFailed(Code.UNKNOWN, "context deadline exceeded")
+GOS_TIME_IS_UP = AttemptFailed(Code.UNKNOWN, "context deadline exceeded")
 
 
 def asked(
-    *answers: Message | CallFailed, linearizable: bool = True, brief: bool = False
+    *answers: Message | AttemptFailed, linearizable: bool = True, brief: bool = False
 ) -> tuple[list[Any], Health]:
     """Play a probe with these answers; return what was asked, and what was found."""
     flow = examine(Subchannel(Endpoint("a")), 0.7, linearizable=linearizable, brief=brief)
@@ -47,10 +47,10 @@ def asked(
         assert step.timeout_seconds == 0.7
         alone = step.rpc is KV_RANGE and (brief or refused)
         assert step.metadata == (REQUIRE_LEADER if alone else None)
-        refused = isinstance(answer, CallFailed)
+        refused = isinstance(answer, AttemptFailed)
         rpcs.append(step.rpc)
         try:
-            step = flow.throw(answer) if isinstance(answer, CallFailed) else flow.send(answer)
+            step = flow.throw(answer) if isinstance(answer, AttemptFailed) else flow.send(answer)
         except StopIteration as stop:
             return rpcs, stop.value
     raise AssertionError(f"more is asked: {step}")
@@ -79,13 +79,13 @@ def test_a_read_is_asked_only_if_wished() -> None:
 @pytest.mark.parametrize(
     "refusal",
     [
-        CallFailed(Code.UNIMPLEMENTED, "unknown service grpc.health.v1.Health"),
-        CallFailed(Code.NOT_FOUND, "unknown service"),
-        CallFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text),
-        CallFailed(Code.FAILED_PRECONDITION, table.NOT_SUPPORTED_FOR_LEARNER.text),
+        AttemptFailed(Code.UNIMPLEMENTED, "unknown service grpc.health.v1.Health"),
+        AttemptFailed(Code.NOT_FOUND, "unknown service"),
+        AttemptFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text),
+        AttemptFailed(Code.FAILED_PRECONDITION, table.NOT_SUPPORTED_FOR_LEARNER.text),
     ],
 )
-def test_without_a_health_service_the_other_answers_count(refusal: CallFailed) -> None:
+def test_without_a_health_service_the_other_answers_count(refusal: AttemptFailed) -> None:
     """Old servers lack it; learners refuse it (etcd#18801)."""
     _, health = asked(refusal, LEARNER)
     assert (health.serving, health.learner) == (True, True)
@@ -110,13 +110,13 @@ def test_a_member_that_has_not_noticed_yet_is_found_out_by_a_read() -> None:
     _, health = asked(SERVING, FOLLOWER, TIMED_OUT)
     assert (health.serving, health.has_leader) == (True, False)
     assert health.reason == "no linearizable read: Deadline Exceeded"
-    _, health = asked(SERVING, FOLLOWER, CallFailed(Code.UNAVAILABLE, table.TIMEOUT.text))
+    _, health = asked(SERVING, FOLLOWER, AttemptFailed(Code.UNAVAILABLE, table.TIMEOUT.text))
     assert not health.has_leader
 
 
 @pytest.mark.parametrize("refusal", [table.PERMISSION_DENIED, table.USER_EMPTY])
 def test_a_refused_read_is_an_answer(refusal: table.Refusal) -> None:
-    _, health = asked(SERVING, FOLLOWER, CallFailed(refusal.code, refusal.text))
+    _, health = asked(SERVING, FOLLOWER, AttemptFailed(refusal.code, refusal.text))
     assert health.has_leader
 
 
@@ -152,12 +152,12 @@ def test_only_the_member_that_the_alarm_names_is_corrupt(errors: list[str], corr
 def test_a_member_that_keeps_its_status_to_itself_is_judged_by_a_read() -> None:
     """Since 3.5.29 and its like, etcd tells it only to users that it knows."""
     for refusal in ABOUT_USERS:
-        refused = CallFailed(refusal.wire_code, refusal.text)
+        refused = AttemptFailed(refusal.wire_code, refusal.text)
         rpcs, health = asked(SERVING, refused, RangeResponse(), linearizable=False)
         assert rpcs == [HEALTH_CHECK, MAINTENANCE_STATUS, KV_RANGE]
         assert health == Health(serving=True)
         assert asked(SERVING, refused, refused)[1] == Health(serving=True)
-        no_leader = CallFailed(table.NO_LEADER.wire_code, table.NO_LEADER.text)
+        no_leader = AttemptFailed(table.NO_LEADER.wire_code, table.NO_LEADER.text)
         assert asked(SERVING, refused, no_leader)[1] == Health(serving=True, has_leader=False)
         _, cut_off = asked(SERVING, refused, TIMED_OUT)
         assert (cut_off.serving, cut_off.has_leader, cut_off.answered) == (True, False, True)
@@ -195,7 +195,7 @@ def test_in_brief_one_question_is_enough() -> None:
     ids=lambda each: each.text if isinstance(each, table.Refusal) else "",
 )
 def test_in_brief_a_refusal_tells_why(refusal: table.Refusal, expected: Health) -> None:
-    assert asked(CallFailed(refusal.code, refusal.text), brief=True)[1] == expected
+    assert asked(AttemptFailed(refusal.code, refusal.text), brief=True)[1] == expected
 
 
 def test_that_its_time_was_up_is_no_answer_though_etcd_says_so_with_another_code() -> None:
@@ -208,10 +208,10 @@ def test_that_its_time_was_up_is_no_answer_though_etcd_says_so_with_another_code
     [
         TIMED_OUT,
         GOS_TIME_IS_UP,
-        CallFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)"),
+        AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)"),
     ],
 )
-def test_in_brief_no_answer_is_none(failed: CallFailed) -> None:
+def test_in_brief_no_answer_is_none(failed: AttemptFailed) -> None:
     _, health = asked(failed, brief=True)
     assert (health.serving, health.has_leader, health.answered) == (False, False, False)
     assert health.reason == f"no linearizable read: {failed.text}"
@@ -230,6 +230,6 @@ def test_status_and_read_carry_the_token_and_a_refusal_of_it_is_an_answer(brief:
     assert step.metadata == ((*REQUIRE_LEADER, *token) if brief else token)
     refusal = table.INVALID_AUTH_TOKEN
     with pytest.raises(StopIteration) as ended:
-        flow.throw(CallFailed(refusal.code, refusal.text))
+        flow.throw(AttemptFailed(refusal.code, refusal.text))
     assert ended.value.value.serving
     assert ended.value.value.has_leader

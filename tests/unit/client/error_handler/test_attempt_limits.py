@@ -15,7 +15,7 @@ from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.operations.txn import Txn
-from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
@@ -118,13 +118,13 @@ def test_a_policy_without_limits() -> None:
 # In calls
 
 
-def hanging(scene: Scene) -> Callable[[Send], CallFailed]:
+def hanging(scene: Scene) -> Callable[[Send], AttemptFailed]:
     """Let every attempt use all its time, without an answer."""
 
-    def hang(send: Send) -> CallFailed:
+    def hang(send: Send) -> AttemptFailed:
         assert send.timeout_seconds is not None
         scene.now += send.timeout_seconds
-        return CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+        return AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
 
     return hang
 

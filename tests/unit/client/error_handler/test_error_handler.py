@@ -32,7 +32,7 @@ from etcd_pinwheel.client.error_handler.decision import (
     kind_of,
 )
 from etcd_pinwheel.client.errors import CallError, NoSpaceOutcomeUnknown
-from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, CallFailed
+from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed
 from etcd_pinwheel.http2.delivery import Delivery
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
@@ -110,7 +110,7 @@ DIAGNOSES = [
 
 @pytest.mark.parametrize(("code", "text", "cause", "error"), DIAGNOSES)
 def test_diagnosis(code: Code, text: str, cause: Cause, error: type[CallError]) -> None:
-    trouble = classify(CallFailed(code, text), time_left=True)
+    trouble = classify(AttemptFailed(code, text), time_left=True)
     assert trouble.cause is cause
     assert error_class(trouble) is error
 
@@ -139,7 +139,7 @@ DEFAULTS = {
 @pytest.mark.parametrize("text", ["an unknown text", ""])
 @pytest.mark.parametrize("code", [code for code in Code if code.name != "OK"])
 def test_the_default_of_a_text_that_nobody_knows(code: Code, text: str) -> None:
-    trouble = classify(CallFailed(code, text), time_left=True)
+    trouble = classify(AttemptFailed(code, text), time_left=True)
     assert trouble.cause is DEFAULTS[code]
     assert issubclass(error_class(trouble), OutcomeUnknown) == trouble.may_have_been_applied
 
@@ -148,7 +148,7 @@ def test_the_default_of_a_text_that_nobody_knows(code: Code, text: str) -> None:
 def test_the_error_says_what_the_diagnosis_does(
     code: Code, text: str, cause: Cause, error: type[CallError]
 ) -> None:
-    trouble = classify(CallFailed(code, text), time_left=True)
+    trouble = classify(AttemptFailed(code, text), time_left=True)
     assert issubclass(error, OutcomeUnknown) == trouble.may_have_been_applied
 
 
@@ -158,13 +158,13 @@ RESET = "Stream removed (RST_STREAM (Received RST_STREAM with error code 8))"
 @pytest.mark.parametrize(
     "failed",
     [
-        CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded"),
-        CallFailed(Code.DEADLINE_EXCEEDED, RESET),
-        CallFailed(Code.CANCELLED, RESET),
-        CallFailed(Code.CANCELLED, "the server reset the stream: CANCEL", Delivery.UNKNOWN),
-        CallFailed(Code.UNKNOWN, "context deadline exceeded"),
-        CallFailed(Code.UNAVAILABLE, table.TIMEOUT.text),
-        CallFailed(Code.UNAVAILABLE, table.TIMEOUT.text, Delivery.ANSWERED),
+        AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded"),
+        AttemptFailed(Code.DEADLINE_EXCEEDED, RESET),
+        AttemptFailed(Code.CANCELLED, RESET),
+        AttemptFailed(Code.CANCELLED, "the server reset the stream: CANCEL", Delivery.UNKNOWN),
+        AttemptFailed(Code.UNKNOWN, "context deadline exceeded"),
+        AttemptFailed(Code.UNAVAILABLE, table.TIMEOUT.text),
+        AttemptFailed(Code.UNAVAILABLE, table.TIMEOUT.text, Delivery.ANSWERED),
     ],
 )
 def test_a_passed_deadline_gives_one_error_whichever_side_notices_it(failed):
@@ -178,11 +178,11 @@ def test_a_passed_deadline_gives_one_error_whichever_side_notices_it(failed):
     ("failed", "cause"),
     [
         (
-            CallFailed(Code.DEADLINE_EXCEEDED, "", Delivery.NOT_SENT),
+            AttemptFailed(Code.DEADLINE_EXCEEDED, "", Delivery.NOT_SENT),
             Cause.NOT_SENT,
         ),
-        (CallFailed(Code.UNAVAILABLE, table.NO_LEADER.text), Cause.NO_LEADER),
-        (CallFailed(Code.UNAVAILABLE, "Connection reset", Delivery.UNKNOWN), Cause.BROKEN),
+        (AttemptFailed(Code.UNAVAILABLE, table.NO_LEADER.text), Cause.NO_LEADER),
+        (AttemptFailed(Code.UNAVAILABLE, "Connection reset", Delivery.UNKNOWN), Cause.BROKEN),
     ],
 )
 def test_other_failures_at_the_deadline_keep_their_cause(failed, cause):
@@ -190,18 +190,18 @@ def test_other_failures_at_the_deadline_keep_their_cause(failed, cause):
 
 
 def test_the_code_is_the_tables_where_the_wire_has_another() -> None:
-    failed = CallFailed(Code.UNKNOWN, table.TOO_MANY_REQUESTS.text)
+    failed = AttemptFailed(Code.UNKNOWN, table.TOO_MANY_REQUESTS.text)
     assert classify(failed, time_left=True).code is Code.RESOURCE_EXHAUSTED
 
 
 def test_a_member_that_ran_out_of_time_counts_as_timed_out_for_balancers() -> None:
-    failed = CallFailed(Code.UNAVAILABLE, table.TIMEOUT_CONNECTION_LOST.text)
+    failed = AttemptFailed(Code.UNAVAILABLE, table.TIMEOUT_CONNECTION_LOST.text)
     assert classify(failed, time_left=True).failure is Failure.TIMED_OUT
 
 
 @pytest.mark.parametrize("row", table.BY_TEXT.values(), ids=lambda row: row.text)
 def test_every_row_of_the_table_of_refusals_is_diagnosed(row: table.Refusal) -> None:
-    failed = CallFailed(row.wire_code, row.text)
+    failed = AttemptFailed(row.wire_code, row.text)
     trouble = classify(failed, time_left=True)
     assert trouble.code is row.code
     assert trouble.cause not in {Cause.NOT_SENT, Cause.BROKEN, Cause.UNKNOWN_ERROR}
@@ -215,7 +215,7 @@ def test_every_row_of_the_table_of_refusals_is_diagnosed(row: table.Refusal) -> 
 def test_a_refusal_is_none_for_the_rpc_that_may_have_been_carried_out(
     rpc: Rpc[Any, Any], row: table.Refusal
 ) -> None:
-    trouble = classify(CallFailed(row.wire_code, row.text), time_left=True, rpc=rpc)
+    trouble = classify(AttemptFailed(row.wire_code, row.text), time_left=True, rpc=rpc)
     assert trouble.may_have_been_applied
     assert issubclass(error_class(trouble), OutcomeUnknown)
 

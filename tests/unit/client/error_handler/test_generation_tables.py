@@ -16,7 +16,7 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.error_handler.backoff import Backoff, NoBackoff, QuorumBackoff
 from etcd_pinwheel.client.error_handler.classification import Cause, classify
 from etcd_pinwheel.client.error_handler.decision import Idempotency, RetryDecision
-from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, CallFailed
+from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
@@ -132,7 +132,9 @@ FAILURES: dict[tuple[Code, str], Rows] = {
 }
 
 
-def judged(policy: str, failed: CallFailed, rpc: Rpc[Any, Any], *, time_left: bool = True) -> Row:
+def judged(
+    policy: str, failed: AttemptFailed, rpc: Rpc[Any, Any], *, time_left: bool = True
+) -> Row:
     """The verdicts on an RPC's failure, were it repeatable and were it not."""
     errors = BUILT_IN[policy].table
     trouble = classify(failed, time_left=time_left)
@@ -144,7 +146,7 @@ def judged(policy: str, failed: CallFailed, rpc: Rpc[Any, Any], *, time_left: bo
 @pytest.mark.parametrize("failure", FAILURES, ids=lambda failure: f"{failure[0].name}-{failure[1]}")
 def test_every_row(failure: tuple[Code, str], position: int) -> None:
     expected = FAILURES[failure][position]
-    assert judged(POLICIES[position], CallFailed(*failure), rpcs.KV_PUT) == expected
+    assert judged(POLICIES[position], AttemptFailed(*failure), rpcs.KV_PUT) == expected
 
 
 # The rules behind the rows, clientv3's as its code has them, for whatever else there may be
@@ -207,14 +209,14 @@ def test_every_refusal_of_etcds_goes_by_the_rules(row: table.Refusal, policy: st
         assert row.text in {text for _, text in FAILURES}
         return
     for code in {row.code, row.wire_code}:
-        found = judged(policy, CallFailed(code, row.text), rpcs.KV_PUT)
+        found = judged(policy, AttemptFailed(code, row.text), rpcs.KV_PUT)
         assert found == ruled(policy, row.code, known=True), code
 
 
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("code", [code for code in Code if code.name != "OK"], ids=lambda c: c.name)
 def test_a_text_that_nobody_knows_goes_by_its_code(code: Code, policy: str) -> None:
-    found = judged(policy, CallFailed(code, "nobody has ever said this"), rpcs.KV_PUT)
+    found = judged(policy, AttemptFailed(code, "nobody has ever said this"), rpcs.KV_PUT)
     assert found == ruled(policy, code, known=False)
 
 
@@ -223,7 +225,7 @@ def test_every_verdict_on_whatever_may_come_is_one(policy: str) -> None:
     """The stated default of all: there is a verdict, and it is to tell the caller about a write."""
     for code in Code:
         for text in ("", "nobody has ever said this", "etcdserver: nor this"):
-            trouble = classify(CallFailed(code, text), time_left=True)
+            trouble = classify(AttemptFailed(code, text), time_left=True)
             for rpc in UNARY:
                 assert BUILT_IN[policy].table.judge(trouble, rpc, Idempotency.NON_IDEMPOTENT) in {
                     RETURN,
@@ -241,7 +243,7 @@ def test_every_verdict_on_whatever_may_come_is_one(policy: str) -> None:
     ],
 )
 def test_the_callers_own_deadline(policy: str, expected: Row) -> None:
-    failed = CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+    failed = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
     assert judged(policy, failed, rpcs.KV_RANGE, time_left=False) == expected
 
 
@@ -261,7 +263,7 @@ def test_rule_1_no_generation_repeats_a_write_that_may_have_been_applied(
     failure: tuple[Code, str], policy: str
 ) -> None:
     for time_left in (True, False):
-        trouble = classify(CallFailed(*failure), time_left=time_left)
+        trouble = classify(AttemptFailed(*failure), time_left=time_left)
         verdict = BUILT_IN[policy].table.judge(trouble, rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT)
         if trouble.may_have_been_applied:
             assert verdict in {RETURN, SWITCH_RETURN}
@@ -341,7 +343,7 @@ def test_a_grant_of_an_id_of_the_callers_own_is_a_write_to_all(policy: str) -> N
 )
 def test_whose_token_is_refreshed(policy: str, others: RetryDecision) -> None:
     """The first two generations do so for KV and Lease only."""
-    failed = CallFailed(Code.UNAUTHENTICATED, table.INVALID_AUTH_TOKEN.text)
+    failed = AttemptFailed(Code.UNAUTHENTICATED, table.INVALID_AUTH_TOKEN.text)
     for rpc in UNARY:
         kv_or_lease = rpc.path.startswith(("/etcdserverpb.KV/", "/etcdserverpb.Lease/"))
         expected = REFRESH if kv_or_lease else others

@@ -20,7 +20,7 @@ from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.operations import kv, lease, maintenance, members, txn
 from etcd_pinwheel.client.operations.txn import Txn
 from etcd_pinwheel.client.operations.txn import get as get_op
-from etcd_pinwheel.client.runtime.flow import CallFailed, Flow
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
@@ -44,15 +44,15 @@ WRITES: dict[str, Callable[..., Flow[Any]]] = {
     "delete_prefix": lambda call, **how: kv.delete_prefix(call, "k", **how),
     "commit": lambda call, **how: txn.commit(call, Txn().then(put_op("k", "v")), **how),
 }
-NOT_SENT = CallFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
-BROKEN = CallFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
-GAVE_UP = CallFailed(Code.UNAVAILABLE, table.LEADER_CHANGED.text)
-NO_LEASE = CallFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
-NO_LEADER = CallFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
+NOT_SENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
+BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
+GAVE_UP = AttemptFailed(Code.UNAVAILABLE, table.LEADER_CHANGED.text)
+NO_LEASE = AttemptFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
+NO_LEADER = AttemptFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
 POLICIES = ("round_robin", "health_aware")
 
 
-def write(scene: Scene, name: str, *failures: CallFailed, **how: Any) -> Any:
+def write(scene: Scene, name: str, *failures: AttemptFailed, **how: Any) -> Any:
     """Let a write fail in these ways before it is answered."""
     left = list(failures)
     return scene.play(
@@ -61,7 +61,7 @@ def write(scene: Scene, name: str, *failures: CallFailed, **how: Any) -> Any:
     )
 
 
-def put_forever(scene: Scene, first: CallFailed, then: CallFailed) -> None:
+def put_forever(scene: Scene, first: AttemptFailed, then: AttemptFailed) -> None:
     flow = kv.put(scene.call, "k", "v", retry="at_least_once", timeout=1.0)
     scene.play(flow, lambda _: first if len(scene.sent) == 1 else then)
 
@@ -70,7 +70,7 @@ def put_forever(scene: Scene, first: CallFailed, then: CallFailed) -> None:
 @pytest.mark.parametrize("name", WRITES)
 @pytest.mark.parametrize("failure", [BROKEN, GAVE_UP])
 def test_at_least_once_repeats_what_may_have_been_carried_out(
-    policy: str, name: str, failure: CallFailed
+    policy: str, name: str, failure: AttemptFailed
 ) -> None:
     scene = Scene(policy, A, B, C)
     assert write(scene, name, failure, failure, retry="at_least_once").revision == 8
@@ -98,7 +98,7 @@ def test_the_call_goes_before_the_client(name: str) -> None:
 
 @pytest.mark.parametrize("last", [NO_LEASE, NO_LEADER, NOT_SENT])
 def test_a_refusal_does_not_hide_that_an_earlier_attempt_may_have_been_carried_out(
-    last: CallFailed,
+    last: AttemptFailed,
 ) -> None:
     """After a refusal nothing has changed, says the tree of errors."""
     scene = Scene("health_aware", A, B)
@@ -115,7 +115,7 @@ CHANGES: dict[str, Callable[[Caller], Flow[Any]]] = {
 
 @pytest.mark.parametrize("last", [NO_LEADER, NOT_SENT])
 @pytest.mark.parametrize("name", CHANGES)
-def test_nor_does_it_where_every_policy_repeats(name: str, last: CallFailed) -> None:
+def test_nor_does_it_where_every_policy_repeats(name: str, last: AttemptFailed) -> None:
     scene = Scene("health_aware", A, B)
     with pytest.raises(ConnectionLost, match=f"; later: {last.text}"):
         scene.play(CHANGES[name](scene.call), lambda _: BROKEN if len(scene.sent) == 1 else last)
@@ -131,7 +131,7 @@ def test_a_lease_that_an_earlier_attempt_may_have_revoked_is_gone() -> None:
 @pytest.mark.parametrize(
     ("failure", "error"), [(NO_LEASE, LeaseNotFound), (NO_LEADER, NoLeader), (NOT_SENT, NotSent)]
 )
-def test_a_refusal_of_all_attempts_is_one(failure: CallFailed, error: type[Exception]) -> None:
+def test_a_refusal_of_all_attempts_is_one(failure: AttemptFailed, error: type[Exception]) -> None:
     scene = Scene("health_aware", A, B)
     with pytest.raises(error):
         put_forever(scene, failure, failure)

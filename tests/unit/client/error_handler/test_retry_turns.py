@@ -16,12 +16,12 @@ from etcd_pinwheel.client.error_handler.retry_limiter import (
     RetryLimiter,
 )
 from etcd_pinwheel.client.operations import kv
-from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send, Sleep
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send, Sleep
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse
 from tests.support.client.scene import A, B, C, Scene
 
-BROKEN = CallFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
+BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
 MOST = 5
 
 
@@ -70,7 +70,9 @@ class Crowd:
             self._again.discard(flow)
             try:
                 step = (
-                    flow.throw(outcome) if isinstance(outcome, CallFailed) else flow.send(outcome)
+                    flow.throw(outcome)
+                    if isinstance(outcome, AttemptFailed)
+                    else flow.send(outcome)
                 )
             except StopIteration:
                 self.ended.append(None)
@@ -89,9 +91,9 @@ class Crowd:
             self._again.add(flow)
             self.most_again = max(self.most_again, len(self._again))
         fails = self._attempts[flow] <= self._failures
-        outcome = CallFailed(BROKEN.code, BROKEN.text) if fails else RangeResponse()
+        outcome = AttemptFailed(BROKEN.code, BROKEN.text) if fails else RangeResponse()
         if step.timeout_seconds is not None and step.timeout_seconds < self._attempt_seconds:
-            late = CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+            late = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
             self._wait(step.timeout_seconds, flow, late)
         else:
             self._wait(self._attempt_seconds, flow, outcome)

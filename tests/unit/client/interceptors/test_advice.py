@@ -14,18 +14,18 @@ from etcd_pinwheel import put as put_op
 from etcd_pinwheel.client.error_handler.classification import ASK_DOCTOR, MAY_HAVE_BEEN_APPLIED
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.operations import kv, lease, txn
-from etcd_pinwheel.client.runtime.flow import CallFailed, Flow
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.scene import A, Scene
 
-LATE = CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
-BROKEN = CallFailed(Code.UNAVAILABLE, "Socket closed")
-UNSENT = CallFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
-DENIED = CallFailed(Code.PERMISSION_DENIED, table.PERMISSION_DENIED.text)
-REQUEST_TIMED_OUT = CallFailed(Code.UNAVAILABLE, table.TIMEOUT.text)
-NO_LEADER = CallFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
-FULL = CallFailed(Code.RESOURCE_EXHAUSTED, table.NO_SPACE.text)
+LATE = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+BROKEN = AttemptFailed(Code.UNAVAILABLE, "Socket closed")
+UNSENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
+DENIED = AttemptFailed(Code.PERMISSION_DENIED, table.PERMISSION_DENIED.text)
+REQUEST_TIMED_OUT = AttemptFailed(Code.UNAVAILABLE, table.TIMEOUT.text)
+NO_LEADER = AttemptFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
+FULL = AttemptFailed(Code.RESOURCE_EXHAUSTED, table.NO_SPACE.text)
 
 CALLS: dict[str, Callable[[Caller], Flow[Any]]] = {
     "put": lambda call: kv.put(call, "k", "v", timeout=1.0),
@@ -39,7 +39,7 @@ CALLS: dict[str, Callable[[Caller], Flow[Any]]] = {
 READS = ("get", "reading transaction")
 
 
-def error_of(name: str, failure: CallFailed) -> CallError:
+def error_of(name: str, failure: AttemptFailed) -> CallError:
     """Return the error of a call all of whose attempts end so, at the end of its time."""
     scene = Scene("health_aware", A)
     scene.attempt_seconds = 1.0
@@ -62,7 +62,7 @@ def error_of(name: str, failure: CallFailed) -> CallError:
     ids=["no answer", "request timed out", "connection lost", "no leader", "not sent", "denied"],
 )
 def test_what_a_failed_call_says(
-    name: str, failure: CallFailed, is_in_doubt: bool, asks_doctor: bool
+    name: str, failure: AttemptFailed, is_in_doubt: bool, asks_doctor: bool
 ) -> None:
     told = str(error_of(name, failure))
     assert (MAY_HAVE_BEEN_APPLIED in told) is (is_in_doubt and name not in READS)

@@ -9,7 +9,7 @@ import pytest
 
 from etcd_pinwheel import ClientClosed, ConnectionLost, NotSent, TimedOut, Unavailable
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
-from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
@@ -29,8 +29,8 @@ from tests.support.client.call_stage import (
     failing,
 )
 
-LEARNER = CallFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text)
-LEADER_CHANGED = CallFailed(Code.UNAVAILABLE, table.LEADER_CHANGED.text)
+LEARNER = AttemptFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text)
+LEADER_CHANGED = AttemptFailed(Code.UNAVAILABLE, table.LEADER_CHANGED.text)
 
 
 def test_the_first_answer_is_the_calls() -> None:
@@ -87,7 +87,7 @@ def test_a_read_whose_connection_breaks_is_sent_again() -> None:
     [(BROKEN, ConnectionLost), (LEADER_CHANGED, Unavailable), (CUT_SHORT, TimedOut)],
 )
 def test_a_write_that_may_have_been_applied_is_sent_once(
-    failure: CallFailed, error: type[Exception]
+    failure: AttemptFailed, error: type[Exception]
 ) -> None:
     stage = Stage(A, B, C)
     with pytest.raises(error):

@@ -21,7 +21,7 @@ from etcd_pinwheel.client.error_handler.classification import classify
 from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.interceptors.attempts import CallState
 from etcd_pinwheel.client.operations import maintenance
-from etcd_pinwheel.client.runtime.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
@@ -29,11 +29,11 @@ from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmMember, AlarmRespons
 from etcd_pinwheel.protos.rpc import Rpc
 from tests.support.client.scene import A, Scene
 
-BROKEN = CallFailed(Code.UNAVAILABLE, "Socket closed")
-UNSENT = CallFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
-COMPACTED = CallFailed(Code.OUT_OF_RANGE, table.COMPACTED.text)
-TOO_LARGE = CallFailed(Code.INVALID_ARGUMENT, table.REQUEST_TOO_LARGE.text)
-GONE = CallFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
+BROKEN = AttemptFailed(Code.UNAVAILABLE, "Socket closed")
+UNSENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
+COMPACTED = AttemptFailed(Code.OUT_OF_RANGE, table.COMPACTED.text)
+TOO_LARGE = AttemptFailed(Code.INVALID_ARGUMENT, table.REQUEST_TOO_LARGE.text)
+GONE = AttemptFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
 
 
 @pytest.mark.parametrize(
@@ -51,7 +51,7 @@ GONE = CallFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
     ],
 )
 def test_no_refusal_hides_that_an_earlier_attempt_may_have_been_carried_out(
-    rpc: Rpc[Any, Any], kind: Idempotency, failures: list[CallFailed], raised: type[Exception]
+    rpc: Rpc[Any, Any], kind: Idempotency, failures: list[AttemptFailed], raised: type[Exception]
 ) -> None:
     state = CallState(rpc, kind, started=0.0, deadline=5.0)
     for failed in failures:

@@ -8,7 +8,7 @@ import pytest
 
 from etcd_pinwheel import Unauthenticated
 from etcd_pinwheel.client.operations import kv
-from etcd_pinwheel.client.runtime.flow import CallFailed
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Refusal
 from etcd_pinwheel.protos.etcdserverpb import PutResponse
@@ -23,7 +23,7 @@ def put(scene: Scene, row: Refusal, times: int) -> Any:
 
     def answer(_step: object) -> Any:
         refused = len(scene.sent) <= times
-        return CallFailed(row.wire_code, row.text) if refused else PutResponse()
+        return AttemptFailed(row.wire_code, row.text) if refused else PutResponse()
 
     return scene.play(kv.put(scene.call, "k", "v"), answer)
 

@@ -34,7 +34,7 @@ from etcd_pinwheel.client.error_handler.attempt_timeouts import EARLY_SECONDS
 from etcd_pinwheel.client.errors import NoSpaceOutcomeUnknown, NoSpaceRefused
 from etcd_pinwheel.client.interceptors.idempotency_keys import IdempotencyKeys
 from etcd_pinwheel.client.operations import kv, txn
-from etcd_pinwheel.client.runtime.flow import CallFailed, Flow, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import (
     CompactionRequest,
@@ -330,7 +330,7 @@ def test_calls_at_once_have_a_slot_each_and_one_lease() -> None:
         for flow, step in zip(flows, steps, strict=True):
             heard = site.store.serve(step, Fate.ANSWERED)
             try:
-                if isinstance(heard, CallFailed):
+                if isinstance(heard, AttemptFailed):
                     left.append((flow, flow.throw(heard)))
                 else:
                     left.append((flow, flow.send(heard)))

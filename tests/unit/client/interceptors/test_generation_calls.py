@@ -27,7 +27,7 @@ from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
-from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
@@ -35,12 +35,12 @@ from etcd_pinwheel.protos.etcdserverpb import PutRequest, RangeRequest, RangeRes
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 
-NOT_SENT = CallFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
-BROKEN = CallFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
-NO_LEADER = CallFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
-CANCELLED = CallFailed(Code.CANCELLED, "context canceled")
-LATE = CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
-NO_TOKEN = CallFailed(Code.UNAUTHENTICATED, table.INVALID_AUTH_TOKEN.text)
+NOT_SENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
+BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
+NO_LEADER = AttemptFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
+CANCELLED = AttemptFailed(Code.CANCELLED, "context canceled")
+LATE = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+NO_TOKEN = AttemptFailed(Code.UNAUTHENTICATED, table.INVALID_AUTH_TOKEN.text)
 OK = RangeResponse()
 
 PINNED = ("pinned_multi", "pinned_single")
@@ -99,7 +99,7 @@ class Stage:
             while True:
                 try:
                     step = flow.send(self._do(step, left))
-                except CallFailed as failed:
+                except AttemptFailed as failed:
                     step = flow.throw(failed)
         except StopIteration as stop:
             return stop.value
@@ -115,8 +115,8 @@ class Stage:
                 self.sent.append(step.subchannel.endpoint.url)
                 self.now += self.attempt_seconds
                 outcome = left.pop(0) if len(left) > 1 else left[0]
-                if isinstance(outcome, CallFailed):
-                    raise CallFailed(outcome.code, outcome.text)
+                if isinstance(outcome, AttemptFailed):
+                    raise AttemptFailed(outcome.code, outcome.text)
                 return outcome
         return None
 
@@ -156,7 +156,7 @@ def test_connections_kept(policy: str) -> None:
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER])
-def test_multi_a_read_is_repeated_on_the_pin_as_fast_as_it_fails(failure: CallFailed) -> None:
+def test_multi_a_read_is_repeated_on_the_pin_as_fast_as_it_fails(failure: AttemptFailed) -> None:
     """Its known weakness: no other endpoint is tried, and nothing slows it down."""
     stage = pinned("pinned_multi", A, B, C)
     with pytest.raises((ConnectionLost, NoLeader)):
@@ -179,7 +179,7 @@ def test_multi_a_read_goes_on_where_the_next_pin_is() -> None:
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER, CANCELLED, LATE])
-def test_multi_a_write_that_was_sent_is_sent_once(failure: CallFailed) -> None:
+def test_multi_a_write_that_was_sent_is_sent_once(failure: AttemptFailed) -> None:
     stage = pinned("pinned_multi", A, B)
     with pytest.raises((OutcomeUnknown, NoLeader)):
         stage.play(stage.put(), failure)
@@ -191,7 +191,7 @@ def test_multi_a_write_that_was_sent_is_sent_once(failure: CallFailed) -> None:
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER])
-def test_single_a_read_switches_and_is_repeated_elsewhere_at_once(failure: CallFailed) -> None:
+def test_single_a_read_switches_and_is_repeated_elsewhere_at_once(failure: AttemptFailed) -> None:
     stage = pinned("pinned_single", A, B, C)
     assert stage.play(stage.get(), failure, OK) is OK
     assert stage.sent == [A, B]
@@ -200,7 +200,7 @@ def test_single_a_read_switches_and_is_repeated_elsewhere_at_once(failure: CallF
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER, LATE])
-def test_single_a_write_switches_and_is_not_repeated(failure: CallFailed) -> None:
+def test_single_a_write_switches_and_is_not_repeated(failure: AttemptFailed) -> None:
     stage = pinned("pinned_single", A, B)
     with pytest.raises((OutcomeUnknown, NoLeader)):
         stage.play(stage.put(), failure)

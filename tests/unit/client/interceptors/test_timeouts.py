@@ -12,7 +12,7 @@ import pytest
 from etcd_pinwheel import AsyncClient, Client, Config, TimedOut
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.operations import maintenance
-from etcd_pinwheel.client.runtime.flow import CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
 from etcd_pinwheel.client.streams.keep_alive import Renewal
 from etcd_pinwheel.client.sync.claim import ClaimLoss
 from etcd_pinwheel.client.sync.lease import LeaseLoss
@@ -22,7 +22,7 @@ from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.scene import A, B, C, Scene
 
-LATE = CallFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+LATE = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
 FOREVER_MS = 2**31 - 1
 """What is never to grpc."""
 

@@ -27,7 +27,7 @@ from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
-from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, Flow, Send, Sleep, Step
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Sleep, Step
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refusal
@@ -47,17 +47,17 @@ ALL = tuple(BUILT_IN)
 OK = PutResponse()
 
 
-def refused(row: Refusal) -> CallFailed:
-    return CallFailed(row.wire_code, row.text)
+def refused(row: Refusal) -> AttemptFailed:
+    return AttemptFailed(row.wire_code, row.text)
 
 
 OLD = refused(table.INVALID_AUTH_TOKEN)
 NOT_ENABLED = refused(table.AUTH_NOT_ENABLED)
 WRONG = refused(table.AUTH_FAILED)
 NO_LEADER = refused(table.NO_LEADER)
-UNSENT = CallFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
-BROKEN = CallFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
-LEARNER = CallFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text)
+UNSENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
+BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
+LEARNER = AttemptFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text)
 
 
 class NoWorld:
@@ -117,7 +117,7 @@ class Stage:
         self.now += NEW_SECONDS
 
     def answer(self, step: Send) -> Any:
-        """Answer a Send, or raise its CallFailed."""
+        """Answer a Send, or raise its AttemptFailed."""
         self.now += 0.01
         self.at.append(step.subchannel.endpoint.url)
         is_login = step.rpc is rpcs.AUTH_AUTHENTICATE
@@ -129,14 +129,14 @@ class Stage:
             self.sent.append(dict(step.metadata or ()).get("token", ""))
         due = self.logins if is_login else self.outcomes
         outcome = due.popleft() if due else None
-        if isinstance(outcome, CallFailed):
-            raise CallFailed(outcome.code, outcome.text)
+        if isinstance(outcome, AttemptFailed):
+            raise AttemptFailed(outcome.code, outcome.text)
         if is_login and outcome is None:
             self.given += 1
             self._issuers[f"t{self.given}"] = self.at[-1]
             return AuthenticateResponse(token=f"t{self.given}")
         if self.only_issuers_know and self._issuers.get(self.sent[-1]) != self.at[-1]:
-            raise CallFailed(OLD.code, OLD.text)
+            raise AttemptFailed(OLD.code, OLD.text)
         return outcome or OK
 
     def play(self, flow: Flow[Any]) -> Any:
@@ -145,7 +145,7 @@ class Stage:
             while True:
                 try:
                     step = flow.send(self.do(step))
-                except CallFailed as failed:
+                except AttemptFailed as failed:
                     step = flow.throw(failed)
         except StopIteration as stop:
             return stop.value
@@ -183,7 +183,7 @@ class Crowd:
             step = self.steps.pop(flow)
             try:
                 outcome = self.stage.answer(step) if isinstance(step, Send) else None
-            except CallFailed as failed:
+            except AttemptFailed as failed:
                 self._go(flow, lambda flow=flow, failed=failed: flow.throw(failed))
             else:
                 self._go(flow, lambda flow=flow, outcome=outcome: flow.send(outcome))
@@ -374,7 +374,7 @@ def test_a_server_that_knows_no_authentication_is_told_as_it_is() -> None:
     """The bundled server."""
     stage = Stage()
     text = "etcdserver: authentication is not supported by this server"
-    stage.logins.append(CallFailed(Code.UNIMPLEMENTED, text))
+    stage.logins.append(AttemptFailed(Code.UNIMPLEMENTED, text))
     with pytest.raises(NotEtcd, match="not supported by this server"):
         stage.play(stage.put())
     assert stage.sent == ["login"]
@@ -398,7 +398,7 @@ def test_a_wrong_password_is_told_at_once_in_the_servers_words(policy: str, row:
 
 @pytest.mark.parametrize("policy", ["pinned_single", "round_robin", "health_aware"])
 @pytest.mark.parametrize("trouble", [UNSENT, BROKEN, NO_LEADER, LEARNER])
-def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: CallFailed) -> None:
+def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: AttemptFailed) -> None:
     """Also if it may have been carried out: a second token does no harm."""
     stage = Stage(policy)
     if policy == "pinned_single":
@@ -407,7 +407,7 @@ def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: CallFai
         step = next(flow)
         assert isinstance(step, Send)
         first = step.subchannel.endpoint.url
-        step = flow.throw(CallFailed(trouble.code, trouble.text))
+        step = flow.throw(AttemptFailed(trouble.code, trouble.text))
         while not isinstance(step, Send):
             for url in (A, B):
                 stage.channel.subchannel_changed(

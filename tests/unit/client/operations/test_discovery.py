@@ -27,7 +27,7 @@ from etcd_pinwheel.client.config_sources.srv import endpoints_of, srv_names
 from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Tls
 from etcd_pinwheel.client.operations.endpoint_discovery import Discovery, choose_endpoints
-from etcd_pinwheel.client.runtime.flow import AwaitChange, CallFailed, LookUp, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, LookUp, Send
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import StatusResponse
 from etcd_pinwheel.protos.rpcs import MAINTENANCE_STATUS
@@ -244,7 +244,9 @@ def test_a_failed_lookup_and_an_empty_response_change_nothing() -> None:
 )
 def test_an_invalid_record_fails_discovery_and_dns_is_queried_again(record: Any) -> None:
     stage = Stage(discovery_srv="example.com")
-    with pytest.raises(DiscoveryFailed, match=r"ssl.* could not be looked up: .* not a valid SrvRecord"):
+    with pytest.raises(
+        DiscoveryFailed, match=r"ssl.* could not be looked up: .* not a valid SrvRecord"
+    ):
         respond(stage.discovery.once(), [[ONE, record]])
     flow = stage.discovery.in_background()
     next(flow)
@@ -294,7 +296,7 @@ def start_check(stage: Stage) -> tuple[Any, Send]:
     return flow, step
 
 
-UNREACHABLE = CallFailed(Code.UNAVAILABLE, "connection refused")
+UNREACHABLE = AttemptFailed(Code.UNAVAILABLE, "connection refused")
 
 
 def test_a_connected_client_moves_only_to_reachable_endpoints() -> None:
@@ -303,7 +305,7 @@ def test_a_connected_client_moves_only_to_reachable_endpoints() -> None:
     assert step.subchannel.url == ONE_URL
     assert flow.throw(UNREACHABLE).subchannel.url == TWO_URL
     with pytest.raises(DiscoveryFailed) as caught:
-        flow.throw(CallFailed(Code.DEADLINE_EXCEEDED, ""))
+        flow.throw(AttemptFailed(Code.DEADLINE_EXCEEDED, ""))
     assert str(caught.value).endswith(
         f"{ONE_URL}: connection refused; {TWO_URL}: DEADLINE_EXCEEDED"
     )
@@ -313,13 +315,13 @@ def test_a_connected_client_moves_only_to_reachable_endpoints() -> None:
     ]
 
 
-@pytest.mark.parametrize("outcome", [StatusResponse(), CallFailed(Code.PERMISSION_DENIED, "")])
+@pytest.mark.parametrize("outcome", [StatusResponse(), AttemptFailed(Code.PERMISSION_DENIED, "")])
 def test_one_reachable_endpoint_is_enough(outcome: Any) -> None:
     stage = Stage(discovery_srv="example.com")
     flow, _ = start_check(stage)
     flow.throw(UNREACHABLE)
     with pytest.raises(StopIteration):
-        flow.throw(outcome) if isinstance(outcome, CallFailed) else flow.send(outcome)
+        flow.throw(outcome) if isinstance(outcome, AttemptFailed) else flow.send(outcome)
     assert str(stage.endpoint_set) == f"{ONE_URL}, {TWO_URL}"
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from etcd_pinwheel import FutureRevision
 from etcd_pinwheel.client.operations import kv
-from etcd_pinwheel.client.runtime.flow import CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest, RangeResponse, ResponseHeader
 from etcd_pinwheel.protos.mvccpb import KeyValue
@@ -17,7 +17,7 @@ from tests.support.client.scene import A, B, C, Scene
 
 REVISION = 7
 KEYS = (b"p/0", b"p/1", b"p/2")
-BEHIND = CallFailed(table.FUTURE_REVISION.wire_code, table.FUTURE_REVISION.text)
+BEHIND = AttemptFailed(table.FUTURE_REVISION.wire_code, table.FUTURE_REVISION.text)
 
 
 def page(request: RangeRequest) -> RangeResponse:

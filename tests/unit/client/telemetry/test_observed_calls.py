@@ -11,7 +11,7 @@ from etcd_pinwheel import Client, ClientClosed, NotSent, TimedOut
 from etcd_pinwheel.client.channel.credentials import Credentials
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.interceptors.telemetry import TelemetryInterceptor
-from etcd_pinwheel.client.runtime.flow import CallFailed, Send
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.client.telemetry.record import AttemptRecord, CallRecord, WaitRecord, code_of
 from etcd_pinwheel.protos.errors import Code
@@ -76,7 +76,7 @@ def test_one_wait_is_one_pause_however_often_the_call_looks_up() -> None:
     [(NOT_SENT, NotSent, Code.UNAVAILABLE), (CUT_SHORT, TimedOut, Code.DEADLINE_EXCEEDED)],
 )
 def test_a_failed_call_has_the_code_of_its_error(
-    failure: CallFailed, error: type[Exception], code: Code
+    failure: AttemptFailed, error: type[Exception], code: Code
 ) -> None:
     stage = ObservedStage(A)
     with pytest.raises(error):
