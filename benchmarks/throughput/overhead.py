@@ -19,8 +19,8 @@ from benchmarks import report
 from benchmarks.throughput.worker import KEYS, VALUE
 from etcd_pinwheel.balancers import Consistency
 from etcd_pinwheel.benchmarks.reporting.tables import Table
+from etcd_pinwheel.client.aio.drivers.core import AsyncCore
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
-from etcd_pinwheel.client.aio.drivers.streams import AsyncCore
 from etcd_pinwheel.client.aio.kv import AsyncKV
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel, Subchannel
@@ -29,8 +29,8 @@ from etcd_pinwheel.client.channel.runtime import SubchannelChanged
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Endpoint
+from etcd_pinwheel.client.sync.drivers.core import SyncCore
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
-from etcd_pinwheel.client.sync.drivers.streams import SyncCore
 from etcd_pinwheel.client.sync.kv import KV
 from etcd_pinwheel.protos.etcdserverpb import (
     PutRequest,

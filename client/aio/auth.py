@@ -6,7 +6,7 @@ from ..core.service_base import ServiceBase
 from ..keys import KeyLike
 from ..operations import auth
 from ..operations.auth import AuthStatus, Permission
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 
 
 class AsyncAuth(ServiceBase[AsyncCore]):

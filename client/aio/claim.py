@@ -48,7 +48,7 @@ from ..streams.keep_alive import LossReason
 from ..streams.lease import open_until_known
 from ..streams.watch import WatchFilter, watch_after
 from .claim_key import ClaimKey
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 from .key_deletion import KeyDeletion
 from .lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .loss import AsyncLossSignal

@@ -13,7 +13,7 @@ from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
 from ..results import KeyValue, TxnResult
 from ..runtime.async_waiting import sleep
 from ..runtime.clock import monotonic
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 from .lease import AsyncLease
 from .release import retry_while
 

@@ -26,8 +26,8 @@ from ..runtime.async_signals import close_on_signal
 from ..runtime.async_waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import lazy
+from .drivers.core import AsyncCore
 from .drivers.runtime import AsyncRuntime
-from .drivers.streams import AsyncCore
 from .kv import AsyncClientTxn as AsyncClientTxn
 from .namespace import AsyncNamespace
 from .release import ReleaseAll

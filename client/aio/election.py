@@ -20,7 +20,7 @@ from ..results import KeyValue
 from ..runtime.async_waiting import run_until, sleep, undone_by
 from ..runtime.clock import monotonic
 from ..streams.watch import watch_after
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 from .lease import AsyncLease
 from .lock import AsyncLeadership, read_holder
 from .watch import AsyncWatch

@@ -12,7 +12,7 @@ from ..operations.kv import range_
 from ..results import KeyValue
 from ..runtime.async_waiting import sleep
 from ..streams.watch import WatchFilter, watch_after
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 from .release import retry_while
 
 RETRY_DELAY_SECONDS: Final = 1.0

@@ -15,7 +15,7 @@ from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_EVENTS
 from . import lazy
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,7 +29,7 @@ from ..runtime.clock import clock_that_counts_sleep
 from ..streams.keep_alive import LossReason, Renewal
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 from .loss import AsyncLossSignal
 from .release import retry_while
 

@@ -18,7 +18,7 @@ from ..runtime.async_waiting import Condition, postponable, running, shielded, u
 from ..runtime.clock import monotonic
 from ..streams.keep_alive import LossReason
 from .claim import AsyncClaim, AsyncClaimLoss, acquire_timeout_error
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 from .lease import AsyncLease
 
 

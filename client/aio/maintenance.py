@@ -11,7 +11,7 @@ from ..operations.maintenance import Alarm, Hash, HashKV, Status
 from ..operations.members import MemberLike
 from ..operations.snapshot import Snapshot, SnapshotProgress
 from . import snapshot
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 
 
 class AsyncMaintenance(ServiceBase[AsyncCore]):

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from ..core.service_base import ServiceBase
 from ..operations import members
 from ..operations.members import Member, MemberLike
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 
 
 class AsyncMembers(ServiceBase[AsyncCore]):

@@ -19,7 +19,7 @@ from ..runtime.async_waiting import undone_by
 from ..runtime.clock import monotonic
 from ..streams.watch import Reading, WatchBatch, WatchEvent, WatchOptions, wait_error
 from ..streams.watcher import RawBatch, WatcherState
-from .drivers.streams import AsyncCore
+from .drivers.core import AsyncCore
 
 
 class AsyncWatch:

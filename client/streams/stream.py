@@ -1,6 +1,6 @@
 """The base state machine that opens, cancels and reopens a long-lived stream. No I/O.
 
-Rule 1: A machine never blocks and never sends. A pump (pump.py, and drivers/streams.py in aio and
+Rule 1: A machine never blocks and never sends. A pump (pump.py, and drivers/core.py in aio and
 sync) reports one event at a time, and executes the returned actions in order::
 
     pump -> machine     opened, received, broke, woken, and requests from watches and leases

@@ -7,7 +7,7 @@ from ..core.service_base import ServiceBase
 from ..keys import KeyLike
 from ..operations import auth
 from ..operations.auth import AuthStatus, Permission
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 
 
 class Auth(ServiceBase[SyncCore]):

@@ -49,7 +49,7 @@ from ..streams.keep_alive import LossReason
 from ..streams.lease import open_until_known
 from ..streams.watch import WatchFilter, watch_after
 from .claim_key import ClaimKey
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 from .key_deletion import KeyDeletion
 from .lease import Lease, LeaseLoss, check_lease
 from .loss import LossSignal

@@ -14,7 +14,7 @@ from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
 from ..results import KeyValue, TxnResult
 from ..runtime.clock import monotonic
 from ..runtime.waiting import sleep
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 from .lease import Lease
 from .release import retry_while
 

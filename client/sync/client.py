@@ -27,8 +27,8 @@ from ..runtime.signals import close_on_signal
 from ..runtime.waiting import closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import lazy
+from .drivers.core import SyncCore
 from .drivers.runtime import SyncRuntime
-from .drivers.streams import SyncCore
 from .kv import ClientTxn as ClientTxn
 from .namespace import Namespace
 from .release import ReleaseAll

@@ -21,7 +21,7 @@ from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import run_until, sleep, undone_by
 from ..streams.watch import watch_after
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 from .lease import Lease
 from .lock import Leadership, read_holder
 from .watch import Watch

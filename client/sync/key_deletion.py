@@ -13,7 +13,7 @@ from ..operations.kv import range_
 from ..results import KeyValue
 from ..runtime.waiting import sleep
 from ..streams.watch import WatchFilter, watch_after
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 from .release import retry_while
 
 RETRY_DELAY_SECONDS: Final = 1.0

@@ -16,7 +16,7 @@ from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_EVENTS
 from . import lazy
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,7 +30,7 @@ from ..runtime.waiting import Event, postponable, shielded, undone_by
 from ..streams.keep_alive import LossReason, Renewal
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 from .loss import LossSignal
 from .release import retry_while
 

@@ -19,7 +19,7 @@ from ..runtime.clock import monotonic
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
 from ..streams.keep_alive import LossReason
 from .claim import Claim, ClaimLoss, acquire_timeout_error
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 from .lease import Lease
 
 

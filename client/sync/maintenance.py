@@ -12,7 +12,7 @@ from ..operations.maintenance import Alarm, Hash, HashKV, Status
 from ..operations.members import MemberLike
 from ..operations.snapshot import Snapshot, SnapshotProgress
 from . import snapshot
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 
 
 class Maintenance(ServiceBase[SyncCore]):

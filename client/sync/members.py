@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from ..core.service_base import ServiceBase
 from ..operations import members
 from ..operations.members import Member, MemberLike
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 
 
 class Members(ServiceBase[SyncCore]):

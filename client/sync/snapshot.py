@@ -13,8 +13,8 @@ from ...protos.rpcs import MAINTENANCE_SNAPSHOT
 from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
 from ..runtime.waiting import run_blocking
+from .drivers.core import SyncCore
 from .drivers.server_stream import responses
-from .drivers.streams import SyncCore
 
 WRITE_BYTES: Final = 1 << 20
 """The number of bytes to buffer before each write to the file."""

@@ -20,7 +20,7 @@ from ..runtime.clock import monotonic
 from ..runtime.waiting import undone_by
 from ..streams.watch import Reading, WatchBatch, WatchEvent, WatchOptions, wait_error
 from ..streams.watcher import RawBatch, WatcherState
-from .drivers.streams import SyncCore
+from .drivers.core import SyncCore
 
 
 class Watch:

@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, Callable
 from ....protos.rpc import Reply, Request, Rpc
 from ...runtime.flow import AttemptFailed, T
 from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
-from .streams import AsyncCore
+from .core import AsyncCore
 
 
 async def responses(

@@ -15,7 +15,7 @@ from ...operations.txn import Txn, put
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import shielded, undone_by
 from ...runtime.clock import monotonic
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from .mirror import AsyncMirror
 

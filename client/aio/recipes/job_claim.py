@@ -38,7 +38,7 @@ from ...runtime.async_waiting import shielded, sleep
 from ...runtime.clock import monotonic
 from ...streams.lease import open_until_known
 from ...streams.watch import watch_after
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease
 from ..release import retry_while

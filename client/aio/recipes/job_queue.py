@@ -28,7 +28,7 @@ from ...recipes.job_rules import (
 from ...recipes.lock_queue import prefix_of
 from ...runtime.async_waiting import shielded, undone_by
 from ...runtime.clock import monotonic
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .job_claim import AsyncJobClaim

@@ -20,7 +20,7 @@ from ...runtime.async_waiting import call_back, shielded, undone_by
 from ...runtime.clock import monotonic
 from ...runtime.reentrancy import reentrancy_safe
 from ...streams.watch import watch_after
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..watch import AsyncWatch
 from .watch_loop import AsyncWatchLoop

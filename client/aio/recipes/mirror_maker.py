@@ -37,7 +37,7 @@ from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep, undone_by
 from ...runtime.clock import monotonic
 from ...streams.watch import WatchBatch, watch_after
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..watch import AsyncWatch
 from .mirror_copy import MAX_OPS, AsyncMirrorCopy, look_at, read_page

@@ -12,7 +12,7 @@ from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError
 from ...recipes.periods import Task
 from ...runtime.async_waiting import call, run_until, sleep
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..election import AsyncElection
 from ..kv import AsyncKV
 from ..lease import AsyncLeases

@@ -7,7 +7,7 @@ from typing import Self
 from ...errors import InvalidArgument
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import shielded, undone_by
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from .live_view import AsyncLiveView
 from .presence import AsyncPresence, Entries
 

@@ -17,7 +17,7 @@ from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep
 from ...runtime.clock import monotonic
 from ...streams.release import RELEASE_SECONDS
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..key_deletion import KeyDeletion
 from ..kv import AsyncKV
 from ..lease import AsyncLease

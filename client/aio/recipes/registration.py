@@ -19,7 +19,7 @@ from ...runtime.async_background import Background
 from ...runtime.async_waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from .presence import AsyncPresence, Entries
 
 MISSED_CHECKS: Final = 3

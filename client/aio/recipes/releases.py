@@ -22,7 +22,7 @@ from ...recipes.configuration.release import (
 )
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ...results import KeyValue
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from .settings import ReleaseReader
 

@@ -18,7 +18,7 @@ from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import run_blocking, shielded, sleep
 from .. import lazy
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from .live_view import AsyncChanges, AsyncLiveView
 
 START_SECONDS: Final = 1.0

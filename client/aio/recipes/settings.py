@@ -38,7 +38,7 @@ from ...runtime.async_waiting import call, call_back, run_blocking, shielded, un
 from ...runtime.clock import monotonic
 from ...runtime.reentrancy import reentrancy_safe
 from ...streams.watch import watch_after
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from .presence import AsyncPresence, Entries
 from .watch_loop import AsyncWatchLoop

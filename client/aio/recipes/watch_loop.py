@@ -12,7 +12,7 @@ from ...errors import ClientClosed, EtcdError
 from ...runtime.async_background import Background, Work
 from ...runtime.async_waiting import Condition, sleep
 from ...runtime.clock import monotonic
-from ..drivers.streams import AsyncCore
+from ..drivers.core import AsyncCore
 
 T = TypeVar("T")
 

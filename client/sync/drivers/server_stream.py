@@ -10,7 +10,7 @@ from ...runtime.flow import AttemptFailed, T
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
 from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
-from .streams import SyncCore
+from .core import SyncCore
 
 
 def responses(

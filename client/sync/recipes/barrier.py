@@ -16,7 +16,7 @@ from ...operations.txn import Txn, put
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, undone_by
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..kv import KV
 from .mirror import Mirror
 

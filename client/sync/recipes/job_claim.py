@@ -39,7 +39,7 @@ from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep
 from ...streams.lease import open_until_known
 from ...streams.watch import watch_after
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease
 from ..release import retry_while

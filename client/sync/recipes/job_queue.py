@@ -29,7 +29,7 @@ from ...recipes.job_rules import (
 from ...recipes.lock_queue import prefix_of
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, undone_by
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease, LeaseLoss, check_lease
 from .job_claim import JobClaim

@@ -21,7 +21,7 @@ from ...runtime.clock import monotonic
 from ...runtime.reentrancy import reentrancy_safe
 from ...runtime.waiting import call_back, shielded, undone_by
 from ...streams.watch import watch_after
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..kv import KV
 from ..watch import Watch
 from .watch_loop import WatchLoop

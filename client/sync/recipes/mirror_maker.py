@@ -38,7 +38,7 @@ from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep, undone_by
 from ...streams.watch import WatchBatch, watch_after
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..kv import KV
 from ..watch import Watch
 from .mirror_copy import MAX_OPS, MirrorCopy, look_at, read_page

@@ -13,7 +13,7 @@ from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError
 from ...recipes.periods import Task
 from ...runtime.waiting import call, run_until, sleep
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..election import Election
 from ..kv import KV
 from ..lease import Leases

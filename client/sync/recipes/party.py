@@ -8,7 +8,7 @@ from typing import Self
 from ...errors import InvalidArgument
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.waiting import shielded, undone_by
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from .live_view import LiveView
 from .presence import Entries, Presence
 

@@ -18,7 +18,7 @@ from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep
 from ...streams.release import RELEASE_SECONDS
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..key_deletion import KeyDeletion
 from ..kv import KV
 from ..lease import Lease

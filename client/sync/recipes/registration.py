@@ -20,7 +20,7 @@ from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
 from ...runtime.waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from .presence import Entries, Presence
 
 MISSED_CHECKS: Final = 3

@@ -23,7 +23,7 @@ from ...recipes.configuration.release import (
 )
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ...results import KeyValue
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..kv import KV
 from .settings import ReleaseReader
 

@@ -19,7 +19,7 @@ from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import run_blocking, shielded, sleep
 from .. import lazy
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from .live_view import Changes, LiveView
 
 START_SECONDS: Final = 1.0

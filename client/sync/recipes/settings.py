@@ -39,7 +39,7 @@ from ...runtime.clock import monotonic
 from ...runtime.reentrancy import reentrancy_safe
 from ...runtime.waiting import call, call_back, run_blocking, shielded, undone_by
 from ...streams.watch import watch_after
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 from ..kv import KV
 from .presence import Entries, Presence
 from .watch_loop import WatchLoop

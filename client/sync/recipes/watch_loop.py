@@ -13,7 +13,7 @@ from ...errors import ClientClosed, EtcdError
 from ...runtime.background import Background, Work
 from ...runtime.clock import monotonic
 from ...runtime.waiting import Condition, sleep
-from ..drivers.streams import SyncCore
+from ..drivers.core import SyncCore
 
 T = TypeVar("T")
 

@@ -10,8 +10,8 @@ from typing import Any
 
 from google.protobuf.message import Message
 
+from etcd_pinwheel.client.aio.drivers.core import AsyncCore
 from etcd_pinwheel.client.aio.drivers.pump import AsyncPump
-from etcd_pinwheel.client.aio.drivers.streams import AsyncCore
 from etcd_pinwheel.client.errors import EtcdError
 from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.client.streams.stream import CancelStream

@@ -13,7 +13,7 @@ from etcd_pinwheel import AsyncClient, Client
 from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep, sleep_aware_clock
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.client.streams.keep_alive import Renewal
-from etcd_pinwheel.client.sync.drivers.streams import SyncCore
+from etcd_pinwheel.client.sync.drivers.core import SyncCore
 from etcd_pinwheel.client.sync.lease import LeaseLoss
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse
 from tests.support.client.scene import A, Scene
