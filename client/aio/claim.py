@@ -284,7 +284,7 @@ class AsyncClaim:
         After a failure, the key remains until a background retry deletes it or its lease ends.
         """
         try:
-            await self._release(None if raises else self._core.backlog.patience_seconds)
+            await self._release(None if raises else self._core.backlog.timeout_seconds)
         except EtcdError:
             if raises:
                 raise

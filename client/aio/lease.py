@@ -234,7 +234,7 @@ class AsyncLease:
             return
         try:
             with suppress(EtcdError):
-                await self.revoke(timeout=self._core.backlog.patience_seconds)
+                await self.revoke(timeout=self._core.backlog.timeout_seconds)
         finally:
             if self in self._core.leases:
                 self._end_later()  # if the client is closed, the lease expires instead

@@ -56,9 +56,9 @@ from .probe_runner import start_probe
 from .reconnect_backoff import ReconnectBackoff
 from .runtime import Runtime
 from .scheduler import Reconnect, Scheduler, ScheduleTimer, Task, waking
-from .state_changes import StateChanges, cause_of, is_news, said
+from .state_changes import StateChanges, cause_of, describe_outcome, has_changed
 from .subchannel import CONNECTION_LOST as CONNECTION_LOST
-from .subchannel import QUIET_SECONDS
+from .subchannel import MAX_IDLE_SECONDS
 from .subchannel import StreamRegistration as StreamRegistration
 from .subchannel import Subchannel as Subchannel
 
@@ -79,23 +79,23 @@ class Channel:
         clock: Callable[[], float] = monotonic,
         *,
         max_backoff_seconds: float = 2.0,
-        patience_seconds: float = math.inf,
-        quiet_clock: Callable[[], float] | None = None,
+        attempt_timeout_seconds: float = math.inf,
+        idle_clock: Callable[[], float] | None = None,
         transport: str = "",
         changes: StateChanges | None = None,
     ) -> None:
         """Create a channel without endpoints.
 
-        ``patience_seconds`` is how long the runtime may take to report a connection attempt.
-        ``quiet_clock`` measures idle time, in case ``clock`` stops while the machine sleeps.
+        ``attempt_timeout_seconds`` is how long the runtime may take to report a connection attempt.
+        ``idle_clock`` measures idle time, in case ``clock`` stops while the machine sleeps.
         """
         self._balancer = balancer
         self._runtime = runtime
         self._clock = clock
-        self._quiet_clock = quiet_clock or clock
+        self._idle_clock = idle_clock or clock
         self._transport = transport
         self._attempts = partial(
-            ReconnectBackoff, max_backoff_seconds, patience_seconds=patience_seconds
+            ReconnectBackoff, max_backoff_seconds, attempt_timeout_seconds=attempt_timeout_seconds
         )
         self._lock = threading.Lock()
         self._subchannels: dict[str, Subchannel] = {}
@@ -184,8 +184,8 @@ class Channel:
             subchannel = None if url is None else self._subchannels[url]
             if subchannel is not None:
                 # A busy subchannel is not idle, which saves reading the clock
-                is_in_use = subchannel.in_flight and subchannel.quiet_since >= 0
-                if is_in_use or self._quiet_clock() - subchannel.quiet_since < QUIET_SECONDS:
+                is_in_use = subchannel.in_flight and subchannel.idle_since >= 0
+                if is_in_use or self._idle_clock() - subchannel.idle_since < MAX_IDLE_SECONDS:
                     subchannel.in_flight += 1
                     return subchannel
                 subchannel = self._pick_fresh(subchannel, need, now, tried)
@@ -205,7 +205,7 @@ class Channel:
         The balancer still sees the endpoint as connected, unless reconnecting fails.
         """
         passed: list[str] = []
-        while not picked.is_fresh(self._quiet_clock()):
+        while not picked.is_fresh(self._idle_clock()):
             self._pending.extend(self._balancer.done(picked.url, Failure.CANCELLED, 0.0, now))
             if picked.url in passed:
                 return None
@@ -219,7 +219,7 @@ class Channel:
 
     def _renew(self, subchannel: Subchannel, now: float) -> None:
         """Start replacing an idle connection, unless that has begun. The lock is held."""
-        if subchannel.quiet_since != -math.inf:
+        if subchannel.idle_since != -math.inf:
             subchannel.attempts.renew(now)
 
     def done(
@@ -230,14 +230,14 @@ class Channel:
             subchannel.tally.calls += 1
             subchannel.in_flight -= 1
             if not subchannel.in_flight:
-                subchannel.quiet_since = self._quiet_clock()
+                subchannel.idle_since = self._idle_clock()
             actions = self._balancer.done(subchannel.url, failure, seconds, now)
             if failure is None and not actions and not subchannel.retired:
                 return  # the usual case
             if failure is not None:
                 subchannel.tally.failures += 1
             self._pending.extend(actions)
-            self._compare(f"a call on {subchannel.url} ended: {said(failure)}")
+            self._compare(f"a call on {subchannel.url} ended: {describe_outcome(failure)}")
         self._changes.publish()
         if actions:
             self._execute_pending()
@@ -286,7 +286,7 @@ class Channel:
     def _unregister_stream(self, registration: StreamRegistration) -> None:
         with self._lock:
             registration.subchannel.registrations.discard(registration)
-            registration.subchannel.quiet_since = self._quiet_clock()
+            registration.subchannel.idle_since = self._idle_clock()
         if registration.subchannel.retired:
             self._close_if_idle(registration.subchannel)
 
@@ -301,7 +301,7 @@ class Channel:
             self.check_open()
             subchannel = self._subchannels[find_url(endpoint, self._subchannels)]
             is_unconnected = not subchannel.wanted
-            if not subchannel.is_fresh(self._quiet_clock()):
+            if not subchannel.is_fresh(self._idle_clock()):
                 self._renew(subchannel, now)
             subchannel.attempts.bring_forward(now)
             is_due = subchannel.attempts.due is not None
@@ -359,11 +359,11 @@ class Channel:
         state: ConnectivityState,
         reason: str,
         *,
-        serves_on: bool = False,
+        is_draining: bool = False,
     ) -> None:
         """Handle a connection's new state; see :meth:`.Runtime.open`."""
         now = self._clock()
-        if serves_on:
+        if is_draining:
             with self._lock:
                 if self._subchannels.get(subchannel.url) is subchannel:  # not replaced yet
                     self._renew(subchannel, now)
@@ -373,13 +373,15 @@ class Channel:
             if self._subchannels.get(subchannel.url) is not subchannel or not subchannel.has_begun:
                 return
             before = subchannel.state
-            is_news = subchannel.enter(state, reason, now, self._quiet_clock())
+            is_transition = subchannel.enter(state, reason, now, self._idle_clock())
             state, reason = subchannel.state, subchannel.reason
-        if is_news:
+        if is_transition:
             self._changes.changes.link(subchannel.url, before.value, state.value, reason)
         if state is ConnectivityState.READY and before is not ConnectivityState.READY:
             self._handle(Connected(subchannel.url))
-        elif is_news and (before is ConnectivityState.READY or state is ConnectivityState.FAILING):
+        elif is_transition and (
+            before is ConnectivityState.READY or state is ConnectivityState.FAILING
+        ):
             self._handle(Disconnected(subchannel.url, reason))
         else:
             if state is ConnectivityState.READY:  # it replaces an idle connection
@@ -552,7 +554,7 @@ class Channel:
                 self._subchannels[url] = fresh = subchannel.successor()
                 fresh.state, fresh.reason, fresh.wanted = subchannel.state, subchannel.reason, True
                 if subchannel.state is ConnectivityState.READY:
-                    fresh.quiet_since = -math.inf
+                    fresh.idle_since = -math.inf
                 subchannel.retired = True
                 self._retired.add(subchannel)
         if left:
@@ -596,7 +598,7 @@ class Channel:
         with self._lock:
             is_change = False
             if subchannel := self._subchannels.get(url):
-                is_change = is_news(subchannel.tally.health, health)
+                is_change = has_changed(subchannel.tally.health, health)
                 subchannel.tally.health = health
         if is_change:
             self._changes.changes.health(url, health)

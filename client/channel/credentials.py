@@ -23,13 +23,13 @@ from ...protos.etcdserverpb import AuthenticateRequest
 from ..errors import CallError
 from ..runtime.flow import Metadata
 
-NEW_SECONDS: Final = 2.0
+REPLICATION_SECONDS: Final = 2.0
 """The age up to which a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within
 50 ms. Busy members take longer, and every extra login would add to their load."""
 FIRST_BACKOFF_SECONDS: Final = 0.01
 MAX_BACKOFF_SECONDS: Final = 0.5
 """The initial and maximum backoff, which applies from a token's second rejection onward."""
-PATIENCE_SECONDS: Final = 10.0
+MAX_REJECTION_SECONDS: Final = 10.0
 """The time limit for retrying token rejections, regardless of the request's timeout. By then,
 another token will not help."""
 
@@ -45,9 +45,9 @@ class Token:
     known_to: set[str] = field(default_factory=set)
     """The URLs of the endpoints that have accepted the token."""
 
-    def may_be_news_to(self, endpoint: str, now: float) -> bool:
+    def may_be_unknown_to(self, endpoint: str, now: float) -> bool:
         """Return whether the token may not have replicated to this endpoint yet."""
-        is_new = now - self.issued < NEW_SECONDS
+        is_new = now - self.issued < REPLICATION_SECONDS
         return is_new and endpoint not in self.known_to and bool(self.metadata)
 
 
@@ -161,7 +161,7 @@ class TokenRejections:
         if self._since is None:
             self._since = now
         self.count += 1
-        return now - self._since < PATIENCE_SECONDS
+        return now - self._since < MAX_REJECTION_SECONDS
 
     @property
     def pause_seconds(self) -> float:

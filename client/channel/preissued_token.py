@@ -11,7 +11,7 @@ from ...protos import errors as table
 from ...protos.errors import Code
 from ..arguments import TOKEN_FORMAT, is_token
 from ..errors import NotSent, Unauthenticated
-from .credentials import NEW_SECONDS, PATIENCE_SECONDS, Token, Tokens
+from .credentials import MAX_REJECTION_SECONDS, REPLICATION_SECONDS, Token, Tokens
 
 _SIMPLE_TOKEN: Final = re.compile(r"[A-Za-z]{16}\.\d+")
 """Matches etcd's simple tokens, which must replicate to each member. JWTs need no replication."""
@@ -50,10 +50,10 @@ class PreissuedToken(Tokens):
         metadata, last = (("token", text.strip()),), self._last
         if last is None or last.metadata != metadata:
             is_simple = _SIMPLE_TOKEN.fullmatch(text.strip())
-            issued = now + TOLD_SECONDS - NEW_SECONDS if is_simple else -math.inf
+            issued = now + TOLD_SECONDS - REPLICATION_SECONDS if is_simple else -math.inf
             self._last = Token(metadata, issued)
             self._retried_at = -math.inf
-        elif last.known_to or now - self._retried_at > PATIENCE_SECONDS:
+        elif last.known_to or now - self._retried_at > MAX_REJECTION_SECONDS:
             self._last, self._retried_at = Token(metadata, -math.inf), now
         else:
             self._retried_at = -math.inf  # the next call tries again

@@ -29,7 +29,7 @@ _PROBE_READ: Final = RangeRequest(key=b"\0", count_only=True)
 """A read of a key that does not exist."""
 
 
-def examine(
+def check_health(
     subchannel: Subchannel,
     timeout_seconds: float,
     *,
@@ -95,7 +95,7 @@ def _status(
             subchannel, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds, token or None
         )
     except AttemptFailed as failed:
-        if code_meant(failed) in _UNREACHABLE_CODES:
+        if effective_code(failed) in _UNREACHABLE_CODES:
             raise
         return None
     return reply
@@ -136,7 +136,9 @@ def _linearizable_read_error(
     try:
         yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, token or None)
     except AttemptFailed as failed:
-        return failed.text or failed.code.name if code_meant(failed) in _UNREACHABLE_CODES else ""
+        return (
+            failed.text or failed.code.name if effective_code(failed) in _UNREACHABLE_CODES else ""
+        )
     return ""
 
 
@@ -153,14 +155,14 @@ def _probe_with_read(
             return Health(serving=True, corrupt=True)
         if failed.text == table.NO_LEADER.text:
             return Health(serving=True, has_leader=False)
-        if code_meant(failed) in _UNREACHABLE_CODES:
+        if effective_code(failed) in _UNREACHABLE_CODES:
             answered = failed.text in table.BY_TEXT
             reason = f"no linearizable read: {failed.text or failed.code.name}"
             return Health(serving=answered, has_leader=False, reason=reason, answered=answered)
     return Health(serving=True)
 
 
-def code_meant(failed: AttemptFailed) -> Code:
+def effective_code(failed: AttemptFailed) -> Code:
     """Return a failure's canonical status code. etcd sends some errors with a different one."""
     if failed.text == GO_DEADLINE_TEXT:
         return Code.DEADLINE_EXCEEDED

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from ...balancers.api import Health, Probe
 from ..runtime.flow import Metadata, with_metadata
 from .failure_reason import cause
-from .probe import examine
+from .probe import check_health
 from .runtime import Runtime
 from .subchannel import StreamRegistration
 
@@ -26,7 +26,7 @@ def start_probe(
         registration.leave()
         on_result(health)
 
-    flow = examine(
+    flow = check_health(
         registration.subchannel,
         action.timeout_seconds,
         linearizable=action.linearizable,

@@ -30,7 +30,7 @@ class ReconnectBackoff:
     Args:
         max_seconds: The maximum delay between attempts.
         random: The source of jitter.
-        patience_seconds: The time after which an attempt without a result counts as failed.
+        attempt_timeout_seconds: The time after which an attempt without a result counts as failed.
     """
 
     __slots__ = (
@@ -48,7 +48,7 @@ class ReconnectBackoff:
         max_seconds: float = math.inf,
         random: Random | None = None,
         *,
-        patience_seconds: float = math.inf,
+        attempt_timeout_seconds: float = math.inf,
     ) -> None:
         self._backoff = Backoff(
             random or Random(),
@@ -57,7 +57,7 @@ class ReconnectBackoff:
             jitter=JITTER,
             only_shorter=True,
         )
-        self._attempt_timeout_seconds = patience_seconds
+        self._attempt_timeout_seconds = attempt_timeout_seconds
         self._failures = 0
         """The number of consecutive failures."""
         self._up_since: float | None = None

@@ -25,7 +25,7 @@ class SubchannelChanged(Protocol):
         state: ConnectivityState,
         reason: str,
         *,
-        serves_on: bool = False,
+        is_draining: bool = False,
     ) -> None: ...
 
 
@@ -40,7 +40,7 @@ class Runtime(Protocol):
         """Connect a subchannel once, and report its state changes to ``changed``.
 
         The states are READY when the connection is established, FAILING (with a reason) when the
-        attempt failed, and CLOSED when the connection was lost. ``serves_on`` marks a draining
+        attempt failed, and CLOSED when the connection was lost. ``is_draining`` marks a draining
         connection, which finishes its calls but accepts no new ones. The transport does not need to
         reconnect, because the channel opens a new subchannel.
 

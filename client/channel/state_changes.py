@@ -92,19 +92,19 @@ def cause_of(event: Event) -> str:
         case Disconnected(endpoint, reason):
             return f"{endpoint} is disconnected" + (f": {reason}" if reason else "")
         case FailedOver(endpoint, failure):
-            return f"a call on {endpoint} failed: {said(failure)}"
+            return f"a call on {endpoint} failed: {describe_outcome(failure)}"
         case Probed(endpoint, health):
             return f"{endpoint} was probed" + (f": {health.reason}" if health.reason else "")
         case _:
             return "a timer fired"
 
 
-def said(failure: Failure | None) -> str:
+def describe_outcome(failure: Failure | None) -> str:
     """Describe how a call ended."""
     return "answered" if failure is None else failure.name.lower().replace("_", " ")
 
 
-def is_news(before: Health | None, health: Health) -> bool:
+def has_changed(before: Health | None, health: Health) -> bool:
     """Return whether a probe result differs from the previous one, which defaults to healthy."""
     return _health_flags(before or Health(serving=True)) != _health_flags(health)
 

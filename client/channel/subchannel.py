@@ -16,7 +16,7 @@ from .connection import Connection
 from .endpoint_view import ConnectivityState, EndpointView
 from .reconnect_backoff import ReconnectBackoff
 
-QUIET_SECONDS: Final = 50.0
+MAX_IDLE_SECONDS: Final = 50.0
 """The idle time after which the next call replaces a connection.
 
 NAT gateways, load balancers and firewalls forget idle connections and may then drop their packets
@@ -41,8 +41,8 @@ class Subchannel:
         "endpoint",
         "gone",
         "handle",
+        "idle_since",
         "in_flight",
-        "quiet_since",
         "reason",
         "registrations",
         "retired",
@@ -69,7 +69,7 @@ class Subchannel:
         """The endpoint's state. After a failure it stays FAILING until a connection succeeds."""
         self.reason = ""
         """Why the latest attempt failed, or the last connection was lost."""
-        self.quiet_since = math.inf
+        self.idle_since = math.inf
         """When the last call or stream ended. ``-math.inf`` marks the replacement of an idle
         connection that has not connected yet."""
         self.tally = Tally()
@@ -91,15 +91,15 @@ class Subchannel:
         subchannel.tally = self.tally
         return subchannel
 
-    def enter(self, state: ConnectivityState, reason: str, now: float, quiet_now: float) -> bool:
+    def enter(self, state: ConnectivityState, reason: str, now: float, idle_now: float) -> bool:
         """Record a state change, and return whether the visible state or reason has changed.
 
-        ``quiet_now`` is the current time on the clock that measures idleness.
+        ``idle_now`` is the current time on the clock that measures idleness.
         """
         before = self.state, self.reason
         if state is ConnectivityState.READY:
             self.attempts.succeed(now)
-            self.quiet_since = quiet_now
+            self.idle_since = idle_now
         elif self.attempts.due is None:
             self.attempts.fail(now)
         if state is not ConnectivityState.CLOSED:
@@ -134,9 +134,9 @@ class Subchannel:
 
     def is_fresh(self, now: float) -> bool:
         """Return whether the connection is in use or was used recently enough to be trusted."""
-        if now - self.quiet_since < QUIET_SECONDS:
+        if now - self.idle_since < MAX_IDLE_SECONDS:
             return True
-        return self.busy and self.quiet_since != -math.inf
+        return self.busy and self.idle_since != -math.inf
 
     @property
     def connection(self) -> Connection:

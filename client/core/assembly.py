@@ -47,8 +47,8 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         policy.build(Random(), config.balancer_options),
         runtime,
         max_backoff_seconds=config.reconnect_backoff_max,
-        patience_seconds=config.connect_timeout + GRACE_SECONDS,
-        quiet_clock=clock_that_counts_sleep,
+        attempt_timeout_seconds=config.connect_timeout + GRACE_SECONDS,
+        idle_clock=clock_that_counts_sleep,
         transport=runtime.transport_name,
         changes=StateChanges(on_ejection=metrics.ejected) if metrics else None,
     )

@@ -8,8 +8,8 @@ from typing import Final
 
 from .backoff import Backoff
 
-FIRST_LOOK_SECONDS: Final = 0.005
-LAST_LOOK_SECONDS: Final = 0.1
+FIRST_POLL_SECONDS: Final = 0.005
+MAX_POLL_SECONDS: Final = 0.1
 
 
 class RetryLimiter:
@@ -25,26 +25,26 @@ class RetryLimiter:
         self._taken = 0
         self._backoff = Backoff(
             random,
-            first_seconds=FIRST_LOOK_SECONDS,
-            most_seconds=LAST_LOOK_SECONDS,
+            first_seconds=FIRST_POLL_SECONDS,
+            most_seconds=MAX_POLL_SECONDS,
             jitter=0.5,
             only_shorter=True,
         )
 
-    def take(self) -> bool:
-        """Acquire a slot if one is free. Call :meth:`give_back` when the attempt ends."""
+    def try_acquire(self) -> bool:
+        """Acquire a slot if one is free. Call :meth:`release` when the attempt ends."""
         with self._lock:
             if self._taken == self._limit:
                 return False
             self._taken += 1
             return True
 
-    def give_back(self) -> None:
+    def release(self) -> None:
         """Release a slot."""
         with self._lock:
             assert self._taken > 0
             self._taken -= 1
 
-    def seconds_before_look(self, polls: int) -> float:
+    def poll_delay(self, polls: int) -> float:
         """Return the delay before the next poll, given the number of unsuccessful polls."""
         return self._backoff.seconds(polls)

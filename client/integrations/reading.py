@@ -28,7 +28,7 @@ def read_values(
     """
     with Client(config=client) as etcd:
         parts = layers(app, env, inherits)
-        releases = ReleaseReader(KV(etcd._core), parts).in_force()
+        releases = ReleaseReader(KV(etcd._core), parts).read_active()
     if warning := unpublished(parts, releases):
         events.settings_doubtful(f"settings of {parts[-1]}", warning)
     values = merged(releases[each][1] for each in parts if each in releases)

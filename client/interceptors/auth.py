@@ -76,7 +76,7 @@ class AuthInterceptor(Interceptor):
         ``text`` is the server's message, or empty if it is unknown.
         """
         may_be_unknown = not text or text in UNKNOWN_TOKEN
-        if not (may_be_unknown and token.may_be_news_to(endpoint, now)):
+        if not (may_be_unknown and token.may_be_unknown_to(endpoint, now)):
             self._credentials.reject(token)
 
     def _refresh(self, call: Call, token: Token | None) -> Flow[bool]:
@@ -91,7 +91,7 @@ class AuthInterceptor(Interceptor):
         if token is None:
             is_rejected = text in TOKEN_REJECTIONS
         else:
-            is_rejected = text in UNKNOWN_TOKEN and token.may_be_news_to(endpoint, now)
+            is_rejected = text in UNKNOWN_TOKEN and token.may_be_unknown_to(endpoint, now)
         is_rejected = is_rejected or state.decision is RetryDecision.REFRESH_TOKEN
         if not is_rejected or call.rpc is AUTH_AUTHENTICATE:
             rejections.clear()

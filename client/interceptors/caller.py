@@ -259,9 +259,7 @@ class Caller:
 
     # Streams
 
-    def token_of_stream(
-        self, rpc: Rpc[Any, Any], timeout: float | None = None
-    ) -> Flow[Token | None]:
+    def stream_token(self, rpc: Rpc[Any, Any], timeout: float | None = None) -> Flow[Token | None]:
         """Return the token for a new stream, or None if the client has no credentials."""
         if self._auth is None:
             return None
@@ -286,7 +284,7 @@ class Caller:
             interceptor.on_stream(call)
         return call.headers
 
-    def judge_stream(
+    def classify_stream_end(
         self,
         rpc: Rpc[Any, Any],
         subchannel: Subchannel,

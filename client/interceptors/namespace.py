@@ -133,5 +133,3 @@ _RESPONSES: Final[dict[type[Message], Callable[[NamespaceInterceptor, Any], None
     TxnResponse: NamespaceInterceptor._txn_response,
     LeaseTimeToLiveResponse: NamespaceInterceptor._lease_response,
 }
-
-KeyPrefix = NamespaceInterceptor

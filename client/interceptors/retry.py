@@ -78,7 +78,7 @@ class RetryInterceptor(Interceptor):
                 failed = error
             finally:
                 if is_limited:
-                    self._limiter.give_back()
+                    self._limiter.release()
         return None, failed
 
     def _next_delay(
@@ -105,10 +105,10 @@ class RetryInterceptor(Interceptor):
     def _acquire_permit(self, call: Call) -> Flow[bool]:
         """Wait until few enough calls are being retried. Return False if time runs out first."""
         polls = 0
-        while not self._limiter.take():
+        while not self._limiter.try_acquire():
             polls += 1
             left = call.time_left - MIN_ATTEMPT_SECONDS
             if left <= 0:
                 return False
-            yield Sleep(min(self._limiter.seconds_before_look(polls), left))
+            yield Sleep(min(self._limiter.poll_delay(polls), left))
         return True

@@ -20,7 +20,7 @@ from ...protos.etcdserverpb import StatusRequest, StatusResponse
 from ...protos.rpcs import MAINTENANCE_STATUS
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
-from ..channel.probe import code_meant
+from ..channel.probe import effective_code
 from ..config import Config
 from ..config_sources.srv import (
     SrvRecord,
@@ -175,7 +175,9 @@ class Discovery:
             )
         except AttemptFailed as failed:
             self._call.channel.check_open()
-            return None if code_meant(failed) in _NEEDS_TOKEN else failed.text or failed.code.name
+            return (
+                None if effective_code(failed) in _NEEDS_TOKEN else failed.text or failed.code.name
+            )
         finally:
             registration.leave()
         if ids is not None and response.header.member_id not in ids:

@@ -25,17 +25,17 @@ from .clock import monotonic
 NAME: Final = "etcd_pinwheel"
 _standard_log = logging.getLogger(NAME)
 
-QUIET_SECONDS: Final = 10.0
+MAX_IDLE_SECONDS: Final = 10.0
 """The interval during which duplicates of an event are suppressed."""
 MAX_CHANGES: Final = 50
-"""The maximum number of changes logged per endpoint, or for the pin, within QUIET_SECONDS. A member
+"""The maximum number of changes logged per endpoint, or for the pin, within MAX_IDLE_SECONDS. A member
 that accepts connections and then drops them causes hundreds."""
 
 
 class Throttle:
     """A rate limiter that passes each event once per interval and counts suppressed duplicates."""
 
-    def __init__(self, quiet_seconds: float = QUIET_SECONDS) -> None:
+    def __init__(self, quiet_seconds: float = MAX_IDLE_SECONDS) -> None:
         self._quiet_seconds = quiet_seconds
         self._lock = threading.Lock()
         self._last: dict[tuple[str, ...], tuple[float, int]] = {}
@@ -138,14 +138,14 @@ class Changes:
         if count <= MAX_CHANGES:
             _report(level, event, **subject, **fields)
         elif count == MAX_CHANGES + 1:
-            _report("warning", "changes_kept_back", **subject, seconds=QUIET_SECONDS)
+            _report("warning", "changes_kept_back", **subject, seconds=MAX_IDLE_SECONDS)
 
     def _count(self, subject: str) -> int:
         """Count a change, and return how many there were in this interval."""
         now = self._clock()
         with self._lock:
             since, count = self._counted.get(subject, (now, 0))
-            if now - since >= QUIET_SECONDS:
+            if now - since >= MAX_IDLE_SECONDS:
                 since, count = now, 0
             if len(self._counted) > 1000:  # most are of removed endpoints
                 self._counted.clear()

@@ -124,7 +124,7 @@ def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], 
 
 
 def _reject(_: object) -> NoReturn:
-    raise InvalidArgument(reentrancy.ENDING if sys.is_finalizing() else reentrancy.BUSY)
+    raise InvalidArgument(reentrancy.SHUTTING_DOWN if sys.is_finalizing() else reentrancy.BUSY)
 
 
 def _do_later(work: Callable[[], None]) -> Any:

@@ -38,9 +38,11 @@ BUSY: Final = (
     "thread is inside the client; make the call from another thread"
 )
 
-ENDING: Final = "only unary calls such as get and put are available during interpreter shutdown"
+SHUTTING_DOWN: Final = (
+    "only unary calls such as get and put are available during interpreter shutdown"
+)
 
-LAST: Final = 100
+SHUTDOWN_DEPTH: Final = 100
 """The base depth for calls made at interpreter shutdown. All other threads have stopped by then,
 and any of them may hold a lock on the existing connections."""
 
@@ -137,7 +139,7 @@ def is_reentrant(thread: int, frame: FrameType | None) -> bool:
     """Return whether a call from this frame must avoid the client's current connections."""
     if thread in threads:
         return is_interrupted(frame)
-    return is_finalizing() and _here.depth < LAST
+    return is_finalizing() and _here.depth < SHUTDOWN_DEPTH
 
 
 def call_reentrantly(call: Callable[[int], T]) -> T:
@@ -145,7 +147,7 @@ def call_reentrantly(call: Callable[[int], T]) -> T:
     me = get_ident()
     outer, outer_reports = threads.pop(me, None), postponed.pop(me, None)
     before = _here.depth
-    interrupted = max(before if outer is None else outer, LAST if is_finalizing() else 0)
+    interrupted = max(before if outer is None else outer, SHUTDOWN_DEPTH if is_finalizing() else 0)
     ticket = object()
     try:
         _suspended[ticket] = interrupted  # register first, so two threads never swap sets
@@ -170,9 +172,9 @@ def _free_depth(interrupted: int) -> int:
     Raises:
         InvalidArgument: Every set has suspended work.
     """
-    if interrupted in (0, LAST):  # no re-entrant call waits for these depths
+    if interrupted in (0, SHUTDOWN_DEPTH):  # no re-entrant call waits for these depths
         return interrupted + 1
-    base = LAST if interrupted > LAST else 0
+    base = SHUTDOWN_DEPTH if interrupted > SHUTDOWN_DEPTH else 0
     suspended = _suspended.copy().values()
     for depth in range(base + 1, base + MAX_DEPTH + 1):
         if depth not in suspended:

@@ -121,7 +121,7 @@ class StreamAttempt:
         failure: Failure | None = None
         error: EtcdError | None = None
         if failed is not None:
-            failure, error = self._call.judge_stream(
+            failure, error = self._call.classify_stream_end(
                 self._rpc, subchannel, failed, self._started, self.token
             )
         if self._owes_report:

@@ -136,7 +136,7 @@ class Pump(Generic[Q, R]):
 
     def _place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Pick an endpoint for the next stream, avoiding the previous one if possible."""
-        attempt.token = yield from self.call.token_of_stream(self._rpc)
+        attempt.token = yield from self.call.stream_token(self._rpc)
         tried = [self._last_endpoint] if self._last_endpoint else []
         return (yield from self.call.place(self._rpc, tried=tried))
 

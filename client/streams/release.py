@@ -45,7 +45,7 @@ class Backlog(Generic[Task]):
         self._is_running = False
 
     @property
-    def patience_seconds(self) -> float:
+    def timeout_seconds(self) -> float:
         """The time to wait for a release before moving it to the backlog.
 
         The wait is short once the worker is running. Otherwise, an application with many ``with``

@@ -112,7 +112,7 @@ class ServerStreamSource:
 
     def place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Choose the endpoint for an attempt, and get its token."""
-        attempt.token = yield from self._call.token_of_stream(self._rpc, self._left_to_begin)
+        attempt.token = yield from self._call.stream_token(self._rpc, self._left_to_begin)
         if self._endpoint is not None:
             try:
                 subchannel = yield from self._call.channel.reached(self._endpoint, self._begin_by)

@@ -15,7 +15,7 @@ from ...protos.rpcs import WATCH_WATCH
 from ..arguments import flag, revision, seconds, whole_number
 from ..errors import InvalidArgument, Refused, WaitTimedOut
 from ..interceptors.caller import Caller
-from ..interceptors.namespace import KeyPrefix
+from ..interceptors.namespace import NamespaceInterceptor
 from ..keys import KeyLike, to_range
 from ..results import KeyValue
 from . import DEFAULT_BUFFER_EVENTS
@@ -134,12 +134,12 @@ class WatchOptions:
     buffer_events: int
     max_outage_seconds: float | None
     timeout_seconds: float
-    key_prefix: KeyPrefix | None = None
+    key_prefix: NamespaceInterceptor | None = None
     """The namespace prefix, which is added to the request's keys and stripped from event keys."""
     stream: str = ""
     known_revision: int = 0
     """A revision that the cluster is known to have reached."""
-    tells_resumption: bool = False
+    notify_resumed: bool = False
     """Whether to deliver a progress notification each time the watch resumes."""
 
     def watcher(self) -> Watcher:
@@ -148,7 +148,7 @@ class WatchOptions:
             buffer_events=self.buffer_events,
             max_outage_seconds=self.max_outage_seconds,
             known_revision=self.known_revision,
-            tells_resumption=self.tells_resumption,
+            notify_resumed=self.notify_resumed,
         )
 
 
@@ -211,14 +211,14 @@ def watch_after(
     *,
     prefix: bool = False,
     filters: Iterable[WatchFilter] = (),
-    tells_resumption: bool = False,
+    notify_resumed: bool = False,
 ) -> WatchOptions:
     """Return the options for a watch that continues after a read at ``revision``.
 
     If the cluster loses data between the read and the watch, the watch raises HistoryLost. With
     only ``start_revision``, it would stay silent until the cluster reached that revision again.
 
-    ``tells_resumption`` requests a progress notification each time the watch resumes, and every ten
+    ``notify_resumed`` requests a progress notification each time the watch resumes, and every ten
     minutes. A restored store that has caught up with its former revision looks like the original,
     so the caller can detect the restore only by comparing data.
     """
@@ -229,9 +229,9 @@ def watch_after(
         prefix=prefix,
         start_revision=revision + 1,
         filters=filters,
-        progress_notify=tells_resumption,
+        progress_notify=notify_resumed,
     )
-    return replace(options, known_revision=revision, tells_resumption=tells_resumption)
+    return replace(options, known_revision=revision, notify_resumed=notify_resumed)
 
 
 _FILTERS: Final = {
@@ -251,7 +251,7 @@ def _filters(filters: Iterable[WatchFilter | str]) -> list[WatchCreateRequest.Fi
 class Reading:
     """A consumer's read position in a watch, which may be in the middle of a revision."""
 
-    def __init__(self, key_prefix: KeyPrefix | None = None) -> None:
+    def __init__(self, key_prefix: NamespaceInterceptor | None = None) -> None:
         """Create a position. ``key_prefix`` is the namespace prefix to strip from event keys."""
         self._key_prefix = key_prefix
         self.revision = 0

@@ -75,10 +75,10 @@ class Watcher:
         "known_revision",
         "max_outage_seconds",
         "next_revision",
+        "notify_resumed",
         "request",
         "requests_before",
         "state",
-        "tells_resumption",
         "token_rejections",
         "watch_id",
     )
@@ -90,7 +90,7 @@ class Watcher:
         buffer_events: int,
         max_outage_seconds: float | None = None,
         known_revision: int = 0,
-        tells_resumption: bool = False,
+        notify_resumed: bool = False,
     ) -> None:
         self.request = request
         self.buffer_events = buffer_events
@@ -101,7 +101,7 @@ class Watcher:
         """The next create request's start revision. 0 means "now" until the first creation."""
         self.known_revision = known_revision
         """A revision that the cluster is known to have reached. Falling below it is data loss."""
-        self.tells_resumption = tells_resumption
+        self.notify_resumed = notify_resumed
         """Whether to queue a progress notification each time the watch resumes."""
         self.cluster_id = 0
         self.header: ResponseHeader | None = None
@@ -137,7 +137,7 @@ class Watcher:
 
     def accept(self, watch_id: int, header: ResponseHeader) -> None:
         """Record that the server created the watch. The first creation sets its position."""
-        if self.created and self.tells_resumption:
+        if self.created and self.notify_resumed:
             self._queue.append(RawBatch(self.next_revision - 1, (), header))
         self.watch_id = watch_id
         self.state = WatcherState.LIVE

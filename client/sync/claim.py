@@ -285,7 +285,7 @@ class Claim:
         After a failure, the key remains until a background retry deletes it or its lease ends.
         """
         try:
-            self._release(None if raises else self._core.backlog.patience_seconds)
+            self._release(None if raises else self._core.backlog.timeout_seconds)
         except EtcdError:
             if raises:
                 raise

@@ -233,7 +233,7 @@ class Lease:
             return
         try:
             with suppress(EtcdError):
-                self.revoke(timeout=self._core.backlog.patience_seconds)
+                self.revoke(timeout=self._core.backlog.timeout_seconds)
         finally:
             if self in self._core.leases:
                 self._end_later()  # if the client is closed, the lease expires instead

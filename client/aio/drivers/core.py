@@ -35,7 +35,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         self.run = runtime.run
         self.runtime = runtime
         self._running: set[Background] = set()
-        begin = partial(self.in_background, self._work_off)
+        begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, call.timeout_seconds)
         """Releases that timed out and are retried in the background."""
 
@@ -93,7 +93,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             return []
         return super().close(error)
 
-    async def _work_off(self) -> None:
+    async def _drain_backlog(self) -> None:
         for task in self.backlog.tasks():
             await task()
 

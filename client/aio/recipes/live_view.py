@@ -325,7 +325,7 @@ class AsyncLiveView(Mapping[str, V]):
             self.revision,
             self._prefix,
             prefix=self._is_prefix,
-            tells_resumption=True,
+            notify_resumed=True,
         )
         async with AsyncWatch(self._core, options) as watch:
             self._watch = watch

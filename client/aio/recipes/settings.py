@@ -110,7 +110,7 @@ class ReleaseReader:
         self._kv = kv
         self._layers = layers
 
-    async def in_force(self) -> Releases:
+    async def read_active(self) -> Releases:
         """Return the active release of each layer, or raise SettingsError if one is unreadable."""
         pointers, _ = await self.pointers()
         chosen = {layer: Pointer.from_json(data).release for layer, data in pointers.items()}
@@ -481,7 +481,7 @@ class AsyncLiveSettings(Generic[M]):
         loop.stop_watches()
         for layer in self._options.layers:
             call = self._core.call
-            options = watch_after(call, revision, layer.pointer, tells_resumption=True)
+            options = watch_after(call, revision, layer.pointer, notify_resumed=True)
             watch = KeyWatch(self._core, options, loop.wake, lambda _: loop.wake())
             loop.watches.append(watch)
 

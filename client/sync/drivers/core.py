@@ -41,11 +41,11 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         self.run = runtime.run
         self.runtime = runtime
         self._running: set[Background] = set()
-        begin = partial(self.in_background, self._work_off)
+        begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, call.timeout_seconds)
         """Releases that timed out and are retried in the background."""
         self._timers = Timers()
-        self._beside: dict[int, SyncCore] = {}
+        self._reentrant_cores: dict[int, SyncCore] = {}
         _cores.add(self)
 
     for_watches = shielded(ClientCore["SyncPump[Any, Any]"].for_watches)
@@ -66,7 +66,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """Run an operation, and return its result."""
         if reentrancy.is_reentrant(get_ident(), _getframe().f_back):
             return reentrancy.call_reentrantly(
-                lambda depth: self.beside(depth).execute(operation, *args, **kwargs)
+                lambda depth: self.reentrant_core(depth).execute(operation, *args, **kwargs)
             )
         try:
             flow = operation(self.call, *args, **kwargs)
@@ -85,18 +85,18 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             yield result
             flow = next_flow(flows, result)
 
-    def beside(self, depth: int) -> SyncCore:
+    def reentrant_core(self, depth: int) -> SyncCore:
         """Return the core that a re-entrant call uses, with separate connections.
 
         ``depth`` selects the connection set; see :func:`.reentrancy.call_reentrantly`.
         """
         self.call.channel.check_open()
         config = self.runtime.endpoint_set.current_config()
-        others = self._beside.get(depth)
+        others = self._reentrant_cores.get(depth)
         if others is None:
             if is_finalizing():
-                raise InvalidArgument(reentrancy.ENDING)
-            others = self._beside.setdefault(depth, self.duplicate(config))
+                raise InvalidArgument(reentrancy.SHUTTING_DOWN)
+            others = self._reentrant_cores.setdefault(depth, self.duplicate(config))
         elif not config.discovery_srv and others.runtime.endpoint_set.endpoints != config.endpoints:
             others.runtime.set_endpoints(config.endpoints)
         return others.like(self)
@@ -105,19 +105,19 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """Create the core for calls during interpreter shutdown, when it would be too late."""
         if self.call.channel.in_use:
             config = self.runtime.endpoint_set.current_config()
-            self._beside[reentrancy.LAST + 1] = self.duplicate(config)
+            self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.duplicate(config)
 
     def revoke_held(self) -> None:
         """Revoke the client's leases during interpreter shutdown, when no other thread runs."""
 
-        def revoke_beside(depth: int) -> None:
-            others = self.beside(depth)
+        def revoke_all(depth: int) -> None:
+            others = self.reentrant_core(depth)
             lease: Any
             for lease in list(self.leases):
                 with suppress(EtcdError):
                     others.run(revoke(others.call, lease.id, timeout=RELEASE_SECONDS))
 
-        reentrancy.call_reentrantly(revoke_beside)
+        reentrancy.call_reentrantly(revoke_all)
 
     def start(self, work: Work) -> Background:
         """Start background work that runs until it ends, is stopped, or the client closes."""
@@ -136,7 +136,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """Stop the background work, waiting up to ``seconds``. Return whether there was any."""
         return stop_all(self._running, seconds)
 
-    def _work_off(self) -> None:
+    def _drain_backlog(self) -> None:
         for task in self.backlog.tasks():
             task()
 
@@ -166,7 +166,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         for pump in self._pumps():
             pump.join()
         self._timers.end()
-        for core in list(self._beside.values()):
+        for core in list(self._reentrant_cores.values()):
             core.runtime.end()
 
     def _pump(

@@ -245,7 +245,7 @@ class JobClaim:
         core = self._core
         try:
             if candidates:
-                seconds = core.backlog.patience_seconds
+                seconds = core.backlog.timeout_seconds
                 core.run(commit_until_known(core.call, candidates[0], seconds))
         except BaseException as error:
             try:

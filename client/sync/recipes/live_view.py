@@ -326,7 +326,7 @@ class LiveView(Mapping[str, V]):
             self.revision,
             self._prefix,
             prefix=self._is_prefix,
-            tells_resumption=True,
+            notify_resumed=True,
         )
         with Watch(self._core, options) as watch:
             self._watch = watch

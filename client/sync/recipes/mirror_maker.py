@@ -340,7 +340,7 @@ class MirrorMaker:
         """Apply the source's changes, first finishing the key comparison if it is incomplete."""
         self._position = revision = self._copy.progress.revision
         options = watch_after(
-            self._core.call, revision, self._route.prefix, prefix=True, tells_resumption=True
+            self._core.call, revision, self._route.prefix, prefix=True, notify_resumed=True
         )
         with Watch(self._core, options) as watch:
             self._watch, self._creations = watch, 0

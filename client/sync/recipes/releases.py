@@ -333,7 +333,7 @@ class Releases:
         for env in envs:
             parts = layers(own.app, env, self._inherits)
             others = [each for each in parts if each != own]
-            releases = ReleaseReader(self._kv, others).in_force()
+            releases = ReleaseReader(self._kv, others).read_active()
             present = {layer: found for layer, (_, found) in releases.items()} | {own: values}
             everything = merged(
                 [self._defaults, *(present[each] for each in parts if each in present)]

@@ -111,7 +111,7 @@ class ReleaseReader:
         self._kv = kv
         self._layers = layers
 
-    def in_force(self) -> Releases:
+    def read_active(self) -> Releases:
         """Return the active release of each layer, or raise SettingsError if one is unreadable."""
         pointers, _ = self.pointers()
         chosen = {layer: Pointer.from_json(data).release for layer, data in pointers.items()}
@@ -482,7 +482,7 @@ class LiveSettings(Generic[M]):
         loop.stop_watches()
         for layer in self._options.layers:
             call = self._core.call
-            options = watch_after(call, revision, layer.pointer, tells_resumption=True)
+            options = watch_after(call, revision, layer.pointer, notify_resumed=True)
             watch = KeyWatch(self._core, options, loop.wake, lambda _: loop.wake())
             loop.watches.append(watch)
 

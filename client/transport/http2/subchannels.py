@@ -29,9 +29,9 @@ class SubchannelReport:
         self._changed = changed
         self._ping_throttle = ping_throttle
 
-    def __call__(self, state: ConnectivityState, reason: str, *, serves_on: bool = False) -> None:
+    def __call__(self, state: ConnectivityState, reason: str, *, is_draining: bool = False) -> None:
         if (changed := self._changed()) is not None:
-            changed(self._subchannel, state, reason, serves_on=serves_on)
+            changed(self._subchannel, state, reason, is_draining=is_draining)
 
     def of_goaway(self, goaway: GoAway, http2: ClientSide[Any]) -> partial[None]:
         """Return a callback that reports a GOAWAY, so that the channel replaces the connection.
@@ -41,7 +41,7 @@ class SubchannelReport:
         """
         self._ping_throttle.on_goaway(self._subchannel.url, goaway)
         text = f"the server is closing the connection: {goaway.text or goaway.code}"
-        return partial(self, ConnectivityState.CLOSED, text, serves_on=http2.outbox.completed > 0)
+        return partial(self, ConnectivityState.CLOSED, text, is_draining=http2.outbox.completed > 0)
 
 
 class Http2Subchannels:

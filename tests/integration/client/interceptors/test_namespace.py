@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, InvalidArgument, Txn, delete, get, put, version
-from etcd_pinwheel.client.interceptors.namespace import KeyPrefix
+from etcd_pinwheel.client.interceptors.namespace import NamespaceInterceptor
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 
 SOON = 30.0
@@ -28,7 +28,7 @@ def test_ranges_stay_inside(
     prefix: bytes, key: bytes, end: bytes, whole: tuple[bytes, bytes]
 ) -> None:
     request = RangeRequest(key=key, range_end=end)
-    sent = KeyPrefix(prefix).add_to(request)
+    sent = NamespaceInterceptor(prefix).add_to(request)
     assert (sent.key, sent.range_end) == whole
     assert (request.key, request.range_end) == (key, end), "it may be sent again"
 

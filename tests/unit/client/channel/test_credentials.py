@@ -6,8 +6,8 @@ from typing import Any
 
 from etcd_pinwheel import Unauthenticated
 from etcd_pinwheel.client.channel.credentials import (
-    NEW_SECONDS,
-    PATIENCE_SECONDS,
+    MAX_REJECTION_SECONDS,
+    REPLICATION_SECONDS,
     Await,
     Credentials,
     Fetch,
@@ -93,10 +93,10 @@ def test_a_token_that_was_refused_to_many_is_asked_for_once() -> None:
 def test_a_new_token_may_be_news_to_who_has_not_accepted_it() -> None:
     token = logged_in(made())
     token.known_to.add("a")
-    assert token.may_be_news_to("b", NOW)
-    assert not token.may_be_news_to("a", NOW)
-    assert not token.may_be_news_to("b", NOW + NEW_SECONDS)
-    assert not logged_in(made(), "").may_be_news_to("b", NOW)  # there is none
+    assert token.may_be_unknown_to("b", NOW)
+    assert not token.may_be_unknown_to("a", NOW)
+    assert not token.may_be_unknown_to("b", NOW + REPLICATION_SECONDS)
+    assert not logged_in(made(), "").may_be_unknown_to("b", NOW)  # there is none
 
 
 # How often one call tries
@@ -110,12 +110,12 @@ def test_a_refused_call_is_sent_again_with_growing_pauses_until_it_is_hopeless()
     assert pauses[:5] == [0.0, 0.01, 0.02, 0.04, 0.08]
     assert sorted(pauses) == pauses
     assert pauses[-1] == 0.5
-    assert now - NOW >= PATIENCE_SECONDS
+    assert now - NOW >= MAX_REJECTION_SECONDS
 
 
 def test_what_happens_in_between_begins_a_new_row() -> None:
     refusals = TokenRejections()
-    for now in (0.0, PATIENCE_SECONDS, 2 * PATIENCE_SECONDS):
+    for now in (0.0, MAX_REJECTION_SECONDS, 2 * MAX_REJECTION_SECONDS):
         assert refusals.add(now)
         assert refusals.pause_seconds == 0.0
         refusals.clear()

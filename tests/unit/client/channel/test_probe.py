@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from etcd_pinwheel.balancers.api import Health
-from etcd_pinwheel.client.channel.probe import HEALTH_CHECK, examine
+from etcd_pinwheel.client.channel.probe import HEALTH_CHECK, check_health
 from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.flow import REQUIRE_LEADER, AttemptFailed, Send
@@ -39,7 +39,7 @@ def asked(
     *answers: Message | AttemptFailed, linearizable: bool = True, brief: bool = False
 ) -> tuple[list[Any], Health]:
     """Play a probe with these answers; return what was asked, and what was found."""
-    flow = examine(Subchannel(Endpoint("a")), 0.7, linearizable=linearizable, brief=brief)
+    flow = check_health(Subchannel(Endpoint("a")), 0.7, linearizable=linearizable, brief=brief)
     rpcs: list[Any] = []
     step, refused = next(flow), False
     for answer in answers:
@@ -220,7 +220,7 @@ def test_in_brief_no_answer_is_none(failed: AttemptFailed) -> None:
 @pytest.mark.parametrize("brief", [False, True])
 def test_status_and_read_carry_the_token_and_a_refusal_of_it_is_an_answer(brief: bool) -> None:
     token = (("token", "t.1"),)
-    flow = examine(Subchannel(Endpoint("a")), 0.7, linearizable=True, brief=brief, token=token)
+    flow = check_health(Subchannel(Endpoint("a")), 0.7, linearizable=True, brief=brief, token=token)
     step = next(flow)
     for answer in () if brief else (SERVING, FOLLOWER):
         assert isinstance(step, Send)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client, ClientClosed, NotSent, Unauthenticated
-from etcd_pinwheel.client.channel.credentials import PATIENCE_SECONDS, Fetch, Token
+from etcd_pinwheel.client.channel.credentials import MAX_REJECTION_SECONDS, Fetch, Token
 from etcd_pinwheel.client.channel.preissued_token import TOLD_SECONDS, PreissuedToken
 from etcd_pinwheel.protos.errors import Code
 
@@ -44,7 +44,7 @@ def test_a_token_that_has_served_since_is_tried_again() -> None:
         ready.reject(token)
     ready = PreissuedToken("a.b.c")
     for later in range(5):  # streams do not say that they were served
-        ready.reject(received(ready, NOW + later * (PATIENCE_SECONDS + 1)))
+        ready.reject(received(ready, NOW + later * (MAX_REJECTION_SECONDS + 1)))
 
 
 def test_a_late_refusal_does_not_count_against_the_second_attempt() -> None:
@@ -67,9 +67,9 @@ def test_a_function_is_asked_for_each_token() -> None:
 
 def test_only_a_simple_token_may_be_news_to_a_member() -> None:
     simple = received(PreissuedToken(SIMPLE))
-    assert simple.may_be_news_to("a", NOW)
-    assert not simple.may_be_news_to("a", NOW + TOLD_SECONDS)
-    assert not received(PreissuedToken("a.b.c")).may_be_news_to("a", NOW)
+    assert simple.may_be_unknown_to("a", NOW)
+    assert not simple.may_be_unknown_to("a", NOW + TOLD_SECONDS)
+    assert not received(PreissuedToken("a.b.c")).may_be_unknown_to("a", NOW)
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,7 @@ from etcd_pinwheel.client.channel.reconnect_backoff import (
     STEADY_SECONDS,
     ReconnectBackoff,
 )
-from etcd_pinwheel.client.channel.subchannel import QUIET_SECONDS, Subchannel
+from etcd_pinwheel.client.channel.subchannel import MAX_IDLE_SECONDS, Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from etcd_pinwheel.client.runtime.flow import AwaitChange, Flow
 from tests.support.client.scripted import A, B
@@ -51,8 +51,8 @@ class Attempted:
             self,
             lambda: self.now,
             max_backoff_seconds=LONGEST,
-            patience_seconds=PATIENCE,
-            quiet_clock=lambda: self.now + self.slept,
+            attempt_timeout_seconds=PATIENCE,
+            idle_clock=lambda: self.now + self.slept,
         )
         self.channel.set_endpoints(map(Endpoint, urls))
 
@@ -323,7 +323,7 @@ def test_a_first_pause_is_no_longer_for_those_who_hurry() -> None:
 
 def test_the_first_call_after_a_pause_gets_a_new_connection(runtime: Attempted) -> None:
     old = runtime.channel.subchannel(A)
-    runtime.pass_time(QUIET_SECONDS)
+    runtime.pass_time(MAX_IDLE_SECONDS)
     seen = runtime.channel.version
     assert runtime.pick() is None
     assert old not in runtime.open_links
@@ -348,18 +348,18 @@ def test_the_first_call_after_the_machine_slept_gets_a_new_connection(runtime: A
 def test_a_connection_in_use_is_kept(runtime: Attempted) -> None:
     subchannel = runtime.channel.subchannel(A)
     for _ in range(10):
-        runtime.pass_time(QUIET_SECONDS - 2)
+        runtime.pass_time(MAX_IDLE_SECONDS - 2)
         assert runtime.pick() is subchannel
         runtime.channel.done(subchannel, None, 0.01, runtime.now)
     registration = runtime.channel.register_stream(
         subchannel, lambda: None
     )  # a stream, on which grpc pings
-    runtime.pass_time(QUIET_SECONDS * 10)
+    runtime.pass_time(MAX_IDLE_SECONDS * 10)
     assert runtime.pick() is subchannel
     runtime.channel.done(subchannel, None, 0.01, runtime.now)
     registration.leave()
     assert runtime.pick() is subchannel
-    runtime.pass_time(QUIET_SECONDS * 2)
+    runtime.pass_time(MAX_IDLE_SECONDS * 2)
     assert runtime.pick() is subchannel, "the call before is under way still"
 
 
@@ -367,7 +367,7 @@ def test_calls_go_where_a_connection_was_in_use_meanwhile() -> None:
     runtime = Attempted(A, B)
     runtime.say(A, READY)
     runtime.say(B, READY)
-    runtime.pass_time(QUIET_SECONDS - 1)
+    runtime.pass_time(MAX_IDLE_SECONDS - 1)
     fresh = runtime.channel.subchannel(B)
     runtime.channel.register_stream(fresh, lambda: None).leave()
     runtime.pass_time(2)
@@ -379,7 +379,7 @@ def test_a_member_that_vanished_meanwhile_gets_no_call() -> None:
     runtime = Attempted(A, B)
     runtime.say(A, READY)
     runtime.say(B, READY)
-    runtime.pass_time(QUIET_SECONDS)
+    runtime.pass_time(MAX_IDLE_SECONDS)
     assert runtime.pick() is None
     runtime.say(B, READY)  # and of A nothing is heard
     alive = runtime.channel.subchannel(B)
@@ -390,7 +390,7 @@ def test_a_member_that_vanished_meanwhile_gets_no_call() -> None:
 
 def test_a_call_to_one_endpoint_gets_a_new_connection_too(runtime: Attempted) -> None:
     old = runtime.channel.subchannel(A)
-    runtime.pass_time(QUIET_SECONDS)
+    runtime.pass_time(MAX_IDLE_SECONDS)
     subchannel = runtime.channel.reach(A)
     assert subchannel is not old
     assert subchannel.handle is not None

@@ -28,9 +28,9 @@ from etcd_pinwheel.balancers.api import (
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
-from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, is_news
+from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, has_changed
 from etcd_pinwheel.client.runtime import events
-from etcd_pinwheel.client.runtime.events import MAX_CHANGES, QUIET_SECONDS, Changes
+from etcd_pinwheel.client.runtime.events import MAX_CHANGES, MAX_IDLE_SECONDS, Changes
 from etcd_pinwheel.client.runtime.flow import Flow
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
@@ -118,9 +118,9 @@ def test_changes_that_come_too_fast_are_said_to(logged: list[dict[str, Any]]) ->
         changes.link(A, "ready", "connecting", "closed")
     told = news(logged)
     assert len(told) == MAX_CHANGES + 1
-    assert told[-1] == {"event": "changes_kept_back", "endpoint": A, "seconds": QUIET_SECONDS}
+    assert told[-1] == {"event": "changes_kept_back", "endpoint": A, "seconds": MAX_IDLE_SECONDS}
     changes.link(B, "connecting", "ready", "")
-    now += QUIET_SECONDS
+    now += MAX_IDLE_SECONDS
     changes.link(A, "connecting", "ready", "")
     assert [each["endpoint"] for each in news(logged)] == [B, A]
 
@@ -138,7 +138,7 @@ def test_a_failure_is_said_again_after_a_while_or_another_state(
     said = {"event": "endpoint_failing", "endpoint": A, "reason": "refused"}
     assert told() == [said]
     assert told() == told() == []
-    now += QUIET_SECONDS
+    now += MAX_IDLE_SECONDS
     assert told() == [{**said, "kept_back": 2}]
     changes.link(A, "failing", "ready", "")
     logged.clear()
@@ -173,7 +173,7 @@ def test_what_has_happened_is_said(event: Any, cause: str) -> None:
     ],
 )
 def test_which_health_is_news(before: Health | None, now: Health, told: bool) -> None:
-    assert is_news(before, now) == told
+    assert has_changed(before, now) == told
 
 
 class Deaf(Runtime):

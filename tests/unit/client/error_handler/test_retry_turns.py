@@ -11,8 +11,8 @@ import pytest
 
 from etcd_pinwheel import ConnectionLost, OutcomeUnknown, TimedOut
 from etcd_pinwheel.client.error_handler.retry_limiter import (
-    FIRST_LOOK_SECONDS,
-    LAST_LOOK_SECONDS,
+    FIRST_POLL_SECONDS,
+    MAX_POLL_SECONDS,
     RetryLimiter,
 )
 from etcd_pinwheel.client.operations import kv
@@ -27,22 +27,22 @@ MOST = 5
 
 def test_so_many_turns_and_no_more() -> None:
     turns = RetryLimiter(2, Random(0))
-    assert [turns.take() for _ in range(3)] == [True, True, False]
-    turns.give_back()
-    assert [turns.take() for _ in range(2)] == [True, False]
+    assert [turns.try_acquire() for _ in range(3)] == [True, True, False]
+    turns.release()
+    assert [turns.try_acquire() for _ in range(2)] == [True, False]
 
 
 def test_a_turn_that_nobody_took_is_not_given_back() -> None:
     with pytest.raises(AssertionError):
-        RetryLimiter(2, Random(0)).give_back()
+        RetryLimiter(2, Random(0)).release()
 
 
 def test_the_pauses_between_looks_grow_and_are_spread() -> None:
     turns = RetryLimiter(2, Random(0))
-    first = {turns.seconds_before_look(1) for _ in range(50)}
-    last = {turns.seconds_before_look(looks) for looks in (20, 50, 10_000) for _ in range(50)}
-    assert FIRST_LOOK_SECONDS / 2 <= min(first) < max(first) <= FIRST_LOOK_SECONDS
-    assert LAST_LOOK_SECONDS / 2 <= min(last) < max(last) <= LAST_LOOK_SECONDS
+    first = {turns.poll_delay(1) for _ in range(50)}
+    last = {turns.poll_delay(looks) for looks in (20, 50, 10_000) for _ in range(50)}
+    assert FIRST_POLL_SECONDS / 2 <= min(first) < max(first) <= FIRST_POLL_SECONDS
+    assert MAX_POLL_SECONDS / 2 <= min(last) < max(last) <= MAX_POLL_SECONDS
     assert len(first) > 40
 
 
@@ -125,12 +125,12 @@ def test_who_gets_no_turn_in_time_says_how_its_last_attempt_ended() -> None:
     seen = [(type(error), error.attempts) for error in crowd.ended if error is not None]
     assert seen.count((TimedOut, 2)) == MOST
     assert seen.count((ConnectionLost, 1)) == 20 - MOST
-    assert [turns.take() for _ in range(MOST)] == [True] * MOST  # all were given back
+    assert [turns.try_acquire() for _ in range(MOST)] == [True] * MOST  # all were given back
 
 
 def test_first_attempts_need_no_turn() -> None:
     turns = RetryLimiter(1, Random(0))
-    assert turns.take()
+    assert turns.try_acquire()
     scene = Scene("round_robin", A, retry_limiter=turns)
     assert scene.play(kv.get(scene.call, "k"), lambda _: RangeResponse()) is None
 
@@ -142,10 +142,10 @@ def test_a_turn_is_given_back_however_the_call_ends(end: str) -> None:
     flow = kv.get(scene.call, "k")
     assert isinstance(next(flow), Send)
     assert isinstance(flow.throw(BROKEN), Send)
-    assert not turns.take()
+    assert not turns.try_acquire()
     if end == "close":
         flow.close()
     else:
         with pytest.raises(KeyboardInterrupt):
             flow.throw(KeyboardInterrupt)
-    assert turns.take()
+    assert turns.try_acquire()

@@ -278,7 +278,7 @@ def test_a_stream_that_breaks_switches_nothing(policy: str) -> None:
     pin = stage.pin
     subchannel = stage.channel.subchannel(A)
     for failed in (BROKEN, NO_LEADER, LATE):
-        failure, _ = stage.call.judge_stream(rpcs.WATCH_WATCH, subchannel, failed, stage.now)
+        failure, _ = stage.call.classify_stream_end(rpcs.WATCH_WATCH, subchannel, failed, stage.now)
         assert failure in Failure
     assert stage.pin == pin
 

@@ -21,7 +21,11 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel, Subchannel
-from etcd_pinwheel.client.channel.credentials import NEW_SECONDS, PATIENCE_SECONDS, Credentials
+from etcd_pinwheel.client.channel.credentials import (
+    MAX_REJECTION_SECONDS,
+    REPLICATION_SECONDS,
+    Credentials,
+)
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
@@ -114,7 +118,7 @@ class Stage:
 
     def idle(self) -> None:
         """Let so much time pass that a token is no longer new."""
-        self.now += NEW_SECONDS
+        self.now += REPLICATION_SECONDS
 
     def answer(self, step: Send) -> Any:
         """Answer a Send, or raise its AttemptFailed."""
@@ -257,7 +261,7 @@ def test_the_member_that_issued_a_token_is_found_soon(policy: str, seed: int) ->
 @pytest.mark.parametrize("policy", ALL)
 @pytest.mark.parametrize("is_directed", [False, True])
 @pytest.mark.parametrize(
-    ("timeout", "most"), [(None, 5.0), (3.0, 3.0), (math.inf, PATIENCE_SECONDS + 1.0)]
+    ("timeout", "most"), [(None, 5.0), (3.0, 3.0), (math.inf, MAX_REJECTION_SECONDS + 1.0)]
 )
 def test_a_call_that_is_always_refused_ends_in_time(
     policy: str, is_directed: bool, timeout: float | None, most: float

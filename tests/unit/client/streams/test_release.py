@@ -46,17 +46,17 @@ def test_all_releases_share_one_timeout() -> None:
 def test_the_backlog_does_one_thing_at_a_time() -> None:
     workers: list[int] = []
     backlog: Backlog[int] = Backlog(lambda: workers.append(1), max_seconds=5.0)
-    assert backlog.patience_seconds == RELEASE_SECONDS
+    assert backlog.timeout_seconds == RELEASE_SECONDS
     for number in range(3):
         backlog.add(number)
     assert workers == [1]
-    assert backlog.patience_seconds == RETRY_SECONDS, "the next release does not wait as long"
+    assert backlog.timeout_seconds == RETRY_SECONDS, "the next release does not wait as long"
     assert list(backlog.tasks()) == [0, 1, 2]
-    assert backlog.patience_seconds == RELEASE_SECONDS
+    assert backlog.timeout_seconds == RELEASE_SECONDS
     backlog.add(3)
     assert workers == [1, 1]
     assert list(backlog.tasks()) == [3]
-    assert Backlog(print, max_seconds=0.1).patience_seconds == 0.1
+    assert Backlog(print, max_seconds=0.1).timeout_seconds == 0.1
 
 
 def test_the_backlog_drops_what_it_cannot_do() -> None:

@@ -29,7 +29,9 @@ class Attempt(StreamAttempt):
     now = 0.0
 
     def __init__(self, channel: Channel) -> None:
-        call: Any = SimpleNamespace(channel=channel, judge_stream=self._judge, observer=Observer())
+        call: Any = SimpleNamespace(
+            channel=channel, classify_stream_end=self._judge, observer=Observer()
+        )
         super().__init__(call, WATCH_WATCH, lambda: self.now)
         subchannel = channel.pick(Consistency.QUORUM, 0.0)
         assert subchannel is not None

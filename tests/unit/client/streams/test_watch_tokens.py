@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.client.channel.credentials import PATIENCE_SECONDS
+from etcd_pinwheel.client.channel.credentials import MAX_REJECTION_SECONDS
 from etcd_pinwheel.client.errors import (
     ClientClosed,
     EtcdError,
@@ -160,7 +160,7 @@ def test_a_watch_whose_tokens_are_rejected_eventually_ends(script: Script) -> No
     other = script.watch(b"other")
     script.admit()
     watcher = script.watch()
-    ends_at = script.now + PATIENCE_SECONDS
+    ends_at = script.now + MAX_REJECTION_SECONDS
     while script.now < ends_at:
         assert watcher.error is None
         script.refuse(OLD_TOKEN)
@@ -174,7 +174,7 @@ def test_a_watch_whose_tokens_are_rejected_eventually_ends(script: Script) -> No
 
 def test_watches_whose_streams_are_rejected_eventually_end(script: Script) -> None:
     watcher = script.watch()
-    ends_at = script.now + PATIENCE_SECONDS
+    ends_at = script.now + MAX_REJECTION_SECONDS
     while script.now < ends_at:
         assert watcher.error is None
         script.lose(error(table.INVALID_AUTH_TOKEN))
@@ -231,7 +231,7 @@ def test_a_watch_waits_for_an_external_token() -> None:
     script.admit()
     script.hear(0, 12, events=[event(12)])
     script.lose(NotSent("it restarts", code=Code.UNAVAILABLE))
-    ends_at, tries = script.now + 20 * PATIENCE_SECONDS, 0
+    ends_at, tries = script.now + 20 * MAX_REJECTION_SECONDS, 0
     while script.now < ends_at:
         tries += 1
         script.reopen()
@@ -357,7 +357,7 @@ def test_a_watch_is_created_again_after_a_failed_read(script: Script) -> None:
 def test_a_repeatedly_denied_watch_eventually_ends(script: Script) -> None:
     """The new token may not have replicated to the watch's member yet."""
     watcher = script.watch()
-    ends_at = script.now + PATIENCE_SECONDS
+    ends_at = script.now + MAX_REJECTION_SECONDS
     while script.now < ends_at:
         script.report(the_check(script.refuse(DENIED)), None)
         assert watcher.error is None
