@@ -85,7 +85,7 @@ class AsyncClaim:
         self._wait_seconds = math.inf if allowed_seconds is None else allowed_seconds
         self._has_own_lease = lease is None
         """Whether the lease is granted for this claim and revoked with it."""
-        self._lease = lease or AsyncLease(core, open_until_known(core.call, ttl or 0))
+        self._lease = lease or AsyncLease(core, open_until_known(core.caller, ttl or 0))
         self._key = ClaimKey(core, queue, self._lease)
         self._holds = False
         """Whether the claim was ever acquired. It may have been lost or released since."""
@@ -135,7 +135,7 @@ class AsyncClaim:
             await self._leave(raises=False)
             raise
         self._holds = True
-        self.lost.add_callback(self._core.call.observer.lock_lost)
+        self.lost.add_callback(self._core.caller.observer.lock_lost)
         return self
 
     async def _join(self) -> None:
@@ -155,10 +155,10 @@ class AsyncClaim:
 
     async def _wait_for_turn(self, own: KeyValue) -> None:
         """Wait for the predecessors to leave, then reread the queue: they may have been waiters."""
-        call, backoff = self._core.call, BackoffSequence(Random(), FIRST_BACKOFF_SECONDS)
+        caller, backoff = self._core.caller, BackoffSequence(Random(), FIRST_BACKOFF_SECONDS)
         while True:
             try:
-                response = await self._core.run(commit(call, self._queue.look(own)))
+                response = await self._core.run(commit(caller, self._queue.look(own)))
                 position = Position.of(response, own)
                 self._holder = position.holder
                 if position.own is None:
@@ -186,7 +186,7 @@ class AsyncClaim:
         queue, ahead = self._queue, {kv.key for kv in position.ahead}
         keys = queue.rivals if len(ahead) > 1 else tuple(ahead)
         deletions = [WatchFilter.NOPUT]
-        options = watch_after(self._core.call, position.revision, *keys, filters=deletions)
+        options = watch_after(self._core.caller, position.revision, *keys, filters=deletions)
         watch = AsyncWatch(self._core, options)
         try:
             await watch.open()

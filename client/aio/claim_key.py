@@ -54,7 +54,7 @@ class ClaimKey:
 
         Raises InvalidArgument if the earlier claim is still in use.
         """
-        name, claims = self._core.call.full_key(self.name), self._core.claims
+        name, claims = self._core.caller.full_key(self.name), self._core.claims
         earlier = claims.get(name)
         if isinstance(earlier, ClaimKey) and earlier._is_deleting:
             await earlier._finish_deletion()
@@ -151,7 +151,7 @@ class ClaimKey:
                 await self.delete(None)
                 self.mark_gone()
             return
-        deadline = monotonic() + self._core.call.timeout_seconds
+        deadline = monotonic() + self._core.caller.timeout_seconds
         while self._is_deleting and monotonic() < deadline:
             await sleep(POLL_SECONDS)
 
@@ -162,8 +162,8 @@ class ClaimKey:
         except NoSpace:
             # Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete.
             # That is safe: the key is named after the lease and reserved for this claim.
-            deletion = kv.delete(self._core.call, self.name, timeout=timeout, retry="safe")
+            deletion = kv.delete(self._core.caller, self.name, timeout=timeout, retry="safe")
             await self._core.run(deletion)
 
     async def _commit(self, txn: Txn, timeout: float | None = None) -> TxnResult:
-        return await self._core.run(commit_until_known(self._core.call, txn, timeout))
+        return await self._core.run(commit_until_known(self._core.caller, txn, timeout))

@@ -305,9 +305,9 @@ class AsyncLeaderWatch:
 
     async def _start(self) -> None:
         """Read all candidates and watch for changes after that revision."""
-        call = self._core.call
-        found = await self._core.run(range_(call, self._prefix, prefix=True))
-        options = watch_after(call, found.revision, self._prefix, prefix=True)
+        caller = self._core.caller
+        found = await self._core.run(range_(caller, self._prefix, prefix=True))
+        options = watch_after(caller, found.revision, self._prefix, prefix=True)
         watch = AsyncWatch(self._core, options)
         await watch.open()
         earlier, self._watch = self._watch, watch

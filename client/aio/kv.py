@@ -521,7 +521,7 @@ class AsyncKV(Configurable[AsyncCore]):
 
         core = self._core
         options = watch(
-            core.call,
+            core.caller,
             key,
             range_end,
             prefix=prefix,
@@ -572,4 +572,4 @@ class AsyncKV(Configurable[AsyncCore]):
         from ..streams.lease import lease
 
         core = self._core
-        return lazy.AsyncLease(core, lease(core.call, ttl, id=id, timeout=timeout))
+        return lazy.AsyncLease(core, lease(core.caller, ttl, id=id, timeout=timeout))

@@ -54,7 +54,7 @@ class AsyncLease:
         revoke_on_exit: bool = True,
     ) -> None:
         self._core = core
-        self._call, self._run = core.call, core.run
+        self._caller, self._run = core.caller, core.run
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
         """False for a lease that was granted elsewhere and outlives this object."""
@@ -100,8 +100,8 @@ class AsyncLease:
         if self._revoke_on_exit:
             self._core.leases.add(self)
         self._lost = AsyncLeaseLoss(renewal, self._refresh)
-        self._lost.add_callback(self._call.observer.lease_lost)
-        self._call.observer.lease_kept(renewal)
+        self._lost.add_callback(self._caller.observer.lease_lost)
+        self._caller.observer.lease_kept(renewal)
         pump.subscribe(renewal, self._on_end)
         pump.update(lambda now: machine.add(renewal, now))
 
@@ -114,7 +114,7 @@ class AsyncLease:
         """Notify the observer and any waiters that renewal has stopped."""
         _, pump = self._core.for_leases()
         pump.unsubscribe(self._renewal)
-        self._call.observer.lease_ended(self._renewal)
+        self._caller.observer.lease_ended(self._renewal)
         if self._renewal.loss is LossReason.EXPIRED:
             self._forget()
         self._lost.notify()
@@ -152,7 +152,7 @@ class AsyncLease:
         Raises:
             LeaseNotFound: The lease has expired or was revoked.
         """
-        flow = flows.time_to_live(self._call, self.id, keys=keys, timeout=timeout)
+        flow = flows.time_to_live(self._caller, self.id, keys=keys, timeout=timeout)
         return await self._run(flow)
 
     def _opened(self) -> LeaseGrant:
@@ -177,7 +177,7 @@ class AsyncLease:
         """
         self._stop(LossReason.REVOKED)
         try:
-            revocation = await self._run(flows.revoke(self._call, self.id, timeout=timeout))
+            revocation = await self._run(flows.revoke(self._caller, self.id, timeout=timeout))
         except LeaseNotFound:
             self._forget()
             raise
@@ -201,7 +201,7 @@ class AsyncLease:
             return
         self._stop(LossReason.REVOKED)
         with suppress(LeaseNotFound):  # already revoked or expired
-            await self._run(flows.revoke_until_known(self._call, self.id, timeout))
+            await self._run(flows.revoke_until_known(self._caller, self.id, timeout))
         self._forget()
 
     @postponable
@@ -402,7 +402,9 @@ class AsyncLeases(ServiceBase[AsyncCore]):
             An :class:`AsyncLease` that is not open yet.
         """
         core = self._core
-        return AsyncLease(core, keep_alive(core.call, lease, timeout=timeout), revoke_on_exit=False)
+        return AsyncLease(
+            core, keep_alive(core.caller, lease, timeout=timeout), revoke_on_exit=False
+        )
 
     @shielded
     async def keep_alive_once(self, lease: LeaseLike, *, timeout: float | None = None) -> int:
@@ -421,7 +423,7 @@ class AsyncLeases(ServiceBase[AsyncCore]):
             PermissionDenied: The user may not write a key that is attached to the lease.
         """
         renewal = Renewal(flows.to_id(lease), None, once=True)
-        allowed_seconds = self._call.resolve_timeout(timeout)
+        allowed_seconds = self._caller.resolve_timeout(timeout)
         self._core.begin()
         machine, pump = self._core.for_leases()
         responded = Event()

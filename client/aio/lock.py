@@ -347,7 +347,7 @@ class AsyncLeadership(AsyncClaim):
 async def read_holder(core: AsyncCore, prefix: bytes, timeout: float | None) -> KeyValue | None:
     """Read the key of a lock's holder or an election's leader, or None if there is none."""
     oldest = range_(
-        core.call,
+        core.caller,
         prefix,
         prefix=True,
         sort_by="create_revision",

@@ -69,7 +69,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         from ..interceptors.telemetry import TelemetryInterceptor
 
         telemetry = TelemetryInterceptor(metrics or Observer(), tracing, credentials)
-    call = Caller(
+    caller = Caller(
         channel,
         policy.table,
         policy.retry_rule(backoff),
@@ -85,11 +85,11 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         receive_limited=config.max_receive_bytes < Config.max_receive_bytes,
         credentials=credentials,
     )
-    call.version_page = partial(read_version, config)
+    caller.version_page = partial(read_version, config)
     if metrics is not None:
         metrics.follow(channel)
-    runtime.discovery = Discovery(config, runtime.endpoint_set, call, Random())
-    return call
+    runtime.discovery = Discovery(config, runtime.endpoint_set, caller, Random())
+    return caller
 
 
 def _credentials(config: Config) -> Credentials | PreissuedToken | None:

@@ -39,10 +39,10 @@ class ClientCore(Generic[AnyPump]):
     applies to a whole stream. A namespace or a view has a shallow copy with its own caller.
     """
 
-    def __init__(self, runtime: Runtime, call: Caller) -> None:
-        self.call = call
+    def __init__(self, runtime: Runtime, caller: Caller) -> None:
+        self.caller = caller
         """Sends the calls of this client, namespace or view."""
-        self._own_call = call
+        self._own_caller = caller
         """Sends the calls of the shared streams, whose keys include any namespace prefix."""
         self._background = runtime
         self._lock = threading.Lock()
@@ -60,21 +60,21 @@ class ClientCore(Generic[AnyPump]):
 
     def within(self, prefix: bytes) -> Self:
         """Return the core of a namespace."""
-        return self._with_caller(self.call.within(prefix))
+        return self._with_caller(self.caller.within(prefix))
 
     def with_options(self, options: CallOptions) -> Self:
         """Return the core of a view."""
-        return self._with_caller(self.call.with_options(options))
+        return self._with_caller(self.caller.with_options(options))
 
     def like(self, other: ClientCore[Any]) -> Self:
         """Return this root core with the namespace and the options of another."""
-        prefix, options = other.call.full_key(b""), other.call.options
+        prefix, options = other.caller.full_key(b""), other.caller.options
         core = self.within(prefix) if prefix else self
-        return core if options == core.call.options else core.with_options(options)
+        return core if options == core.caller.options else core.with_options(options)
 
-    def _with_caller(self, call: Caller) -> Self:
+    def _with_caller(self, caller: Caller) -> Self:
         core = copy(self)
-        core.call = call
+        core.caller = caller
         return core
 
     @classmethod
@@ -90,19 +90,19 @@ class ClientCore(Generic[AnyPump]):
 
     def begin(self) -> None:
         """Start connecting. Raises ClientClosed."""
-        if closed := self.call.channel.closed:
+        if closed := self.caller.channel.closed:
             raise closed
         self._background.begin()
 
     @property
     def is_forked(self) -> bool:
         """Whether this is a forked child, in which the core's background work does not run."""
-        return self.call.channel.is_forked
+        return self.caller.channel.is_forked
 
     def check_process(self) -> None:
         """Raise ClientForked in a forked child."""
-        if self.call.channel.is_forked:
-            self.call.channel.check_open()
+        if self.caller.channel.is_forked:
+            self.caller.channel.check_open()
 
     def for_watches(
         self, *, require_leader: bool, stream: str = ""
@@ -110,14 +110,14 @@ class ClientCore(Generic[AnyPump]):
         """Return the state machine and the pump of the watches that share a stream."""
         from ..streams.watch_machine import WatchMachine
 
-        metadata = self.call.options.metadata
-        is_view = metadata != self._own_call.options.metadata
+        metadata = self.caller.options.metadata
+        is_view = metadata != self._own_caller.options.metadata
         pumps = self._view_watches if is_view else self._watches
         key = (require_leader, stream, metadata)
         with self._lock:
             pump = pumps.get(key)
             if pump is None:
-                tokens = self.call.credentials
+                tokens = self.caller.credentials
                 machine = WatchMachine(
                     Random(),
                     has_password=tokens is not None,
@@ -176,7 +176,7 @@ class ClientCore(Generic[AnyPump]):
             rpc=rpc.path,
             attempts=attempts,
             elapsed_seconds=waited_seconds,
-            reasons={} if machine.phase is Phase.OPEN else self.call.channel.reasons(),
+            reasons={} if machine.phase is Phase.OPEN else self.caller.channel.reasons(),
         )
         error.__cause__ = machine.last_error
         return error

@@ -33,9 +33,9 @@ class ServiceBase(Generic[AnyCore]):
         return self._bound_core
 
     @property
-    def _call(self) -> Caller:
+    def _caller(self) -> Caller:
         forks.notice()
-        return self._bound_core.call
+        return self._bound_core.caller
 
     @property
     def _run(self) -> Any:
@@ -72,7 +72,7 @@ class Configurable(ServiceBase[AnyCore]):
         core = self._core
         view = object.__new__(type(self))
         vars(view).update(vars(self))
-        ServiceBase.__init__(view, core.with_options(updated(core.call.options, options)))
+        ServiceBase.__init__(view, core.with_options(updated(core.caller.options, options)))
         view._init_view(self)
         return view
 

@@ -67,25 +67,25 @@ _FENCED: Final = b"-"
 _DELETION: Final = "request_delete_range"
 
 
-def put(call: SubRequests, request: PutRequest) -> Flow[PutResponse]:
+def put(sender: SubRequests, request: PutRequest) -> Flow[PutResponse]:
     """Write one key exactly once."""
     write = TxnRequest(success=[RequestOp(request_put=request)])
-    reply = yield from commit(call, write)
+    reply = yield from commit(sender, write)
     response = reply.responses[0].response_put
     response.header.CopyFrom(reply.header)
     return response
 
 
-def delete(call: SubRequests, request: DeleteRangeRequest) -> Flow[DeleteRangeResponse]:
+def delete(sender: SubRequests, request: DeleteRangeRequest) -> Flow[DeleteRangeResponse]:
     """Delete a range exactly once, except for the slots in it."""
-    ranges = _around(call.keys.prefix, request.key, request.range_end)
+    ranges = _around(sender.keys.prefix, request.key, request.range_end)
     if not ranges:
-        raise _misuse(call.keys.prefix)
+        raise _misuse(sender.keys.prefix)
     parts = [
         DeleteRangeRequest(key=key, range_end=end, prev_kv=request.prev_kv) for key, end in ranges
     ]
     write = TxnRequest(success=[RequestOp(request_delete_range=part) for part in parts])
-    reply = yield from _apply(call, write)
+    reply = yield from _apply(sender, write)
     first, *others = (response.response_delete_range for response in reply.responses)
     for other in others:
         first.deleted += other.deleted
@@ -94,10 +94,10 @@ def delete(call: SubRequests, request: DeleteRangeRequest) -> Flow[DeleteRangeRe
     return first
 
 
-def commit(call: SubRequests, request: TxnRequest) -> Flow[TxnResponse]:
+def commit(sender: SubRequests, request: TxnRequest) -> Flow[TxnResponse]:
     """Commit a transaction exactly once."""
-    _check_avoids(call.keys.prefix, request)
-    return _apply(call, request)
+    _check_avoids(sender.keys.prefix, request)
+    return _apply(sender, request)
 
 
 class _Mark(NamedTuple):
@@ -110,20 +110,20 @@ class _Mark(NamedTuple):
     """The slot's current mod_revision, or 0 if the slot was deleted."""
 
 
-def _apply(call: SubRequests, write: TxnRequest) -> Flow[TxnResponse]:
+def _apply(sender: SubRequests, write: TxnRequest) -> Flow[TxnResponse]:
     """Send a write until it has been applied once, and return its response.
 
     A full store accepts deletions, but not the marker that goes with them. Such a write is sent
     once without a marker, and raises OutcomeUnknown if its response is lost.
     """
     try:
-        return (yield from _apply_guarded(call, write))
+        return (yield from _apply_guarded(sender, write))
     except NoSpaceRefused:
         if _puts(write):
             raise
     if write.compare or [op.WhichOneof("request") for op in write.success] != [_DELETION]:
-        return (yield from call.send(KV_TXN, write))
-    deleted = yield from call.send(KV_DELETE_RANGE, write.success[0].request_delete_range)
+        return (yield from sender.send(KV_TXN, write))
+    deleted = yield from sender.send(KV_DELETE_RANGE, write.success[0].request_delete_range)
     response = ResponseOp(response_delete_range=deleted)
     return TxnResponse(header=deleted.header, succeeded=True, responses=[response])
 
@@ -135,31 +135,31 @@ def _puts(txn: TxnRequest) -> bool:
     )
 
 
-def _apply_guarded(call: SubRequests, write: TxnRequest) -> Flow[TxnResponse]:
-    operation = call.keys.operation_id()
+def _apply_guarded(sender: SubRequests, write: TxnRequest) -> Flow[TxnResponse]:
+    operation = sender.keys.operation_id()
     was_fenced = False
     while True:
-        slot = yield from _slot(call)
+        slot = yield from _slot(sender)
         ambiguous_failures: list[AttemptError] = []
         guarded = _guarded(slot, _marked(slot, operation, write))
         try:
-            reply: TxnResponse = yield from call.send(
+            reply: TxnResponse = yield from sender.send(
                 KV_TXN, guarded, retry=True, ambiguous_failures=ambiguous_failures
             )
         except (Refused, NotSent):
-            call.keys.give_back(slot)
+            sender.keys.give_back(slot)
             raise
         except NoSpace as full:
-            with call.after_write():
-                mark = yield from _delete_slot(call, slot, operation, full)
+            with sender.after_write():
+                mark = yield from _delete_slot(sender, slot, operation, full)
         except OutcomeUnknown as error:
-            with call.after_write():
-                mark = yield from _fence(call, slot, operation, error)
+            with sender.after_write():
+                mark = yield from _fence(sender, slot, operation, error)
             if mark.branch == _FENCED and was_fenced:
                 raise
         else:
             if reply.succeeded:
-                _release(call, slot, reply.header.revision)
+                _release(sender, slot, reply.header.revision)
                 return _unwrap(reply, write)
             found = _find(reply, operation)
             if found is None and ambiguous_failures:
@@ -167,23 +167,23 @@ def _apply_guarded(call: SubRequests, write: TxnRequest) -> Flow[TxnResponse]:
             if found is None:  # another client deleted the slot before anything was applied
                 continue
             mark = found
-        _release(call, slot, mark.slot_revision)
+        _release(sender, slot, mark.slot_revision)
         if mark.branch != _FENCED:
             took_then = mark.branch == _THEN
-            with call.after_write():
-                return (yield from reconstruct(call, write, mark.header, took_then=took_then))
+            with sender.after_write():
+                return (yield from reconstruct(sender, write, mark.header, took_then=took_then))
         was_fenced = True  # nothing changed, so resend the write to get its real outcome
 
 
-def _fence(call: SubRequests, slot: Slot, operation: bytes, error: OutcomeUnknown) -> Flow[_Mark]:
+def _fence(sender: SubRequests, slot: Slot, operation: bytes, error: OutcomeUnknown) -> Flow[_Mark]:
     """Find out whether an operation was applied. If not, prevent it from ever being applied."""
-    if call.is_out_of_time:
+    if sender.is_out_of_time:
         raise error
     request = _guarded(slot, [_put(slot, operation + _FENCED)])
     try:
-        reply: TxnResponse = yield from call.send(KV_TXN, request, retry=True)
+        reply: TxnResponse = yield from sender.send(KV_TXN, request, retry=True)
     except NoSpace as full:
-        return (yield from _delete_slot(call, slot, operation, full))
+        return (yield from _delete_slot(sender, slot, operation, full))
     except CallError:
         raise error from error.__cause__
     if reply.succeeded:
@@ -194,16 +194,16 @@ def _fence(call: SubRequests, slot: Slot, operation: bytes, error: OutcomeUnknow
     return found
 
 
-def _delete_slot(call: SubRequests, slot: Slot, operation: bytes, full: NoSpace) -> Flow[_Mark]:
+def _delete_slot(sender: SubRequests, slot: Slot, operation: bytes, full: NoSpace) -> Flow[_Mark]:
     """Find out from a full store whether an operation was applied, by deleting its slot.
 
     Raises NoSpaceRefused if the operation was not applied and never will be.
     """
-    if call.is_out_of_time:
+    if sender.is_out_of_time:
         raise full
     request = DeleteRangeRequest(key=slot.key, prev_kv=True)
     try:
-        reply = yield from call.send(KV_DELETE_RANGE, request, retry=True)
+        reply = yield from sender.send(KV_DELETE_RANGE, request, retry=True)
     except CallError:
         raise full from full.__cause__
     for kv in reply.prev_kvs:
@@ -214,18 +214,18 @@ def _delete_slot(call: SubRequests, slot: Slot, operation: bytes, full: NoSpace)
     raise full
 
 
-def _slot(call: SubRequests) -> Flow[Slot]:
+def _slot(sender: SubRequests) -> Flow[Slot]:
     """Take a slot, creating its key if necessary. The write itself is not sent yet."""
     while True:
-        slot = call.keys.take(call.keys.clock(), call.time_left)
+        slot = sender.keys.take(sender.keys.clock(), sender.time_left)
         if slot.mod_revision:
             return slot
         try:
             if not slot.lease.is_granted:
-                yield from _grant(call, slot.lease)
-            yield from _create(call, slot)
+                yield from _grant(sender, slot.lease)
+            yield from _create(sender, slot)
         except LeaseNotFound:
-            call.keys.end(slot.lease)
+            sender.keys.end(slot.lease)
         except NoSpace as error:
             raise _recast(error, NoSpaceRefused, error.text) from error
         except OutcomeUnknown as error:
@@ -235,27 +235,27 @@ def _slot(call: SubRequests) -> Flow[Slot]:
             return slot
 
 
-def _grant(call: SubRequests, lease: KeyLease) -> Flow[None]:
+def _grant(sender: SubRequests, lease: KeyLease) -> Flow[None]:
     request = LeaseGrantRequest(TTL=lease.ttl_seconds, ID=lease.lease_id)
     kind = Idempotency.IDEMPOTENT
     try:
-        yield from call.send(LEASE_LEASE_GRANT, request, kind=kind, retry=True)
+        yield from sender.send(LEASE_LEASE_GRANT, request, kind=kind, retry=True)
     except LeaseExists:  # an earlier attempt or another call of this client granted it
         pass
     except OutcomeUnknown:  # creating the slot will show whether the lease exists
-        if call.is_out_of_time:
+        if sender.is_out_of_time:
             raise
     lease.is_granted = True
 
 
-def _create(call: SubRequests, slot: Slot) -> Flow[None]:
+def _create(sender: SubRequests, slot: Slot) -> Flow[None]:
     request = TxnRequest(
         compare=[Compare(target=Compare.CREATE, result=Compare.EQUAL, key=slot.key)],
         success=[RequestOp(request_put=PutRequest(key=slot.key, lease=slot.lease.lease_id))],
         failure=[_get(slot)],
     )
     kind = Idempotency.IDEMPOTENT
-    reply: TxnResponse = yield from call.send(KV_TXN, request, kind=kind, retry=True)
+    reply: TxnResponse = yield from sender.send(KV_TXN, request, kind=kind, retry=True)
     kvs = () if reply.succeeded else reply.responses[0].response_range.kvs
     slot.mod_revision = kvs[0].mod_revision if kvs else reply.header.revision
 
@@ -309,9 +309,9 @@ def _read(kv: KeyValue, source: ResponseHeader, operation: bytes) -> _Mark | Non
     return _Mark(kv.value[-1:], header, kv.mod_revision)
 
 
-def _release(call: SubRequests, slot: Slot, revision: int) -> None:
+def _release(sender: SubRequests, slot: Slot, revision: int) -> None:
     slot.mod_revision = revision
-    call.keys.give_back(slot)
+    sender.keys.give_back(slot)
 
 
 def _recast(error: CallError, error_type: type[CallError], text: str) -> CallError:

@@ -37,11 +37,11 @@ Keys: TypeAlias = tuple[bytes, bytes]
 
 
 def reconstruct(
-    call: SubRequests, write: TxnRequest, header: ResponseHeader, *, took_then: bool
+    sender: SubRequests, write: TxnRequest, header: ResponseHeader, *, took_then: bool
 ) -> Flow[TxnResponse]:
     """Return the response of a transaction that was applied at the header's revision."""
     ops = write.success if took_then else write.failure
-    history = _History(call, header.revision)
+    history = _History(sender, header.revision)
     response = TxnResponse(header=header, succeeded=took_then)
     for position, op in enumerate(ops):
         op_response = yield from history.response(op, ops[:position], ops[position + 1 :])
@@ -73,8 +73,8 @@ def _begins_before_end(one: Keys, other: Keys) -> bool:
 class _History:
     """The store just before and just after a write."""
 
-    def __init__(self, call: SubRequests, revision: int) -> None:
-        self._call = call
+    def __init__(self, sender: SubRequests, revision: int) -> None:
+        self._sender = sender
         self._revision = revision
         self._has_changed = False
         """Whether an operation so far has changed something."""
@@ -123,7 +123,7 @@ class _History:
     ) -> Flow[RangeResponse]:
         keys = (request.key, request.range_end)
         sees_writes = _any_writes(before, keys)
-        slots = (self._call.keys.prefix, prefix_end(self._call.keys.prefix))
+        slots = (self._sender.keys.prefix, prefix_end(self._sender.keys.prefix))
         sees_later = _any_writes(after, keys) or overlaps(slots, keys)
         if not request.revision and sees_writes and sees_later:
             raise self._lost("a read between writes of the same keys")
@@ -138,7 +138,7 @@ class _History:
         historical.revision = revision
         historical.serializable = False  # a member that lags may not have the revision
         try:
-            reply: RangeResponse = yield from self._call.send(KV_RANGE, historical)
+            reply: RangeResponse = yield from self._sender.send(KV_RANGE, historical)
         except CallError as error:
             raise self._lost(error.text) from error
         return reply

@@ -60,30 +60,30 @@ class Permission:
         )
 
 
-def status(call: Caller, *, timeout: float | None = None) -> Flow[AuthStatus]:
+def status(caller: Caller, *, timeout: float | None = None) -> Flow[AuthStatus]:
     """Read the authentication status."""
-    response = yield from call.invoke(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest(), timeout)
+    response = yield from caller.invoke(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest(), timeout)
     return AuthStatus(enabled=response.enabled, revision=response.authRevision)
 
 
-def enable(call: Caller, *, timeout: float | None = None) -> Flow[None]:
+def enable(caller: Caller, *, timeout: float | None = None) -> Flow[None]:
     """Enable authentication."""
-    yield from call.invoke(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest(), timeout)
+    yield from caller.invoke(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest(), timeout)
 
 
-def disable(call: Caller, *, timeout: float | None = None) -> Flow[None]:
+def disable(caller: Caller, *, timeout: float | None = None) -> Flow[None]:
     """Disable authentication."""
-    yield from call.invoke(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest(), timeout)
+    yield from caller.invoke(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest(), timeout)
 
 
-def users(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
+def users(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List the user names."""
-    response = yield from call.invoke(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest(), timeout)
+    response = yield from caller.invoke(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest(), timeout)
     return tuple(response.users)
 
 
 def add_user(
-    call: Caller, name: str, password: str | None = None, *, timeout: float | None = None
+    caller: Caller, name: str, password: str | None = None, *, timeout: float | None = None
 ) -> Flow[None]:
     """Add a user, with or without a password."""
     options = authpb.UserAddOptions(no_password=password is None)
@@ -92,78 +92,80 @@ def add_user(
         password="" if password is None else _check_password(password),
         options=options,
     )
-    yield from call.invoke(rpcs.AUTH_USER_ADD, request, timeout)
+    yield from caller.invoke(rpcs.AUTH_USER_ADD, request, timeout)
 
 
 def set_password(
-    call: Caller, name: str, password: str, *, timeout: float | None = None
+    caller: Caller, name: str, password: str, *, timeout: float | None = None
 ) -> Flow[None]:
     """Change a user's password."""
     request = pb.AuthUserChangePasswordRequest(
         name=_check_name("name", name), password=_check_password(password)
     )
-    yield from call.invoke(rpcs.AUTH_USER_CHANGE_PASSWORD, request, timeout)
+    yield from caller.invoke(rpcs.AUTH_USER_CHANGE_PASSWORD, request, timeout)
 
 
-def remove_user(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
+def remove_user(caller: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Remove a user."""
     request = pb.AuthUserDeleteRequest(name=_check_name("name", name))
-    yield from call.invoke(rpcs.AUTH_USER_DELETE, request, timeout)
+    yield from caller.invoke(rpcs.AUTH_USER_DELETE, request, timeout)
 
 
-def roles_of(call: Caller, user: str, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
+def roles_of(caller: Caller, user: str, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List a user's roles."""
     request = pb.AuthUserGetRequest(name=_check_name("user", user))
-    response = yield from call.invoke(rpcs.AUTH_USER_GET, request, timeout)
+    response = yield from caller.invoke(rpcs.AUTH_USER_GET, request, timeout)
     return tuple(response.roles)
 
 
-def grant_role(call: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
+def grant_role(caller: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
     """Grant a role to a user."""
     request = pb.AuthUserGrantRoleRequest(
         user=_check_name("user", user), role=_check_name("role", role)
     )
-    yield from call.invoke(rpcs.AUTH_USER_GRANT_ROLE, request, timeout)
+    yield from caller.invoke(rpcs.AUTH_USER_GRANT_ROLE, request, timeout)
 
 
-def revoke_role(call: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
+def revoke_role(
+    caller: Caller, user: str, role: str, *, timeout: float | None = None
+) -> Flow[None]:
     """Revoke a role from a user."""
     request = pb.AuthUserRevokeRoleRequest(
         name=_check_name("user", user), role=_check_name("role", role)
     )
-    yield from call.invoke(rpcs.AUTH_USER_REVOKE_ROLE, request, timeout)
+    yield from caller.invoke(rpcs.AUTH_USER_REVOKE_ROLE, request, timeout)
 
 
-def roles(call: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
+def roles(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
     """List the role names."""
-    response = yield from call.invoke(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest(), timeout)
+    response = yield from caller.invoke(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest(), timeout)
     return tuple(response.roles)
 
 
-def add_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
+def add_role(caller: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Add a role."""
-    yield from call.invoke(
+    yield from caller.invoke(
         rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name=_check_name("name", name)), timeout
     )
 
 
-def remove_role(call: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
+def remove_role(caller: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
     """Remove a role."""
     request = pb.AuthRoleDeleteRequest(role=_check_name("name", name))
-    yield from call.invoke(rpcs.AUTH_ROLE_DELETE, request, timeout)
+    yield from caller.invoke(rpcs.AUTH_ROLE_DELETE, request, timeout)
 
 
 def permissions_of(
-    call: Caller, role: str, *, timeout: float | None = None
+    caller: Caller, role: str, *, timeout: float | None = None
 ) -> Flow[tuple[Permission, ...]]:
     """List a role's permissions."""
     request = pb.AuthRoleGetRequest(role=_check_name("role", role))
-    response = yield from call.invoke(rpcs.AUTH_ROLE_GET, request, timeout)
+    response = yield from caller.invoke(rpcs.AUTH_ROLE_GET, request, timeout)
     return tuple(map(Permission.of, response.perm))
 
 
 def grant_permission(
-    call: Caller,
+    caller: Caller,
     role: str,
     key: KeyLike,
     *,
@@ -188,11 +190,11 @@ def grant_permission(
         )
     permission = authpb.Permission(permType=kind, key=start, range_end=end)
     request = pb.AuthRoleGrantPermissionRequest(name=_check_name("role", role), perm=permission)
-    yield from call.invoke(rpcs.AUTH_ROLE_GRANT_PERMISSION, request, timeout)
+    yield from caller.invoke(rpcs.AUTH_ROLE_GRANT_PERMISSION, request, timeout)
 
 
 def revoke_permission(
-    call: Caller,
+    caller: Caller,
     role: str,
     key: KeyLike,
     *,
@@ -206,7 +208,7 @@ def revoke_permission(
     request = pb.AuthRoleRevokePermissionRequest(
         role=_check_name("role", role), key=start, range_end=end
     )
-    yield from call.invoke(rpcs.AUTH_ROLE_REVOKE_PERMISSION, request, timeout)
+    yield from caller.invoke(rpcs.AUTH_ROLE_REVOKE_PERMISSION, request, timeout)
 
 
 def _check_name(field: str, value: str) -> str:

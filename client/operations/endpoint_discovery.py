@@ -91,14 +91,14 @@ class Discovery:
         self,
         config: Config,
         endpoint_set: EndpointSet[Any],
-        call: Caller,
+        caller: Caller,
         random: Random,
         clock: Callable[[], float] = monotonic,
     ) -> None:
         """Raise ConfigError if DNS discovery is configured and no resolver is installed."""
         self._config = config
         self._endpoint_set = endpoint_set
-        self._call = call
+        self._caller = caller
         self._random = random
         self._backoff = Backoff(
             random, first_seconds=FIRST_BACKOFF_SECONDS, most_seconds=config.reconnect_backoff_max
@@ -118,14 +118,14 @@ class Discovery:
 
         Raises DiscoveryFailed or any error of listing the members. The endpoints then stay as is.
         """
-        deadline = self._call.deadline(timeout)
+        deadline = self._caller.deadline(timeout)
         if self._config.discovery_srv is not None:
             found = yield from self._resolve_srv(self._config.discovery_srv)
             if self._connected():
                 yield from self._check_reachable(found, None, deadline)
             self._endpoint_set.change(found, "srv")
         else:
-            listed = yield from members.list_(self._call, timeout=timeout)
+            listed = yield from members.list_(self._caller, timeout=timeout)
             found = choose_endpoints(
                 listed, self._endpoint_set.endpoints, has_tls=self._config.has_tls
             )
@@ -137,7 +137,7 @@ class Discovery:
 
     def _connected(self) -> set[str]:
         """Return the URLs of the connected endpoints."""
-        views = self._call.channel.view().values()
+        views = self._caller.channel.view().values()
         return {view.url for view in views if view.state is ConnectivityState.READY}
 
     def _check_reachable(
@@ -162,19 +162,19 @@ class Discovery:
 
         An authentication error also proves that the endpoint is reachable.
         """
-        registration = self._call.channel.visit(endpoint)
-        seconds = min(self._config.connect_timeout, self._call.left(deadline))
-        token = self._call.credentials.metadata if self._call.credentials else ()
+        registration = self._caller.channel.visit(endpoint)
+        seconds = min(self._config.connect_timeout, self._caller.left(deadline))
+        token = self._caller.credentials.metadata if self._caller.credentials else ()
         try:
             response: StatusResponse = yield Send(
                 registration.subchannel,
                 MAINTENANCE_STATUS,
                 StatusRequest(),
                 None if seconds == math.inf else seconds,
-                override(self._call.options.metadata, token) or None,
+                override(self._caller.options.metadata, token) or None,
             )
         except AttemptFailed as failed:
-            self._call.channel.check_open()
+            self._caller.channel.check_open()
             return (
                 None if effective_code(failed) in _NEEDS_TOKEN else failed.text or failed.code.name
             )
@@ -187,7 +187,7 @@ class Discovery:
     def in_background(self) -> Flow[None]:
         """Run discovery until the client is closed, periodically if ``sync_interval`` is set."""
         failures = 0
-        while self._call.channel.closed is None:
+        while self._caller.channel.closed is None:
             try:
                 yield from self.once()
                 failures = 0
@@ -196,7 +196,7 @@ class Discovery:
             except Exception as error:  # whatever the error, the next attempt may succeed
                 failures += 1
                 reason = str(error) if isinstance(error, EtcdError) else repr(error)
-                self._call.channel.missing = reason
+                self._caller.channel.missing = reason
                 events.endpoints_sync_failed(reason, failures)
             delay_seconds = self._next_delay(failures)
             if delay_seconds is None:
@@ -212,7 +212,7 @@ class Discovery:
 
     def _sleep(self, seconds: float) -> Flow[None]:
         """Sleep for the given time, or until the client is closed."""
-        channel = self._call.channel
+        channel = self._caller.channel
         until = self._clock() + seconds
         while channel.closed is None and (left := until - self._clock()) > 0:
             yield AwaitChange(channel.version, left)
@@ -228,7 +228,7 @@ class Discovery:
         lists: list[list[SrvRecord]] = [[], []]
         for index, name in enumerate(names[:1] if self._config.has_tls else names):
             lists[index] = yield from self._look_up(name)
-            self._call.channel.check_open()  # the client may have been closed during a slow lookup
+            self._caller.channel.check_open()  # the client may have been closed during a slow lookup
         found = endpoints_of(*lists)
         if not found:
             raise DiscoveryFailed(f"no SRV records found for {domain}: {', '.join(names)}")

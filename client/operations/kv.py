@@ -41,7 +41,7 @@ _SORT_ORDERS: Final = {"ascend": RangeRequest.ASCEND, "descend": RangeRequest.DE
 
 
 def get(
-    call: Caller,
+    caller: Caller,
     key: KeyLike,
     *,
     revision: int = 0,
@@ -54,8 +54,8 @@ def get(
         set_numbers(request, revision=revision)
     if serializable:
         request.serializable = True
-        return call.invoke(KV_RANGE, request, timeout, _first, need=Consistency.ANY_MEMBER)
-    return call.invoke(KV_RANGE, request, timeout, _first)
+        return caller.invoke(KV_RANGE, request, timeout, _first, need=Consistency.ANY_MEMBER)
+    return caller.invoke(KV_RANGE, request, timeout, _first)
 
 
 def _first(response: RangeResponse) -> KeyValue | None:
@@ -64,7 +64,7 @@ def _first(response: RangeResponse) -> KeyValue | None:
 
 
 def range_(
-    call: Caller,
+    caller: Caller,
     key: KeyLike,
     range_end: KeyLike | None = None,
     *,
@@ -99,11 +99,11 @@ def range_(
         min_create_revision=min_create_revision,
         max_create_revision=max_create_revision,
     )
-    return call.invoke(KV_RANGE, request, timeout, RangeResult.of, need=_need(serializable))
+    return caller.invoke(KV_RANGE, request, timeout, RangeResult.of, need=_need(serializable))
 
 
 def get_prefix(
-    call: Caller,
+    caller: Caller,
     prefix: KeyLike,
     *,
     limit: int = 0,
@@ -116,7 +116,7 @@ def get_prefix(
 ) -> Flow[RangeResult]:
     """Read the keys with a prefix."""
     return range_(
-        call,
+        caller,
         to_bytes(prefix, "prefix"),
         prefix=True,
         limit=limit,
@@ -130,7 +130,7 @@ def get_prefix(
 
 
 def count(
-    call: Caller,
+    caller: Caller,
     key: KeyLike,
     range_end: KeyLike | None = None,
     *,
@@ -145,11 +145,11 @@ def count(
     request = RangeRequest(key=start, range_end=end, count_only=True)
     set_numbers(request, revision=revision)
     set_flags(request, serializable=serializable)
-    return call.invoke(KV_RANGE, request, timeout, attrgetter("count"), need=_need(serializable))
+    return caller.invoke(KV_RANGE, request, timeout, attrgetter("count"), need=_need(serializable))
 
 
 def pages(
-    call: Caller,
+    caller: Caller,
     key: KeyLike,
     range_end: KeyLike | None = None,
     *,
@@ -174,7 +174,7 @@ def pages(
             serializable=serializable,
             keys_only=keys_only,
         )
-        page: RangeResult = yield read(call, request, timeout)
+        page: RangeResult = yield read(caller, request, timeout)
         if not page.more or not page.kvs:
             return
         revision = revision or page.revision
@@ -182,26 +182,28 @@ def pages(
         read = _read_later_page if serializable else _read_page
 
 
-def _read_page(call: Caller, request: RangeRequest, timeout: float | None) -> Flow[RangeResult]:
-    return call.invoke(KV_RANGE, request, timeout, RangeResult.of, need=_need(request.serializable))
+def _read_page(caller: Caller, request: RangeRequest, timeout: float | None) -> Flow[RangeResult]:
+    return caller.invoke(
+        KV_RANGE, request, timeout, RangeResult.of, need=_need(request.serializable)
+    )
 
 
 def _read_later_page(
-    call: Caller, request: RangeRequest, timeout: float | None
+    caller: Caller, request: RangeRequest, timeout: float | None
 ) -> Flow[RangeResult]:
     """Read a page at a revision that exists, even if the first member has not reached it."""
-    deadline = call.deadline(timeout)
+    deadline = caller.deadline(timeout)
     try:
-        return (yield from _read_page(call, request, timeout))
+        return (yield from _read_page(caller, request, timeout))
     except FutureRevision:
         again = RangeRequest()
         again.CopyFrom(request)
         again.serializable = False
-        return (yield from _read_page(call, again, call.left(deadline)))
+        return (yield from _read_page(caller, again, caller.left(deadline)))
 
 
 def put(
-    call: Caller,
+    caller: Caller,
     key: KeyLike,
     value: KeyLike = b"",
     *,
@@ -219,32 +221,34 @@ def put(
         request.lease = to_lease_id(lease)
         set_flags(request, prev_kv=prev_kv, ignore_value=ignore_value, ignore_lease=ignore_lease)
     if ttl is None:
-        return _put(call, request, call.retry_of(retry), timeout)
+        return _put(caller, request, caller.retry_of(retry), timeout)
     if lease is not None or ignore_lease:
         raise InvalidArgument("ttl cannot be combined with lease or ignore_lease")
-    return _put_for(call, request, leases.to_ttl(ttl), call.retry_of(retry), timeout)
+    return _put_for(caller, request, leases.to_ttl(ttl), caller.retry_of(retry), timeout)
 
 
-def _put(call: Caller, request: PutRequest, mode: Retry, timeout: float | None) -> Flow[PutResult]:
-    return call.invoke(KV_PUT, request, timeout, PutResult.of, retry=mode)
+def _put(
+    caller: Caller, request: PutRequest, mode: Retry, timeout: float | None
+) -> Flow[PutResult]:
+    return caller.invoke(KV_PUT, request, timeout, PutResult.of, retry=mode)
 
 
 def _put_for(
-    call: Caller, request: PutRequest, ttl: int, mode: Retry, timeout: float | None
+    caller: Caller, request: PutRequest, ttl: int, mode: Retry, timeout: float | None
 ) -> Flow[PutResult]:
     """Write a key on a new lease that is never renewed."""
-    deadline = call.deadline(timeout)
-    request.lease = (yield from leases.grant(call, ttl, timeout=call.left(deadline))).id
+    deadline = caller.deadline(timeout)
+    request.lease = (yield from leases.grant(caller, ttl, timeout=caller.left(deadline))).id
     try:
-        return (yield from _put(call, request, mode, call.left(deadline)))
+        return (yield from _put(caller, request, mode, caller.left(deadline)))
     except Refused:  # an application that keeps retrying must not fill etcd with leases
         with suppress(CallError):  # then it expires
-            yield from leases.revoke(call, request.lease, timeout=call.left(deadline))
+            yield from leases.revoke(caller, request.lease, timeout=caller.left(deadline))
         raise
 
 
 def delete(
-    call: Caller,
+    caller: Caller,
     key: KeyLike,
     range_end: KeyLike | None = None,
     *,
@@ -258,13 +262,13 @@ def delete(
     start, end = to_range(key, range_end, prefix, from_key)
     request = DeleteRangeRequest(key=start, range_end=end)
     set_flags(request, prev_kv=prev_kv)
-    return call.invoke(
-        KV_DELETE_RANGE, request, timeout, DeleteResult.of, retry=call.retry_of(retry)
+    return caller.invoke(
+        KV_DELETE_RANGE, request, timeout, DeleteResult.of, retry=caller.retry_of(retry)
     )
 
 
 def delete_prefix(
-    call: Caller,
+    caller: Caller,
     prefix: KeyLike,
     *,
     prev_kv: bool = False,
@@ -273,17 +277,17 @@ def delete_prefix(
 ) -> Flow[DeleteResult]:
     """Delete the keys with a prefix."""
     start = to_bytes(prefix, "prefix")
-    return delete(call, start, prefix=True, prev_kv=prev_kv, retry=retry, timeout=timeout)
+    return delete(caller, start, prefix=True, prev_kv=prev_kv, retry=retry, timeout=timeout)
 
 
 def compact(
-    call: Caller, revision: int, *, physical: bool = False, timeout: float | None = None
+    caller: Caller, revision: int, *, physical: bool = False, timeout: float | None = None
 ) -> Flow[CompactResult]:
     """Discard the history before a revision."""
     request = CompactionRequest()
     set_numbers(request, revision=revision)
     set_flags(request, physical=physical)
-    return call.invoke(KV_COMPACT, request, timeout, CompactResult.of)
+    return caller.invoke(KV_COMPACT, request, timeout, CompactResult.of)
 
 
 def range_request(

@@ -67,44 +67,44 @@ class LeaseTimeToLive:
 
 
 def grant(
-    call: Caller,
+    caller: Caller,
     ttl: int,
     *,
     id: int = 0,  # noqa: A002 (etcd's own term)
     timeout: float | None = None,
 ) -> Flow[LeaseGrant]:
     """Grant a lease without keeping it alive."""
-    return grant_lease(call, ttl, id, timeout)
+    return grant_lease(caller, ttl, id, timeout)
 
 
 def revoke(
-    call: Caller, lease: LeaseLike, *, timeout: float | None = None
+    caller: Caller, lease: LeaseLike, *, timeout: float | None = None
 ) -> Flow[LeaseRevocation]:
     """Revoke a lease."""
-    return revoke_lease(call, lease, timeout)
+    return revoke_lease(caller, lease, timeout)
 
 
 def revoke_lease(
-    call: Caller,
+    caller: Caller,
     lease: LeaseLike,
     timeout: float | None,
     ambiguous_failures: list[AttemptError] | None = None,
 ) -> Flow[LeaseRevocation]:
     """Revoke a lease. ``ambiguous_failures`` collects attempts that may have been applied."""
     request = LeaseRevokeRequest(ID=to_id(lease))
-    response = yield from call.invoke(
+    response = yield from caller.invoke(
         LEASE_LEASE_REVOKE, request, timeout, ambiguous_failures=ambiguous_failures
     )
     return LeaseRevocation(response.header.revision, Header.of(response.header))
 
 
 def time_to_live(
-    call: Caller, lease: LeaseLike, *, keys: bool = False, timeout: float | None = None
+    caller: Caller, lease: LeaseLike, *, keys: bool = False, timeout: float | None = None
 ) -> Flow[LeaseTimeToLive]:
     """Read a lease's remaining time to live."""
     lease_id = to_id(lease)
     request = LeaseTimeToLiveRequest(ID=lease_id, keys=flag("keys", keys))
-    response = yield from call.invoke(LEASE_LEASE_TIME_TO_LIVE, request, timeout)
+    response = yield from caller.invoke(LEASE_LEASE_TIME_TO_LIVE, request, timeout)
     if response.TTL < 0:
         raise lease_not_found(LEASE_LEASE_TIME_TO_LIVE.path)
     # Before etcd 3.4.32 and 3.5.14, a newly elected leader may report 292 years.
@@ -113,9 +113,9 @@ def time_to_live(
     return LeaseTimeToLive(lease_id, ttl, response.grantedTTL, attached, Header.of(response.header))
 
 
-def list_(call: Caller, *, timeout: float | None = None) -> Flow[tuple[int, ...]]:
+def list_(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[int, ...]]:
     """List the lease IDs."""
-    response = yield from call.invoke(LEASE_LEASE_LEASES, LeaseLeasesRequest(), timeout)
+    response = yield from caller.invoke(LEASE_LEASE_LEASES, LeaseLeasesRequest(), timeout)
     return tuple(lease.ID for lease in response.leases)
 
 
@@ -137,7 +137,7 @@ def to_chosen_id(lease_id: int) -> int:
 
 
 def grant_lease(
-    call: Caller,
+    caller: Caller,
     ttl: int,
     lease_id: int,
     timeout: float | None,
@@ -147,17 +147,19 @@ def grant_lease(
     # With a requested ID, a retry would fail if the first attempt had already taken that ID.
     kind = Idempotency.NON_IDEMPOTENT if lease_id else None
     request = LeaseGrantRequest(TTL=to_ttl(ttl), ID=to_chosen_id(lease_id))
-    response = yield from call.invoke(
+    response = yield from caller.invoke(
         LEASE_LEASE_GRANT, request, timeout, kind=kind, ambiguous_failures=ambiguous_failures
     )
     return LeaseGrant(response.ID, response.TTL, Header.of(response.header))
 
 
-def revoke_until_known(call: Caller, lease_id: int, timeout: float | None) -> Flow[LeaseRevocation]:
+def revoke_until_known(
+    caller: Caller, lease_id: int, timeout: float | None
+) -> Flow[LeaseRevocation]:
     """Revoke a lease, retrying until the outcome is known. Raises LeaseNotFound."""
-    seconds = call.timeout_seconds if timeout is None else timeout
+    seconds = caller.timeout_seconds if timeout is None else timeout
     return until_known(
-        lambda left, ambiguous_failures: revoke_lease(call, lease_id, left, ambiguous_failures),
+        lambda left, ambiguous_failures: revoke_lease(caller, lease_id, left, ambiguous_failures),
         seconds,
     )
 

@@ -130,23 +130,27 @@ class Alarm:
 
 
 def status(
-    call: Caller, endpoint: str | None = None, *, timeout: float | None = None
+    caller: Caller, endpoint: str | None = None, *, timeout: float | None = None
 ) -> Flow[Status]:
     """Read a member's status."""
     response = yield from _send_to(
-        call, endpoint, rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), timeout
+        caller, endpoint, rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), timeout
     )
     return Status.of(response)
 
 
-def hash_(call: Caller, endpoint: str | None = None, *, timeout: float | None = None) -> Flow[Hash]:
+def hash_(
+    caller: Caller, endpoint: str | None = None, *, timeout: float | None = None
+) -> Flow[Hash]:
     """Hash a member's entire store."""
-    response = yield from _send_to(call, endpoint, rpcs.MAINTENANCE_HASH, pb.HashRequest(), timeout)
+    response = yield from _send_to(
+        caller, endpoint, rpcs.MAINTENANCE_HASH, pb.HashRequest(), timeout
+    )
     return Hash(Header.of(response.header), response.hash)
 
 
 def hash_kv(
-    call: Caller,
+    caller: Caller,
     endpoint: str | None = None,
     *,
     revision: int = 0,
@@ -155,31 +159,33 @@ def hash_kv(
     """Hash a member's keys up to a revision."""
     request = pb.HashKVRequest()
     set_numbers(request, revision=revision)
-    response = yield from _send_to(call, endpoint, rpcs.MAINTENANCE_HASH_KV, request, timeout)
+    response = yield from _send_to(caller, endpoint, rpcs.MAINTENANCE_HASH_KV, request, timeout)
     header = Header.of(response.header)
     return HashKV(header, response.hash, response.compact_revision, response.hash_revision)
 
 
-def defragment(call: Caller, endpoint: str, *, timeout: float = 60.0) -> Flow[None]:
+def defragment(caller: Caller, endpoint: str, *, timeout: float = 60.0) -> Flow[None]:
     """Defragment a member's store."""
-    yield from call.at(endpoint, rpcs.MAINTENANCE_DEFRAGMENT, pb.DefragmentRequest(), timeout)
+    yield from caller.at(endpoint, rpcs.MAINTENANCE_DEFRAGMENT, pb.DefragmentRequest(), timeout)
 
 
-def alarms(call: Caller, *, timeout: float | None = None) -> Flow[tuple[Alarm, ...]]:
+def alarms(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[Alarm, ...]]:
     """List the active alarms."""
     request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
-    response = yield from call.invoke(rpcs.MAINTENANCE_ALARM, request, timeout)
+    response = yield from caller.invoke(rpcs.MAINTENANCE_ALARM, request, timeout)
     return _alarms_of(response)
 
 
 def disarm(
-    call: Caller, alarm: Alarm | None = None, *, timeout: float | None = None
+    caller: Caller, alarm: Alarm | None = None, *, timeout: float | None = None
 ) -> Flow[tuple[Alarm, ...]]:
     """Disarm one alarm or all alarms, and return them."""
     if alarm is not None and not isinstance(alarm, Alarm):
         raise InvalidArgument(f"alarm must be an Alarm from alarms(); got {alarm!r}")
-    deadline = call.deadline(timeout)
-    chosen = (yield from alarms(call, timeout=call.left(deadline))) if alarm is None else (alarm,)
+    deadline = caller.deadline(timeout)
+    chosen = (
+        (yield from alarms(caller, timeout=caller.left(deadline))) if alarm is None else (alarm,)
+    )
     disarmed: tuple[Alarm, ...] = ()
     for active in chosen:
         request = pb.AlarmRequest(
@@ -187,51 +193,53 @@ def disarm(
             memberID=active.member_id,
             alarm=AlarmType(active.type).value,
         )
-        response = yield from call.invoke(rpcs.MAINTENANCE_ALARM, request, call.left(deadline))
+        response = yield from caller.invoke(rpcs.MAINTENANCE_ALARM, request, caller.left(deadline))
         disarmed += _alarms_of(response)
     # If a response was lost, the retry may find nothing to disarm, so report what was active.
     return disarmed if alarm else chosen
 
 
 def move_leader(
-    call: Caller, target: MemberLike, *, endpoint: str | None = None, timeout: float | None = None
+    caller: Caller, target: MemberLike, *, endpoint: str | None = None, timeout: float | None = None
 ) -> Flow[None]:
     """Transfer leadership to another voting member."""
     request = pb.MoveLeaderRequest(targetID=id_of(target, "target"))
-    deadline = call.deadline(timeout)
+    deadline = caller.deadline(timeout)
     if endpoint is None:
-        endpoint = yield from _leader_endpoint(call, deadline)
-    yield from call.at(endpoint, rpcs.MAINTENANCE_MOVE_LEADER, request, call.left(deadline))
+        endpoint = yield from _leader_endpoint(caller, deadline)
+    yield from caller.at(endpoint, rpcs.MAINTENANCE_MOVE_LEADER, request, caller.left(deadline))
 
 
-def validate_downgrade(call: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
+def validate_downgrade(caller: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
     """Validate a downgrade, and return the cluster version."""
     return (
-        yield from _downgrade(call, pb.DowngradeRequest.VALIDATE, _check_version(version), timeout)
+        yield from _downgrade(
+            caller, pb.DowngradeRequest.VALIDATE, _check_version(version), timeout
+        )
     )
 
 
-def enable_downgrade(call: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
+def enable_downgrade(caller: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
     """Start a downgrade, and return the cluster version."""
     return (
-        yield from _downgrade(call, pb.DowngradeRequest.ENABLE, _check_version(version), timeout)
+        yield from _downgrade(caller, pb.DowngradeRequest.ENABLE, _check_version(version), timeout)
     )
 
 
-def cancel_downgrade(call: Caller, *, timeout: float | None = None) -> Flow[str]:
+def cancel_downgrade(caller: Caller, *, timeout: float | None = None) -> Flow[str]:
     """Cancel a downgrade, and return the cluster version."""
-    return (yield from _downgrade(call, pb.DowngradeRequest.CANCEL, "", timeout))
+    return (yield from _downgrade(caller, pb.DowngradeRequest.CANCEL, "", timeout))
 
 
 def _downgrade(
-    call: Caller,
+    caller: Caller,
     action: pb.DowngradeRequest.DowngradeAction,
     version: str,
     timeout: float | None,
 ) -> Flow[str]:
     request = pb.DowngradeRequest(action=action, version=version)
     kind = Idempotency.IDEMPOTENT if action == pb.DowngradeRequest.VALIDATE else None
-    response = yield from call.invoke(rpcs.MAINTENANCE_DOWNGRADE, request, timeout, kind=kind)
+    response = yield from caller.invoke(rpcs.MAINTENANCE_DOWNGRADE, request, timeout, kind=kind)
     return response.version
 
 
@@ -241,17 +249,17 @@ def _check_version(value: str) -> str:
     return value
 
 
-def _leader_endpoint(call: Caller, deadline: float) -> Flow[str]:
+def _leader_endpoint(caller: Caller, deadline: float) -> Flow[str]:
     """Find the leader's endpoint, falling back to the last endpoint without checking it.
 
     If that endpoint is not the leader either, it rejects the request. Each endpoint gets an equal
     share of the remaining time, so an unresponsive member cannot use up the whole timeout.
     """
-    endpoints = list(call.channel.view())
+    endpoints = list(caller.channel.view())
     for index, endpoint in enumerate(endpoints[:-1]):
-        share = call.left(deadline) / (len(endpoints) - index)
+        share = caller.left(deadline) / (len(endpoints) - index)
         try:
-            found = yield from status(call, endpoint, timeout=share)
+            found = yield from status(caller, endpoint, timeout=share)
         except CallError:
             continue
         if found.leader == found.header.member_id:
@@ -264,7 +272,7 @@ def _alarms_of(response: pb.AlarmResponse) -> tuple[Alarm, ...]:
 
 
 def _send_to(
-    call: Caller,
+    caller: Caller,
     endpoint: str | None,
     rpc: Rpc[Any, Response],
     request: Message,
@@ -272,5 +280,5 @@ def _send_to(
 ) -> Flow[Response]:
     """Send a request to the given endpoint, or to any member if ``endpoint`` is None."""
     if endpoint is None:
-        return call.invoke(rpc, request, timeout, need=Consistency.ANY_MEMBER)
-    return call.at(endpoint, rpc, request, timeout)
+        return caller.invoke(rpc, request, timeout, need=Consistency.ANY_MEMBER)
+    return caller.at(endpoint, rpc, request, timeout)

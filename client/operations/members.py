@@ -46,12 +46,12 @@ class Member:
 
 
 def list_(
-    call: Caller, *, serializable: bool = False, timeout: float | None = None
+    caller: Caller, *, serializable: bool = False, timeout: float | None = None
 ) -> Flow[tuple[Member, ...]]:
     """List the cluster's members."""
     request = pb.MemberListRequest(linearizable=not serializable)
     need = Consistency.ANY_MEMBER if serializable else Consistency.QUORUM
-    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_LIST, request, timeout, need=need)
+    response = yield from caller.invoke(rpcs.CLUSTER_MEMBER_LIST, request, timeout, need=need)
     return _members_of(response.members)
 
 
@@ -60,39 +60,39 @@ MemberLike: TypeAlias = Member | int
 
 
 def add(
-    call: Caller, peer_urls: Iterable[str] | str, *, timeout: float | None = None
+    caller: Caller, peer_urls: Iterable[str] | str, *, timeout: float | None = None
 ) -> Flow[Member]:
     """Add a voting member."""
-    return _add(call, peer_urls, False, timeout)
+    return _add(caller, peer_urls, False, timeout)
 
 
 def add_learner(
-    call: Caller, peer_urls: Iterable[str] | str, *, timeout: float | None = None
+    caller: Caller, peer_urls: Iterable[str] | str, *, timeout: float | None = None
 ) -> Flow[Member]:
     """Add a learner."""
-    return _add(call, peer_urls, True, timeout)
+    return _add(caller, peer_urls, True, timeout)
 
 
 def promote(
-    call: Caller, member: MemberLike, *, timeout: float | None = None
+    caller: Caller, member: MemberLike, *, timeout: float | None = None
 ) -> Flow[tuple[Member, ...]]:
     """Promote a learner, and return all members."""
     request = pb.MemberPromoteRequest(ID=id_of(member))
-    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_PROMOTE, request, timeout)
+    response = yield from caller.invoke(rpcs.CLUSTER_MEMBER_PROMOTE, request, timeout)
     return _members_of(response.members)
 
 
 def remove(
-    call: Caller, member: MemberLike, *, timeout: float | None = None
+    caller: Caller, member: MemberLike, *, timeout: float | None = None
 ) -> Flow[tuple[Member, ...]]:
     """Remove a member, and return the remaining members."""
     request = pb.MemberRemoveRequest(ID=id_of(member))
-    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_REMOVE, request, timeout)
+    response = yield from caller.invoke(rpcs.CLUSTER_MEMBER_REMOVE, request, timeout)
     return _members_of(response.members)
 
 
 def update(
-    call: Caller,
+    caller: Caller,
     member: MemberLike,
     peer_urls: Iterable[str] | str,
     *,
@@ -100,15 +100,15 @@ def update(
 ) -> Flow[tuple[Member, ...]]:
     """Replace a member's peer URLs, and return all members."""
     request = pb.MemberUpdateRequest(ID=id_of(member), peerURLs=_urls(peer_urls))
-    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_UPDATE, request, timeout)
+    response = yield from caller.invoke(rpcs.CLUSTER_MEMBER_UPDATE, request, timeout)
     return _members_of(response.members)
 
 
 def _add(
-    call: Caller, peer_urls: Iterable[str] | str, learner: bool, timeout: float | None
+    caller: Caller, peer_urls: Iterable[str] | str, learner: bool, timeout: float | None
 ) -> Flow[Member]:
     request = pb.MemberAddRequest(peerURLs=_urls(peer_urls), isLearner=learner)
-    response = yield from call.invoke(rpcs.CLUSTER_MEMBER_ADD, request, timeout)
+    response = yield from caller.invoke(rpcs.CLUSTER_MEMBER_ADD, request, timeout)
     return Member.of(response.member)
 
 

@@ -299,7 +299,7 @@ def _checked(ops: tuple[Operation, ...]) -> tuple[Operation, ...]:
 
 
 def commit(
-    call: Caller, txn: Txn, *, retry: Retry | None = None, timeout: float | None = None
+    caller: Caller, txn: Txn, *, retry: Retry | None = None, timeout: float | None = None
 ) -> Flow[TxnResult]:
     """Commit a transaction."""
     if not isinstance(txn, Txn):
@@ -310,28 +310,28 @@ def commit(
     if conditions_alone:
         _read_a_key(request)
     serializable = reads and is_serializable(request)
-    return call.invoke(
+    return caller.invoke(
         KV_TXN,
         request,
         timeout,
         _of_conditions if conditions_alone else TxnResult.of,
         need=Consistency.ANY_MEMBER if serializable else Consistency.QUORUM,
         kind=Idempotency.IDEMPOTENT if reads else Idempotency.NON_IDEMPOTENT,
-        retry=call.retry_of(retry),
+        retry=caller.retry_of(retry),
     )
 
 
-def commit_until_known(call: Caller, txn: Txn, timeout: float | None = None) -> Flow[TxnResult]:
+def commit_until_known(caller: Caller, txn: Txn, timeout: float | None = None) -> Flow[TxnResult]:
     """Commit an idempotent transaction, and retry until its outcome is known."""
     request = txn.to_request()
 
     def attempt(seconds: float, ambiguous_failures: list[AttemptError]) -> Flow[TxnResult]:
         kind = Idempotency.IDEMPOTENT
-        return call.invoke(
+        return caller.invoke(
             KV_TXN, request, seconds, TxnResult.of, kind=kind, ambiguous_failures=ambiguous_failures
         )
 
-    return until_known(attempt, call.timeout_seconds if timeout is None else timeout)
+    return until_known(attempt, caller.timeout_seconds if timeout is None else timeout)
 
 
 def _read_a_key(request: TxnRequest) -> None:

@@ -25,18 +25,18 @@ from .clock import monotonic
 NAME: Final = "etcd_pinwheel"
 _standard_log = logging.getLogger(NAME)
 
-MAX_IDLE_SECONDS: Final = 10.0
+THROTTLE_SECONDS: Final = 10.0
 """The interval during which duplicates of an event are suppressed."""
 MAX_CHANGES: Final = 50
-"""The maximum number of changes logged per endpoint, or for the pin, within MAX_IDLE_SECONDS. A member
-that accepts connections and then drops them causes hundreds."""
+"""The maximum number of changes logged per endpoint, or for the pin, within THROTTLE_SECONDS. A
+member that accepts connections and then drops them causes hundreds."""
 
 
 class Throttle:
     """A rate limiter that passes each event once per interval and counts suppressed duplicates."""
 
-    def __init__(self, quiet_seconds: float = MAX_IDLE_SECONDS) -> None:
-        self._quiet_seconds = quiet_seconds
+    def __init__(self, interval_seconds: float = THROTTLE_SECONDS) -> None:
+        self._interval_seconds = interval_seconds
         self._lock = threading.Lock()
         self._last: dict[tuple[str, ...], tuple[float, int]] = {}
 
@@ -44,7 +44,7 @@ class Throttle:
         """Return the number of duplicates suppressed so far, or None to suppress this event."""
         with self._lock:
             last, suppressed = self._last.get(key, (-float("inf"), 0))
-            if now - last < self._quiet_seconds:
+            if now - last < self._interval_seconds:
                 self._last[key] = (last, suppressed + 1)
                 return None
             if len(self._last) > 1000:
@@ -64,7 +64,7 @@ _throttle = Throttle()
 def report_repetitions() -> None:
     """Disable the throttling of repeated events, for tools that count them."""
     global _throttle
-    _throttle = Throttle(quiet_seconds=0.0)
+    _throttle = Throttle(interval_seconds=0.0)
 
 
 class Changes:
@@ -138,14 +138,14 @@ class Changes:
         if count <= MAX_CHANGES:
             _report(level, event, **subject, **fields)
         elif count == MAX_CHANGES + 1:
-            _report("warning", "changes_kept_back", **subject, seconds=MAX_IDLE_SECONDS)
+            _report("warning", "changes_kept_back", **subject, seconds=THROTTLE_SECONDS)
 
     def _count(self, subject: str) -> int:
         """Count a change, and return how many there were in this interval."""
         now = self._clock()
         with self._lock:
             since, count = self._counted.get(subject, (now, 0))
-            if now - since >= MAX_IDLE_SECONDS:
+            if now - since >= THROTTLE_SECONDS:
                 since, count = now, 0
             if len(self._counted) > 1000:  # most are of removed endpoints
                 self._counted.clear()

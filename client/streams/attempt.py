@@ -28,7 +28,7 @@ class StreamAttempt:
     """The transport's :class:`.MessageStream`, or None until it is opened."""
 
     def __init__(
-        self, call: Caller, rpc: Rpc[Any, Any], clock: Callable[[], float] = monotonic
+        self, caller: Caller, rpc: Rpc[Any, Any], clock: Callable[[], float] = monotonic
     ) -> None:
         self.dropped: CancelStream | None = None
         """The action with which the machine canceled it. The machine then gets no more events."""
@@ -37,7 +37,7 @@ class StreamAttempt:
         self.endpoint = ""
         self.token: Token | None = None
         """The token that it is opened with, or None if the client has no credentials."""
-        self._call = call
+        self._caller = caller
         self._rpc = rpc
         self._clock = clock
         self._subchannel: Subchannel | None = None
@@ -65,19 +65,19 @@ class StreamAttempt:
         """Cancel the stream at the machine's request."""
         self.dropped = how
         if how.token_refused and self.token is not None:
-            self._call.reject(self.token, self.endpoint)
+            self._caller.reject(self.token, self.endpoint)
         self.cancel()
 
     def cancel_if_client_closed(self) -> None:
         """Handle a drain for a stream that cannot move: cancel it only if the client is closed."""
-        if self._call.channel.closed:
+        if self._caller.channel.closed:
             self.move()
 
     def metadata(self, own: Metadata = ()) -> Metadata:
         """Return the metadata to open the stream with, after the ``on_stream`` hooks have run."""
         if self.token is not None:
             own = override(own, self.token.metadata)
-        return self._call.stream_metadata(self._rpc, self.endpoint, own)
+        return self._caller.stream_metadata(self._rpc, self.endpoint, own)
 
     @property
     def closed_failure(self) -> AttemptFailed:
@@ -96,8 +96,8 @@ class StreamAttempt:
         self._subchannel, self._owes_report = subchannel, picked
         self.endpoint = subchannel.url
         self._started = self._clock()
-        self._registration = self._call.channel.register_stream(subchannel, on_drain)
-        self._call.observer.stream_opened(self, self._rpc.name)
+        self._registration = self._caller.channel.register_stream(subchannel, on_drain)
+        self._caller.observer.stream_opened(self, self._rpc.name)
 
     def answered(self) -> None:
         """Report a successful pick to the balancer, at the first response."""
@@ -113,7 +113,7 @@ class StreamAttempt:
         subchannel, registration = self._subchannel, self._registration
         if registration is not None:
             registration.leave()
-            self._call.observer.stream_ended(self)
+            self._caller.observer.stream_ended(self)
         if self.dropped is not None:
             failed = UNANSWERED if self.dropped.unanswered else None
         if subchannel is None:
@@ -121,7 +121,7 @@ class StreamAttempt:
         failure: Failure | None = None
         error: EtcdError | None = None
         if failed is not None:
-            failure, error = self._call.classify_stream_end(
+            failure, error = self._caller.classify_stream_end(
                 self._rpc, subchannel, failed, self._started, self.token
             )
         if self._owes_report:
@@ -132,7 +132,7 @@ class StreamAttempt:
                 "token refused" if refused else str(failed) if failed else self._reason(subchannel)
             )
             events.stream_moved(self._rpc.path, self.endpoint, reason)
-            self._call.observer.stream_moved(self._rpc.name, self.endpoint)
+            self._caller.observer.stream_moved(self._rpc.name, self.endpoint)
         return error
 
     def _reason(self, subchannel: Subchannel) -> str:
@@ -144,4 +144,4 @@ class StreamAttempt:
     def _report(self, subchannel: Subchannel, failure: Failure | None) -> None:
         self._owes_report = False
         now = self._clock()
-        self._call.channel.done(subchannel, failure, now - self._started, now)
+        self._caller.channel.done(subchannel, failure, now - self._started, now)

@@ -26,7 +26,7 @@ Opening: TypeAlias = Callable[[], Flow[tuple[LeaseGrant, Renewal]]]
 
 
 def lease(
-    call: Caller,
+    caller: Caller,
     ttl: int,
     *,
     id: int = 0,  # noqa: A002 (etcd's own term)
@@ -34,11 +34,11 @@ def lease(
 ) -> Opening:
     """Validate the arguments and return an opening that grants a new lease."""
     ttl, id = to_ttl(ttl), to_chosen_id(id)  # noqa: A001
-    return lambda: open_lease(call, ttl, id, timeout)
+    return lambda: open_lease(caller, ttl, id, timeout)
 
 
 def open_lease(
-    call: Caller,
+    caller: Caller,
     ttl: int,
     lease_id: int,
     timeout: float | None,
@@ -49,27 +49,27 @@ def open_lease(
     ``ambiguous_failures`` collects the failed attempts that may still have granted a lease.
     """
     requested_at = clock_that_counts_sleep()
-    granted = yield from grant_lease(call, ttl, lease_id, timeout, ambiguous_failures)
+    granted = yield from grant_lease(caller, ttl, lease_id, timeout, ambiguous_failures)
     return granted, Renewal.granted(granted.id, granted.ttl, requested_at)
 
 
-def open_until_known(call: Caller, ttl: int) -> Opening:
+def open_until_known(caller: Caller, ttl: int) -> Opening:
     """Return an opening that retries the grant after ambiguous failures, as locks require.
 
     Retrying is safe, because a lease granted by a failed attempt has no keys and expires.
     """
     return lambda: until_known(
-        lambda left, ambiguous_failures: open_lease(call, ttl, 0, left, ambiguous_failures),
-        call.timeout_seconds,
+        lambda left, ambiguous_failures: open_lease(caller, ttl, 0, left, ambiguous_failures),
+        caller.timeout_seconds,
     )
 
 
-def keep_alive(call: Caller, lease: LeaseLike, *, timeout: float | None = None) -> Opening:
+def keep_alive(caller: Caller, lease: LeaseLike, *, timeout: float | None = None) -> Opening:
     """Return an opening that adopts an existing lease."""
 
     def opening() -> Flow[tuple[LeaseGrant, Renewal]]:
         requested_at = clock_that_counts_sleep()
-        found = yield from time_to_live(call, lease, timeout=timeout)
+        found = yield from time_to_live(caller, lease, timeout=timeout)
         renewal = Renewal(found.id, found.granted_ttl, requested_at + found.ttl, requested_at)
         return LeaseGrant(found.id, found.granted_ttl, found.header), renewal
 

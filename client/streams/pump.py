@@ -45,13 +45,13 @@ class Pump(Generic[Q, R]):
     def __init__(
         self,
         runtime: Runtime,
-        call: Caller,
+        caller: Caller,
         rpc: Rpc[Any, Any],
         machine: StreamMachine[Q, R],
         metadata: Metadata = REQUIRE_LEADER,
         clock: Callable[[], float] = clock_that_counts_sleep,
     ) -> None:
-        self.call = call
+        self.caller = caller
         self._runtime = runtime
         self._rpc = rpc
         self.machine = machine
@@ -108,16 +108,16 @@ class Pump(Generic[Q, R]):
                     self._cancel(action)
                 case ReadRevision():
                     self._runtime.spawn(
-                        read_revision(self.call), self._report(self.machine.revision_read)
+                        read_revision(self.caller), self._report(self.machine.revision_read)
                     )
                 case ReadVersion(stream):
                     self._runtime.spawn(
-                        read_version(self.call, self._last_endpoint),
+                        read_version(self.caller, self._last_endpoint),
                         self._report(partial(self.machine.version_read, stream)),
                     )
                 case CheckPermission(subject, key, range_end):
                     self._runtime.spawn(
-                        check_permission(self.call, key, range_end),
+                        check_permission(self.caller, key, range_end),
                         self._report(partial(self.machine.permission_checked, subject)),
                     )
         return callbacks
@@ -136,9 +136,9 @@ class Pump(Generic[Q, R]):
 
     def _place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Pick an endpoint for the next stream, avoiding the previous one if possible."""
-        attempt.token = yield from self.call.stream_token(self._rpc)
+        attempt.token = yield from self.caller.stream_token(self._rpc)
         tried = [self._last_endpoint] if self._last_endpoint else []
-        return (yield from self.call.place(self._rpc, tried=tried))
+        return (yield from self.caller.place(self._rpc, tried=tried))
 
     def _metadata_for(self, attempt: StreamAttempt) -> Metadata:
         """Return the metadata of the next stream.
@@ -170,46 +170,46 @@ class Pump(Generic[Q, R]):
         raise NotImplementedError
 
 
-def read_revision(call: Caller) -> Flow[ResponseHeader | None]:
+def read_revision(caller: Caller) -> Flow[ResponseHeader | None]:
     """Read the store's revision with a linearizable read. Return None if that fails."""
     try:
-        reply = yield from call.invoke(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
+        reply = yield from caller.invoke(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
     except Exception as error:
         _log_unexpected(error)
         return None
     return reply.header
 
 
-def read_version(call: Caller, endpoint: str) -> Flow[str | None]:
+def read_version(caller: Caller, endpoint: str) -> Flow[str | None]:
     """Read a member's etcd version, such as ``3.5.8``. Return None if that fails.
 
     Some releases allow Status only for root, but serve the version page to anyone.
     """
     try:
-        reply = yield from call.at(endpoint, MAINTENANCE_STATUS, StatusRequest())
+        reply = yield from caller.at(endpoint, MAINTENANCE_STATUS, StatusRequest())
     except PermissionDenied:
-        return (yield from _read_version_page(call, endpoint))
+        return (yield from _read_version_page(caller, endpoint))
     except Exception as error:
         _log_unexpected(error)
         return None
     return reply.version
 
 
-def _read_version_page(call: Caller, endpoint: str) -> Flow[str | None]:
-    if call.version_page is None:
+def _read_version_page(caller: Caller, endpoint: str) -> Flow[str | None]:
+    if caller.version_page is None:
         return None
     try:
-        member = call.channel.subchannel(endpoint).endpoint
-        version: str = yield CallBlocking(partial(call.version_page, member))
+        member = caller.channel.subchannel(endpoint).endpoint
+        version: str = yield CallBlocking(partial(caller.version_page, member))
     except Exception:  # the page is only a fallback, and may not be served
         return None
     return version
 
 
-def check_permission(call: Caller, key: bytes, range_end: bytes) -> Flow[EtcdError | None]:
+def check_permission(caller: Caller, key: bytes, range_end: bytes) -> Flow[EtcdError | None]:
     """Read one key of a range. Return the error, or None if the user may read it."""
     try:
-        yield from call.invoke(
+        yield from caller.invoke(
             KV_RANGE, RangeRequest(key=key, range_end=range_end, limit=1, keys_only=True)
         )
     except EtcdError as error:

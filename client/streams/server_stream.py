@@ -51,8 +51,8 @@ class ServerStreamAttempt(StreamAttempt):
 
     has_begun = _timed_out = False
 
-    def __init__(self, call: Caller, rpc: Rpc[Any, Any]) -> None:
-        super().__init__(call, rpc)
+    def __init__(self, caller: Caller, rpc: Rpc[Any, Any]) -> None:
+        super().__init__(caller, rpc)
         self._lock = threading.Lock()
 
     def answered(self) -> None:
@@ -79,16 +79,16 @@ class ServerStreamSource:
     """Chooses the endpoint of each attempt, and decides whether there is another one."""
 
     def __init__(
-        self, call: Caller, rpc: Rpc[Any, Any], endpoint: str | None, timeout: float | None
+        self, caller: Caller, rpc: Rpc[Any, Any], endpoint: str | None, timeout: float | None
     ) -> None:
         self._rpc = rpc
-        self._call = call
+        self._caller = caller
         self._endpoint = endpoint
         self._backoff = BackoffSequence(Random(), first_seconds=0.05, most_seconds=1.0)
         self._tried: list[str] = []
         self._token_rejections = TokenRejections()
         started = monotonic()
-        allowed_seconds = call.resolve_timeout(timeout)
+        allowed_seconds = caller.resolve_timeout(timeout)
         self._begin_by = started + allowed_seconds
         self._end_by = math.inf if timeout is None else started + allowed_seconds
 
@@ -102,7 +102,7 @@ class ServerStreamSource:
     def begin_seconds(self) -> float:
         """How long the first response may take, leaving time to try another endpoint."""
         left = max(MIN_BEGIN_SECONDS, self._begin_by - monotonic())
-        is_only_one = self._endpoint is not None or self._call.channel.size < 2
+        is_only_one = self._endpoint is not None or self._caller.channel.size < 2
         return left if is_only_one else max(MIN_BEGIN_SECONDS, BEGIN_SHARE * left)
 
     @property
@@ -112,10 +112,10 @@ class ServerStreamSource:
 
     def place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Choose the endpoint for an attempt, and get its token."""
-        attempt.token = yield from self._call.stream_token(self._rpc, self._left_to_begin)
+        attempt.token = yield from self._caller.stream_token(self._rpc, self._left_to_begin)
         if self._endpoint is not None:
             try:
-                subchannel = yield from self._call.channel.reached(self._endpoint, self._begin_by)
+                subchannel = yield from self._caller.channel.reached(self._endpoint, self._begin_by)
             except KeyError:
                 text = f"{self._endpoint} is not among the client's endpoints"
                 raise InvalidArgument(text) from None
@@ -127,7 +127,9 @@ class ServerStreamSource:
             ):
                 yield Sleep(MIN_POLL_SECONDS)
             return subchannel
-        subchannel = yield from self._call.place(self._rpc, self._left_to_begin, tried=self._tried)
+        subchannel = yield from self._caller.place(
+            self._rpc, self._left_to_begin, tried=self._tried
+        )
         self._tried.append(subchannel.url)
         return subchannel
 
@@ -142,7 +144,7 @@ class ServerStreamSource:
     def prepare_retry(self, error: EtcdError, has_begun: bool) -> Flow[None]:
         """Wait before the next attempt, or raise the error if there is none."""
         now = monotonic()
-        if self._call.credentials is not None and is_about_token(error):
+        if self._caller.credentials is not None and is_about_token(error):
             may_retry = self._token_rejections.add(now)
             delay = self._token_rejections.pause_seconds
         else:

@@ -153,7 +153,7 @@ class WatchOptions:
 
 
 def watch(
-    call: Caller,
+    caller: Caller,
     key: KeyLike,
     range_end: KeyLike | None = None,
     *,
@@ -183,15 +183,15 @@ def watch(
         prev_kv=flag("prev_kv", prev_kv),
         filters=_filters(filters),
         progress_notify=flag("progress_notify", progress_notify),
-        fragment=call.receive_limited if fragment is None else flag("fragment", fragment),
+        fragment=caller.receive_limited if fragment is None else flag("fragment", fragment),
     )
     return WatchOptions(
-        request if call.key_prefix is None else call.key_prefix.add_to(request),
+        request if caller.key_prefix is None else caller.key_prefix.add_to(request),
         flag("require_leader", require_leader),
         whole_number("buffer_events", buffer_events, 1),
         seconds("max_outage", max_outage),
-        call.resolve_timeout(timeout),
-        call.key_prefix,
+        caller.resolve_timeout(timeout),
+        caller.key_prefix,
         stream,
     )
 
@@ -204,7 +204,7 @@ def _no_key() -> Refused:
 
 
 def watch_after(
-    call: Caller,
+    caller: Caller,
     revision: int,
     key: KeyLike,
     range_end: KeyLike | None = None,
@@ -223,7 +223,7 @@ def watch_after(
     so the caller can detect the restore only by comparing data.
     """
     options = watch(
-        call,
+        caller,
         key,
         range_end,
         prefix=prefix,

@@ -234,7 +234,7 @@ class Client(Namespace):
     @shielded
     def endpoints(self) -> Mapping[str, EndpointView]:
         """The state of each endpoint, by URL. It is empty until the client is first used."""
-        return self._call.channel.view()
+        return self._caller.channel.view()
 
     def set_endpoints(self, endpoints: EndpointLike | Iterable[EndpointLike]) -> None:
         """Replace the endpoints, without waiting for the new connections.
@@ -365,12 +365,12 @@ class Client(Namespace):
             timeout: Seconds to spend on releasing if etcd does not respond. None means 2, and 0
                 leaves everything to expire.
         """
-        allowed_seconds, now = closing_seconds(timeout), self._call.now
+        allowed_seconds, now = closing_seconds(timeout), self._caller.now
         deadline = now() + allowed_seconds
         self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
         held = self._core.close(ClientClosed("the client is closed"))
         try:
-            if held and not self._call.channel.closed:
+            if held and not self._caller.channel.closed:
                 left = max(deadline - now(), 0.0)
                 releasing = ReleaseAll(held, left, now)
                 self._core.share(releasing.work, releasing.workers, releasing.seconds_left)
@@ -397,7 +397,7 @@ class Client(Namespace):
         close_on_signal(close, number)
 
     def _end(self) -> None:
-        subchannels = self._call.channel.close()
+        subchannels = self._caller.channel.close()
         try:
             self._runtime.stop()  # not earlier, because the balancer may still set a timer
             self._core.stop_background(RELEASE_SECONDS)  # whatever remains fails fast now
@@ -421,7 +421,7 @@ class Client(Namespace):
         core = getattr(self, "_bound_core", None)  # unset when __init__ raised
         if core is None or self._owner is not None or sys.is_finalizing():
             return
-        if core.call.channel.in_use:
+        if core.caller.channel.in_use:
             warnings.warn(f"unclosed {self!r}", ResourceWarning, source=self, stacklevel=2)
             self.close(timeout=0)  # the code that dropped it must not wait
 

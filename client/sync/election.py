@@ -306,9 +306,9 @@ class LeaderWatch:
 
     def _start(self) -> None:
         """Read all candidates and watch for changes after that revision."""
-        call = self._core.call
-        found = self._core.run(range_(call, self._prefix, prefix=True))
-        options = watch_after(call, found.revision, self._prefix, prefix=True)
+        caller = self._core.caller
+        found = self._core.run(range_(caller, self._prefix, prefix=True))
+        options = watch_after(caller, found.revision, self._prefix, prefix=True)
         watch = Watch(self._core, options)
         watch.open()
         earlier, self._watch = self._watch, watch

@@ -40,8 +40,8 @@ class KeyDeletion:
 
     def start(self, after_revision: int) -> None:
         """Watch for a deletion after a revision at which the key existed."""
-        call, filters = self._core.call, [WatchFilter.NOPUT]
-        options = watch_after(call, after_revision, self._own.key, filters=filters)
+        caller, filters = self._core.caller, [WatchFilter.NOPUT]
+        options = watch_after(caller, after_revision, self._own.key, filters=filters)
         deleted = partial(self._on_deleted, None)
         self._watch = KeyWatch(self._core, options, deleted, self._restart)
 
@@ -69,10 +69,10 @@ class KeyDeletion:
         if revision:
             self.start(revision)
         else:
-            self._on_deleted(self._core.call.channel.closed or error)
+            self._on_deleted(self._core.caller.channel.closed or error)
 
     def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""
-        found = self._core.run(range_(self._core.call, self._own.key))
+        found = self._core.run(range_(self._core.caller, self._own.key))
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0

@@ -520,7 +520,7 @@ class KV(Configurable[SyncCore]):
 
         core = self._core
         options = watch(
-            core.call,
+            core.caller,
             key,
             range_end,
             prefix=prefix,
@@ -571,4 +571,4 @@ class KV(Configurable[SyncCore]):
         from ..streams.lease import lease
 
         core = self._core
-        return lazy.Lease(core, lease(core.call, ttl, id=id, timeout=timeout))
+        return lazy.Lease(core, lease(core.caller, ttl, id=id, timeout=timeout))

@@ -55,7 +55,7 @@ class Lease:
         revoke_on_exit: bool = True,
     ) -> None:
         self._core = core
-        self._call, self._run = core.call, core.run
+        self._caller, self._run = core.caller, core.run
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
         """False for a lease that was granted elsewhere and outlives this object."""
@@ -101,8 +101,8 @@ class Lease:
         if self._revoke_on_exit:
             self._core.leases.add(self)
         self._lost = LeaseLoss(renewal, self._refresh)
-        self._lost.add_callback(self._call.observer.lease_lost)
-        self._call.observer.lease_kept(renewal)
+        self._lost.add_callback(self._caller.observer.lease_lost)
+        self._caller.observer.lease_kept(renewal)
         pump.subscribe(renewal, self._on_end)
         pump.update(lambda now: machine.add(renewal, now))
 
@@ -115,7 +115,7 @@ class Lease:
         """Notify the observer and any waiters that renewal has stopped."""
         _, pump = self._core.for_leases()
         pump.unsubscribe(self._renewal)
-        self._call.observer.lease_ended(self._renewal)
+        self._caller.observer.lease_ended(self._renewal)
         if self._renewal.loss is LossReason.EXPIRED:
             self._forget()
         self._lost.notify()
@@ -151,7 +151,7 @@ class Lease:
         Raises:
             LeaseNotFound: The lease has expired or was revoked.
         """
-        flow = flows.time_to_live(self._call, self.id, keys=keys, timeout=timeout)
+        flow = flows.time_to_live(self._caller, self.id, keys=keys, timeout=timeout)
         return self._run(flow)
 
     def _opened(self) -> LeaseGrant:
@@ -176,7 +176,7 @@ class Lease:
         """
         self._stop(LossReason.REVOKED)
         try:
-            revocation = self._run(flows.revoke(self._call, self.id, timeout=timeout))
+            revocation = self._run(flows.revoke(self._caller, self.id, timeout=timeout))
         except LeaseNotFound:
             self._forget()
             raise
@@ -200,7 +200,7 @@ class Lease:
             return
         self._stop(LossReason.REVOKED)
         with suppress(LeaseNotFound):  # already revoked or expired
-            self._run(flows.revoke_until_known(self._call, self.id, timeout))
+            self._run(flows.revoke_until_known(self._caller, self.id, timeout))
         self._forget()
 
     @postponable
@@ -401,7 +401,7 @@ class Leases(ServiceBase[SyncCore]):
             An :class:`Lease` that is not open yet.
         """
         core = self._core
-        return Lease(core, keep_alive(core.call, lease, timeout=timeout), revoke_on_exit=False)
+        return Lease(core, keep_alive(core.caller, lease, timeout=timeout), revoke_on_exit=False)
 
     @shielded
     def keep_alive_once(self, lease: LeaseLike, *, timeout: float | None = None) -> int:
@@ -420,7 +420,7 @@ class Leases(ServiceBase[SyncCore]):
             PermissionDenied: The user may not write a key that is attached to the lease.
         """
         renewal = Renewal(flows.to_id(lease), None, once=True)
-        allowed_seconds = self._call.resolve_timeout(timeout)
+        allowed_seconds = self._caller.resolve_timeout(timeout)
         self._core.begin()
         machine, pump = self._core.for_leases()
         responded = Event()

@@ -348,7 +348,7 @@ class Leadership(Claim):
 def read_holder(core: SyncCore, prefix: bytes, timeout: float | None) -> KeyValue | None:
     """Read the key of a lock's holder or an election's leader, or None if there is none."""
     oldest = range_(
-        core.call,
+        core.caller,
         prefix,
         prefix=True,
         sort_by="create_revision",

@@ -223,7 +223,7 @@ class Namespace(KV):
         share, allowed_seconds = check_share(protected_share), required_seconds("grace", grace)
         contents = LiveInstances(name, how, share, allowed_seconds)
         prefix = to_bytes(how.prefix(name))
-        owner = self._call.full_key(prefix).decode(errors="backslashreplace")
+        owner = self._caller.full_key(prefix).decode(errors="backslashreplace")
         path = _cache_path(cache_file, copy)
         file = None if path is None else InstanceCacheFile(path, owner)
         return lazy.Services(self._core, prefix, contents, file)
@@ -281,7 +281,7 @@ class Namespace(KV):
         from ..recipes.configuration.release import layers
         from .recipes.settings import SettingsOptions
 
-        start = self._call.full_key(b"").decode(errors="backslashreplace")
+        start = self._caller.full_key(b"").decode(errors="backslashreplace")
         path = _cache_path(cache_file, copy)
         options = SettingsOptions(
             layers(app, env, inherits),

@@ -47,9 +47,9 @@ def patiently(attempt: Callable[..., T], timeout: float | None) -> T:
     return attempt(timeout=seconds - REACH_SECONDS)
 
 
-def log_in(call: Caller) -> Flow[Metadata | None]:
+def log_in(caller: Caller) -> Flow[Metadata | None]:
     """Return the metadata with a valid token; None: the client has no user."""
-    token = yield from call.token_of_stream(rpcs.AUTH_AUTHENTICATE)
+    token = yield from caller.stream_token(rpcs.AUTH_AUTHENTICATE)
     return None if token is None else token.metadata
 
 

@@ -87,7 +87,7 @@ class Responses(watch.Watch):
         """Create one on the server. Raises WatchTimedOut, RevisionCompactedError, RpcError."""
         choose = partial(
             options.watch,
-            calls._call,
+            calls._caller,
             key or b"\0",  # as etcd reads it
             range_end,
             start_revision=int(start_revision or 0),

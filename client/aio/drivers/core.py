@@ -30,13 +30,13 @@ T = TypeVar("T")
 class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
     """The core of an :class:`AsyncClient`."""
 
-    def __init__(self, runtime: AsyncRuntime, call: Caller) -> None:
-        super().__init__(runtime, call)
+    def __init__(self, runtime: AsyncRuntime, caller: Caller) -> None:
+        super().__init__(runtime, caller)
         self.run = runtime.run
         self.runtime = runtime
         self._running: set[Background] = set()
         begin = partial(self.in_background, self._drain_backlog)
-        self.backlog: Backlog[Work] = Backlog(begin, call.timeout_seconds)
+        self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""
 
     @classmethod
@@ -53,7 +53,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
     ) -> Coroutine[Any, Any, T]:
         """Start an operation, and return the coroutine that runs it."""
         try:
-            flow = operation(self.call, *args, **kwargs)
+            flow = operation(self.caller, *args, **kwargs)
         except (TypeError, ValueError) as error:
             raise_as_misuse(error)
         return self.runtime.run(flow)
@@ -62,7 +62,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
     ) -> AsyncIterator[T]:
         """Run the operations of a series in turn, and yield their results."""
-        flows = series(self.call, *args, **kwargs)
+        flows = series(self.caller, *args, **kwargs)
         flow = first_flow(flows)
         while flow is not None:
             result = await self.runtime.run(flow)
@@ -114,4 +114,4 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
     ) -> AsyncPump[Any, Any]:
         from .pump import AsyncPump
 
-        return AsyncPump(self.runtime, self._own_call, rpc, machine, metadata)
+        return AsyncPump(self.runtime, self._own_caller, rpc, machine, metadata)

@@ -25,12 +25,12 @@ class AsyncPump(Pump[Q, R]):
     def __init__(
         self,
         runtime: AsyncRuntime,
-        call: Caller,
+        caller: Caller,
         rpc: Rpc[Any, Any],
         machine: StreamMachine[Q, R],
         metadata: Metadata,
     ) -> None:
-        super().__init__(runtime, call, rpc, machine, metadata)
+        super().__init__(runtime, caller, rpc, machine, metadata)
         self._run = runtime.run
         self._has_outlived_loop = runtime.has_outlived_loop
         self._attempt: StreamAttempt | None = None
@@ -77,7 +77,7 @@ class AsyncPump(Pump[Q, R]):
         self._woken()
 
     def _open(self) -> None:
-        attempt = StreamAttempt(self.call, self._rpc)
+        attempt = StreamAttempt(self.caller, self._rpc)
         self._attempt = attempt
         task = asyncio.get_running_loop().create_task(self._serve(attempt), name=self._rpc.name)
         self._tasks.add(task)

@@ -21,9 +21,9 @@ async def responses(
 ) -> AsyncGenerator[T, None]:
     """Yield the converted responses of the first endpoint that starts to send them."""
     core.begin()
-    source = ServerStreamSource(core.call, rpc, endpoint, timeout)
+    source = ServerStreamSource(core.caller, rpc, endpoint, timeout)
     while True:
-        attempt = ServerStreamAttempt(core.call, rpc)
+        attempt = ServerStreamAttempt(core.caller, rpc)
         subchannel = await core.run(source.place(attempt))
         failed: AttemptFailed | None = None
         loop = asyncio.get_running_loop()

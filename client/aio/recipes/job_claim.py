@@ -108,7 +108,7 @@ class AsyncJobClaim:
         elif self.lease is None or self.lease.lost:
             await self._end_lease()
             self.lease = None
-            lease = AsyncLease(self._core, open_until_known(self._core.call, self._dedicated_ttl))
+            lease = AsyncLease(self._core, open_until_known(self._core.caller, self._dedicated_ttl))
             self.lease = await lease.open()
 
     async def _take_free(self) -> Outlook:
@@ -195,7 +195,7 @@ class AsyncJobClaim:
     async def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
         """Wait until a job is added, is released or becomes due."""
         keys, free_at = self._keys, outlook.next_due
-        options = watch_after(self._core.call, outlook.revision, keys.prefix, prefix=True)
+        options = watch_after(self._core.caller, outlook.revision, keys.prefix, prefix=True)
         async with AsyncWatch(self._core, options) as watch:
             while (seconds := free_at - time.time()) > 0:
                 left = deadline - monotonic()
@@ -245,7 +245,7 @@ class AsyncJobClaim:
         try:
             if candidates:
                 seconds = core.backlog.timeout_seconds
-                await core.run(commit_until_known(core.call, candidates[0], seconds))
+                await core.run(commit_until_known(core.caller, candidates[0], seconds))
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
@@ -269,7 +269,7 @@ class AsyncJobClaim:
             await self.lease.__aexit__(None, None, None)
 
     async def _commit(self, txn: Txn) -> TxnResult:
-        return await self._core.run(commit_until_known(self._core.call, txn, None))
+        return await self._core.run(commit_until_known(self._core.caller, txn, None))
 
     def _report_unmoved(self, error: EtcdError) -> None:
         events.recipe_failing(f"queue {self._name}", f"cannot move a job: {error}")

@@ -143,7 +143,7 @@ class AsyncLiveView(Mapping[str, V]):
             WaitTimedOut: The cache did not catch up in time.
             InvalidArgument: The cache was closed before it caught up.
         """
-        seconds = self._core.call.resolve_timeout(timeout)
+        seconds = self._core.caller.resolve_timeout(timeout)
         deadline = monotonic() + seconds
         latest = await self._latest(0, seconds)
         while not self._covers(latest):
@@ -321,7 +321,7 @@ class AsyncLiveView(Mapping[str, V]):
 
     async def _apply_watch(self) -> None:
         options = watch_after(
-            self._core.call,
+            self._core.caller,
             self.revision,
             self._prefix,
             prefix=self._is_prefix,

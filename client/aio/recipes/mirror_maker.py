@@ -148,7 +148,7 @@ class AsyncMirrorMaker:
         seconds = patience("timeout", timeout)
         deadline = monotonic() + seconds
         self._check_open()
-        target = await self._target(min(seconds, self._core.call.timeout_seconds))
+        target = await self._target(min(seconds, self._core.caller.timeout_seconds))
         idle_seconds = min(MEASURE_INTERVAL_SECONDS, seconds / 2)
         reached, since = self._meter.reached, monotonic()
         while not self._has_reached(target, is_idle=monotonic() - since >= idle_seconds):
@@ -331,7 +331,7 @@ class AsyncMirrorMaker:
         except TimedOut:  # the network may be slow
             self._page_keys = max(1, limit // 4)
             raise
-        was_quick = monotonic() - began < self._core.call.timeout_seconds / 4
+        was_quick = monotonic() - began < self._core.caller.timeout_seconds / 4
         self._page_keys = next_page_keys(limit, found.kvs, was_quick=was_quick)
         self._reached(self._position)
 
@@ -339,7 +339,7 @@ class AsyncMirrorMaker:
         """Apply the source's changes, first finishing the key comparison if it is incomplete."""
         self._position = revision = self._copy.progress.revision
         options = watch_after(
-            self._core.call, revision, self._route.prefix, prefix=True, notify_resumed=True
+            self._core.caller, revision, self._route.prefix, prefix=True, notify_resumed=True
         )
         async with AsyncWatch(self._core, options) as watch:
             self._watch, self._creations = watch, 0

@@ -71,7 +71,7 @@ class AsyncPresence:
         when an application starts. Permanent errors are raised.
         """
         self.start()
-        deadline = monotonic() + self._core.call.timeout_seconds
+        deadline = monotonic() + self._core.caller.timeout_seconds
         await self._watch_loop.until(lambda: self.is_settled or self._permanent_error, deadline)
         if error := self._permanent_error:
             await self.close()

@@ -144,14 +144,14 @@ class AsyncRegistration:
         options = self._options
         host, port = split_address(options.address)
         if not host:
-            host = await self._host_towards(self._core.call.channel.view())
+            host = await self._host_towards(self._core.caller.channel.view())
             self._is_address_final = is_for_others(host)
         address = f"{host}:{port}"
         self._instance = check_instance(address, options.id, options.metadata, options.weight)
         try:
             if options.check is not None:
                 self._checks = self._core.start(self._run_checks)
-                await self._was_checked.wait(self._core.call.timeout_seconds)
+                await self._was_checked.wait(self._core.caller.timeout_seconds)
             await self._presence.open()
             self._warn_if_local()
         except BaseException:
@@ -177,7 +177,7 @@ class AsyncRegistration:
         if self._is_address_final:
             return
         try:
-            found = await self._core.run(members.list_(self._core.call, serializable=True))
+            found = await self._core.run(members.list_(self._core.caller, serializable=True))
         except EtcdError as error:
             if is_temporary(error):
                 raise

@@ -163,7 +163,7 @@ class AsyncServices(AsyncLiveView[Instance]):
                 cached = await run_blocking(self._cache_file.read)
             except UnusableCacheFile as error:
                 cache_problem = str(error)
-        seconds = min(START_SECONDS, self._core.call.timeout_seconds)
+        seconds = min(START_SECONDS, self._core.caller.timeout_seconds)
         try:
             await self._read(None if cached is None else seconds)
         except EtcdError as error:

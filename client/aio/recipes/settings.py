@@ -480,8 +480,8 @@ class AsyncLiveSettings(Generic[M]):
         loop = self._watch_loop
         loop.stop_watches()
         for layer in self._options.layers:
-            call = self._core.call
-            options = watch_after(call, revision, layer.pointer, notify_resumed=True)
+            caller = self._core.caller
+            options = watch_after(caller, revision, layer.pointer, notify_resumed=True)
             watch = KeyWatch(self._core, options, loop.wake, lambda _: loop.wake())
             loop.watches.append(watch)
 

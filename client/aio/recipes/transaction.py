@@ -41,7 +41,7 @@ class AsyncTransaction:
         """
         name, attempt = to_bytes(key), self._attempt
         if not attempt.is_known(name):
-            left = self._kv._call.left(self._deadline)
+            left = self._kv._caller.left(self._deadline)
             try:
                 found = await self._kv.range(name, revision=attempt.read_revision, timeout=left)
             except Compacted:
@@ -86,18 +86,18 @@ async def transact(
 ) -> T:
     """Run a function and commit its writes, retrying until its reads do not conflict."""
     check_isolation(isolation)
-    deadline = kv._call.deadline(timeout)
+    deadline = kv._caller.deadline(timeout)
     attempt, attempts = StmAttempt(isolation), 1
     while True:
-        began = kv._call.now()
+        began = kv._caller.now()
         transaction = AsyncTransaction(kv, attempt, deadline)
         try:
             result: T = await call(function, transaction)
             if (txn := attempt.commit()) is None:
                 return result
-            if kv._call.now() >= deadline:  # a commit sent now would have an unknown outcome
+            if kv._caller.now() >= deadline:  # a commit sent now would have an unknown outcome
                 raise _timed_out(attempts)
-            response = await kv.commit(txn, retry=retry, timeout=kv._call.left(deadline))
+            response = await kv.commit(txn, retry=retry, timeout=kv._caller.left(deadline))
             if response.succeeded:
                 return result
             attempt = attempt.again(response)
@@ -105,7 +105,7 @@ async def transact(
             if not transaction._is_compacted:  # raised by another call inside the function
                 raise
             attempt = StmAttempt(isolation)
-        now = kv._call.now()
+        now = kv._caller.now()
         delay = pause_seconds(_random, now - began)
         if now + delay >= deadline:
             raise _timed_out(attempts)

@@ -36,13 +36,13 @@ T = TypeVar("T")
 class SyncCore(ClientCore["SyncPump[Any, Any]"]):
     """The core of a :class:`Client`."""
 
-    def __init__(self, runtime: SyncRuntime, call: Caller) -> None:
-        super().__init__(runtime, call)
+    def __init__(self, runtime: SyncRuntime, caller: Caller) -> None:
+        super().__init__(runtime, caller)
         self.run = runtime.run
         self.runtime = runtime
         self._running: set[Background] = set()
         begin = partial(self.in_background, self._drain_backlog)
-        self.backlog: Backlog[Work] = Backlog(begin, call.timeout_seconds)
+        self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""
         self._timers = Timers()
         self._reentrant_cores: dict[int, SyncCore] = {}
@@ -69,7 +69,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
                 lambda depth: self.reentrant_core(depth).execute(operation, *args, **kwargs)
             )
         try:
-            flow = operation(self.call, *args, **kwargs)
+            flow = operation(self.caller, *args, **kwargs)
         except (TypeError, ValueError) as error:
             raise_as_misuse(error)
         return self.runtime.run(flow)
@@ -78,7 +78,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
     ) -> Iterator[T]:
         """Run the operations of a series in turn, and yield their results."""
-        flows = series(self.call, *args, **kwargs)
+        flows = series(self.caller, *args, **kwargs)
         flow = first_flow(flows)
         while flow is not None:
             result = self.runtime.run(flow)
@@ -90,7 +90,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
 
         ``depth`` selects the connection set; see :func:`.reentrancy.call_reentrantly`.
         """
-        self.call.channel.check_open()
+        self.caller.channel.check_open()
         config = self.runtime.endpoint_set.current_config()
         others = self._reentrant_cores.get(depth)
         if others is None:
@@ -103,7 +103,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
 
     def prepare_for_shutdown(self) -> None:
         """Create the core for calls during interpreter shutdown, when it would be too late."""
-        if self.call.channel.in_use:
+        if self.caller.channel.in_use:
             config = self.runtime.endpoint_set.current_config()
             self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.duplicate(config)
 
@@ -115,7 +115,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             lease: Any
             for lease in list(self.leases):
                 with suppress(EtcdError):
-                    others.run(revoke(others.call, lease.id, timeout=RELEASE_SECONDS))
+                    others.run(revoke(others.caller, lease.id, timeout=RELEASE_SECONDS))
 
         reentrancy.call_reentrantly(revoke_all)
 
@@ -174,7 +174,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
     ) -> SyncPump[Any, Any]:
         from .pump import SyncPump
 
-        return SyncPump(self.runtime, self._own_call, rpc, machine, self._timers, metadata)
+        return SyncPump(self.runtime, self._own_caller, rpc, machine, self._timers, metadata)
 
 
 _cores: Final = forks.finish_at_exit(SyncCore.prepare_for_shutdown)

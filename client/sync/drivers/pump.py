@@ -35,13 +35,13 @@ class SyncPump(Pump[Q, R]):
     def __init__(
         self,
         runtime: SyncRuntime,
-        call: Caller,
+        caller: Caller,
         rpc: Rpc[Any, Any],
         machine: StreamMachine[Q, R],
         timers: Timers,
         metadata: Metadata,
     ) -> None:
-        super().__init__(runtime, call, rpc, machine, metadata)
+        super().__init__(runtime, caller, rpc, machine, metadata)
         self.lock = threading.Lock()
         """Held while the machine is used, and never across a wait."""
         self._run = runtime.run
@@ -87,7 +87,7 @@ class SyncPump(Pump[Q, R]):
 
     def _open(self) -> None:
         uwsgi.check_threads()
-        attempt = StreamAttempt(self.call, self._rpc)
+        attempt = StreamAttempt(self.caller, self._rpc)
         self._attempt = attempt
         thread = ClientThread(lambda: self._serve(attempt), self._rpc.name)
         self._threads.add(thread)

@@ -34,9 +34,9 @@ def _responses(
     convert: Callable[[Reply], T],
 ) -> Generator[T, None, None]:
     core.begin()
-    source = ServerStreamSource(core.call, rpc, endpoint, timeout)
+    source = ServerStreamSource(core.caller, rpc, endpoint, timeout)
     while True:
-        attempt = ServerStreamAttempt(core.call, rpc)
+        attempt = ServerStreamAttempt(core.caller, rpc)
         subchannel = core.run(source.place(attempt))
         failed: AttemptFailed | None = None
         timer = threading.Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)

@@ -109,7 +109,7 @@ class JobClaim:
         elif self.lease is None or self.lease.lost:
             self._end_lease()
             self.lease = None
-            lease = Lease(self._core, open_until_known(self._core.call, self._dedicated_ttl))
+            lease = Lease(self._core, open_until_known(self._core.caller, self._dedicated_ttl))
             self.lease = lease.open()
 
     def _take_free(self) -> Outlook:
@@ -196,7 +196,7 @@ class JobClaim:
     def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
         """Wait until a job is added, is released or becomes due."""
         keys, free_at = self._keys, outlook.next_due
-        options = watch_after(self._core.call, outlook.revision, keys.prefix, prefix=True)
+        options = watch_after(self._core.caller, outlook.revision, keys.prefix, prefix=True)
         with Watch(self._core, options) as watch:
             while (seconds := free_at - time.time()) > 0:
                 left = deadline - monotonic()
@@ -246,7 +246,7 @@ class JobClaim:
         try:
             if candidates:
                 seconds = core.backlog.timeout_seconds
-                core.run(commit_until_known(core.call, candidates[0], seconds))
+                core.run(commit_until_known(core.caller, candidates[0], seconds))
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
@@ -270,7 +270,7 @@ class JobClaim:
             self.lease.__exit__(None, None, None)
 
     def _commit(self, txn: Txn) -> TxnResult:
-        return self._core.run(commit_until_known(self._core.call, txn, None))
+        return self._core.run(commit_until_known(self._core.caller, txn, None))
 
     def _report_unmoved(self, error: EtcdError) -> None:
         events.recipe_failing(f"queue {self._name}", f"cannot move a job: {error}")

@@ -144,7 +144,7 @@ class LiveView(Mapping[str, V]):
             WaitTimedOut: The cache did not catch up in time.
             InvalidArgument: The cache was closed before it caught up.
         """
-        seconds = self._core.call.resolve_timeout(timeout)
+        seconds = self._core.caller.resolve_timeout(timeout)
         deadline = monotonic() + seconds
         latest = self._latest(0, seconds)
         while not self._covers(latest):
@@ -322,7 +322,7 @@ class LiveView(Mapping[str, V]):
 
     def _apply_watch(self) -> None:
         options = watch_after(
-            self._core.call,
+            self._core.caller,
             self.revision,
             self._prefix,
             prefix=self._is_prefix,

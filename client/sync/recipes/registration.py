@@ -145,14 +145,14 @@ class Registration:
         options = self._options
         host, port = split_address(options.address)
         if not host:
-            host = self._host_towards(self._core.call.channel.view())
+            host = self._host_towards(self._core.caller.channel.view())
             self._is_address_final = is_for_others(host)
         address = f"{host}:{port}"
         self._instance = check_instance(address, options.id, options.metadata, options.weight)
         try:
             if options.check is not None:
                 self._checks = self._core.start(self._run_checks)
-                self._was_checked.wait(self._core.call.timeout_seconds)
+                self._was_checked.wait(self._core.caller.timeout_seconds)
             self._presence.open()
             self._warn_if_local()
         except BaseException:
@@ -178,7 +178,7 @@ class Registration:
         if self._is_address_final:
             return
         try:
-            found = self._core.run(members.list_(self._core.call, serializable=True))
+            found = self._core.run(members.list_(self._core.caller, serializable=True))
         except EtcdError as error:
             if is_temporary(error):
                 raise

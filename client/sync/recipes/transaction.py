@@ -42,7 +42,7 @@ class Transaction:
         """
         name, attempt = to_bytes(key), self._attempt
         if not attempt.is_known(name):
-            left = self._kv._call.left(self._deadline)
+            left = self._kv._caller.left(self._deadline)
             try:
                 found = self._kv.range(name, revision=attempt.read_revision, timeout=left)
             except Compacted:
@@ -87,18 +87,18 @@ def transact(
 ) -> T:
     """Run a function and commit its writes, retrying until its reads do not conflict."""
     check_isolation(isolation)
-    deadline = kv._call.deadline(timeout)
+    deadline = kv._caller.deadline(timeout)
     attempt, attempts = StmAttempt(isolation), 1
     while True:
-        began = kv._call.now()
+        began = kv._caller.now()
         transaction = Transaction(kv, attempt, deadline)
         try:
             result: T = call(function, transaction)
             if (txn := attempt.commit()) is None:
                 return result
-            if kv._call.now() >= deadline:  # a commit sent now would have an unknown outcome
+            if kv._caller.now() >= deadline:  # a commit sent now would have an unknown outcome
                 raise _timed_out(attempts)
-            response = kv.commit(txn, retry=retry, timeout=kv._call.left(deadline))
+            response = kv.commit(txn, retry=retry, timeout=kv._caller.left(deadline))
             if response.succeeded:
                 return result
             attempt = attempt.again(response)
@@ -106,7 +106,7 @@ def transact(
             if not transaction._is_compacted:  # raised by another call inside the function
                 raise
             attempt = StmAttempt(isolation)
-        now = kv._call.now()
+        now = kv._caller.now()
         delay = pause_seconds(_random, now - began)
         if now + delay >= deadline:
             raise _timed_out(attempts)

@@ -53,7 +53,7 @@ class Candidate:
         self.given = beside.given if beside else None
         """The lease that lives on."""
         if not own_lease and self.given is None:
-            grant = flows.lease(self.core.call, TTL, id=lease_id)
+            grant = flows.lease(self.core.caller, TTL, id=lease_id)
             self.given = AsyncLease(self.core, grant)
             self._begin(self.given.open())
             self.advance()

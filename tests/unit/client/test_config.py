@@ -226,7 +226,7 @@ def test_a_ready_token_from_anywhere(tmp_path: Path) -> None:
 @pytest.mark.parametrize("face", [Client, AsyncClient])
 def test_nothing_tells_the_ready_token(face: Any) -> None:
     client = face(token="se.cr.et")
-    for thing in (client, client.config, client._call.credentials, vars(client._call)):
+    for thing in (client, client.config, client._caller.credentials, vars(client._caller)):
         assert "se.cr.et" not in repr(thing)
     with pytest.raises(ConfigError) as caught:
         face(token="Bearer se.cr.et")
@@ -245,7 +245,7 @@ def test_objects_of_grpcs_own_are_channel_arguments(face: Any) -> None:
 def test_nothing_tells_the_password(face: Any) -> None:
     client = face(username="alice", password="secret")
     assert "alice" in repr(client.config)
-    for thing in (client, client.config, client._call.credentials, vars(client._call)):
+    for thing in (client, client.config, client._caller.credentials, vars(client._caller)):
         assert "secret" not in repr(thing)
 
 

@@ -16,6 +16,6 @@ def set_timeout() -> Callable[[Any, float], None]:
     """
 
     def change(client: Any, seconds: float) -> None:
-        getattr(client, "_inner", client)._call.timeout_seconds = seconds
+        getattr(client, "_inner", client)._caller.timeout_seconds = seconds
 
     return change

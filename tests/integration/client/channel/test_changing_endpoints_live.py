@@ -66,7 +66,7 @@ def test_calls_under_way_end_as_they_would_have(
     client = connect(stalled.endpoint, balancer=policy, timeout=SOON)
     client.put("k", "v")
     stalled.stall()
-    channel = getattr(client, "_inner", client)._call.channel
+    channel = getattr(client, "_inner", client)._caller.channel
     link = channel.subchannel(f"http://{stalled.endpoint}")
     with ThreadPoolExecutor(1) as pool:
         in_flight = pool.submit(client.put, "slow", "v", timeout=SOON)
@@ -154,7 +154,7 @@ def test_moves_are_reported(
     assert wait_until(lambda: all(each.standing.connected for each in client.endpoints.values()))
     second.stall()
     (url,) = urls(second)
-    link = getattr(client, "_inner", client)._call.channel.subchannel(url)
+    link = getattr(client, "_inner", client)._caller.channel.subchannel(url)
     with ThreadPoolExecutor(1) as pool:
         in_flight = pool.submit(client.get, "k", timeout=SOON)
         assert wait_until(lambda: link.in_flight == 1)  # the proxy reads no more, and cannot tell

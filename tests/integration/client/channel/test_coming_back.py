@@ -31,7 +31,7 @@ SOON = 20.0
 
 
 def connections_of(client: Any) -> Channel:
-    channel: Channel = getattr(client, "_inner", client)._call.channel
+    channel: Channel = getattr(client, "_inner", client)._caller.channel
     return channel
 
 

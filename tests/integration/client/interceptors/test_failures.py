@@ -221,7 +221,7 @@ def test_a_write_whose_member_is_killed_under_it_is_sent_once(
 ) -> None:
     client = connect([own_server.endpoint])
     client.put("k", "v")
-    link = getattr(client, "_inner", client)._call.channel.subchannel(
+    link = getattr(client, "_inner", client)._caller.channel.subchannel(
         f"http://{own_server.endpoint}"
     )
 

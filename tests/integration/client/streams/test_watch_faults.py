@@ -125,7 +125,7 @@ def test_a_drained_stream_moves_to_another_endpoint(
         client.watch("w") as watch,
     ):
         got, expected = [], []
-        channel = client._call.channel
+        channel = client._caller.channel
         places = set()
         for round_ in range(4):
             (taken,) = [url for url, view in client.endpoints.items() if view.streams]

@@ -124,7 +124,7 @@ def serve() -> Iterator[Callable[[Script], ScriptedServer]]:
 
 def send_once(client: Any, endpoint: str, timeout: float) -> AttemptError | None:
     """Send one write directly on the endpoint's connection, and classify the failure."""
-    call = client._call if isinstance(client, Client) else client._inner._call
+    call = client._caller if isinstance(client, Client) else client._inner._caller
 
     def flow() -> Flow[None]:
         subchannel = call.channel.reach(f"http://{endpoint}")
@@ -183,7 +183,7 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
     server = serve(Script((answer,)))
     client = connect([server.endpoint], **PATIENT)
     assert send_once(client, server.endpoint, SOON) is None
-    call = client._call if isinstance(client, Client) else client._inner._call
+    call = client._caller if isinstance(client, Client) else client._inner._caller
     subchannel = call.channel.subchannel(f"http://{server.endpoint}")
     put = subchannel.callable(KV_PUT)
     close_connection(client, subchannel)
@@ -251,7 +251,7 @@ def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
     )
     thread.start()
     assert server.arrived.wait(SOON)
-    call = client._call if isinstance(client, Client) else client._inner._call
+    call = client._caller if isinstance(client, Client) else client._inner._caller
     close_connection(client, call.channel.subchannel(f"http://{server.endpoint}"))
     thread.join(SOON)
     (error,) = errors

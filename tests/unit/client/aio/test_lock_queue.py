@@ -171,7 +171,7 @@ def test_all_writes_are_sent_as_idempotent() -> None:
     settle([candidate])
     candidate.release()
     settle([candidate])
-    call: Any = candidate.core.call
+    call: Any = candidate.core.caller
     assert call.kinds[-3:] == [Idempotency.IDEMPOTENT] * 3
 
 

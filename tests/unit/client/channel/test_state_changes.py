@@ -30,7 +30,7 @@ from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, has_changed
 from etcd_pinwheel.client.runtime import events
-from etcd_pinwheel.client.runtime.events import MAX_CHANGES, MAX_IDLE_SECONDS, Changes
+from etcd_pinwheel.client.runtime.events import MAX_CHANGES, THROTTLE_SECONDS, Changes
 from etcd_pinwheel.client.runtime.flow import Flow
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
@@ -118,9 +118,9 @@ def test_changes_that_come_too_fast_are_said_to(logged: list[dict[str, Any]]) ->
         changes.link(A, "ready", "connecting", "closed")
     told = news(logged)
     assert len(told) == MAX_CHANGES + 1
-    assert told[-1] == {"event": "changes_kept_back", "endpoint": A, "seconds": MAX_IDLE_SECONDS}
+    assert told[-1] == {"event": "changes_kept_back", "endpoint": A, "seconds": THROTTLE_SECONDS}
     changes.link(B, "connecting", "ready", "")
-    now += MAX_IDLE_SECONDS
+    now += THROTTLE_SECONDS
     changes.link(A, "connecting", "ready", "")
     assert [each["endpoint"] for each in news(logged)] == [B, A]
 
@@ -138,7 +138,7 @@ def test_a_failure_is_said_again_after_a_while_or_another_state(
     said = {"event": "endpoint_failing", "endpoint": A, "reason": "refused"}
     assert told() == [said]
     assert told() == told() == []
-    now += MAX_IDLE_SECONDS
+    now += THROTTLE_SECONDS
     assert told() == [{**said, "kept_back": 2}]
     changes.link(A, "failing", "ready", "")
     logged.clear()

@@ -44,13 +44,13 @@ def test_a_policy_is_taken_as_an_object(face: Any, given: str) -> None:
     else:
         etcd = face("127.0.0.1:1", config=Config(balancer=ROTATION))
     assert etcd.config.balancer is ROTATION
-    assert isinstance(etcd._call.channel._balancer, Rotation)
+    assert isinstance(etcd._caller.channel._balancer, Rotation)
 
 
 @FACES
 def test_each_client_has_a_balancer_of_its_own(face: Any) -> None:
     one, other = (face("127.0.0.1:1", balancer=ROTATION) for _ in range(2))
-    assert one._call.channel._balancer is not other._call.channel._balancer
+    assert one._caller.channel._balancer is not other._caller.channel._balancer
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ def test_an_entry_point_gives_a_policy_its_name(face: Any, monkeypatch: pytest.M
     points = [Point("rotation", ROTATION), Point("no_policy", Rotation)]
     monkeypatch.setattr("importlib.metadata.entry_points", lambda group: points)
     named = face("127.0.0.1:1", balancer="rotation")
-    assert isinstance(named._call.channel._balancer, Rotation)
+    assert isinstance(named._caller.channel._balancer, Rotation)
     with pytest.raises(ConfigError, match="'no_policy' does not name a BalancingPolicy"):
         face("127.0.0.1:1", balancer="no_policy")
     with pytest.raises(ConfigError, match=r"must be one of .*, rotation, .*; got 'wheel'"):

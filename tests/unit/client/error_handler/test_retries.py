@@ -154,7 +154,7 @@ def test_what_is_no_way_to_retry_is_a_misuse(name: str) -> None:
 
 def test_the_setting_reaches_the_calls() -> None:
     client = Client("a:1", retry="at_least_once")
-    assert client._call.options.retry == "at_least_once"
+    assert client._caller.options.retry == "at_least_once"
 
 
 @pytest.mark.parametrize("retry", ["at_least_once", "exactly_once"])

@@ -137,7 +137,7 @@ class Scene:
         self.flow()
 
     def lease(self) -> AsyncLease:
-        lease = AsyncLease(self.core, open_until_known(self.core.call, TTL))
+        lease = AsyncLease(self.core, open_until_known(self.core.caller, TTL))
         self.do(lease.open())
         return lease
 
