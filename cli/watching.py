@@ -33,7 +33,7 @@ class ResponseWatch(Watch):
     @shielded
     def _next_response(self) -> WatchResponse | None:
         self._check_usable()
-        with self._news:
+        with self._changed:
             batch = self._take(float("inf"))
         if batch is None:
             return None

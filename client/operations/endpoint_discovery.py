@@ -228,7 +228,7 @@ class Discovery:
         lists: list[list[SrvRecord]] = [[], []]
         for index, name in enumerate(names[:1] if self._config.has_tls else names):
             lists[index] = yield from self._look_up(name)
-            self._caller.channel.check_open()  # the client may have been closed during a slow lookup
+            self._caller.channel.check_open()  # it may have been closed during a slow lookup
         found = endpoints_of(*lists)
         if not found:
             raise DiscoveryFailed(f"no SRV records found for {domain}: {', '.join(names)}")

@@ -124,7 +124,7 @@ class Responses(watch.Watch):
     def _next_batches(self, deadline: float) -> list[RawBatch]:
         """Wait for a revision; return it with those that came in the same message."""
         self._check_usable()
-        with self._news:
+        with self._changed:
             first = self._ahead.popleft() if self._ahead else self._take(deadline)
             if first is None:
                 return []

@@ -36,7 +36,7 @@ async def once(
     """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = AsyncKV(core), AsyncElection(core, task.election)
     while True:
-        leadership = await election._stand(own_name, ttl)
+        leadership = await election._campaign_with_retries(own_name, ttl)
         try:
             if await _retry_transient(partial(kv.count, task.done)):
                 return False

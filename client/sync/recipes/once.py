@@ -37,7 +37,7 @@ def once(
     """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = KV(core), Election(core, task.election)
     while True:
-        leadership = election._stand(own_name, ttl)
+        leadership = election._campaign_with_retries(own_name, ttl)
         try:
             if _retry_transient(partial(kv.count, task.done)):
                 return False

@@ -293,7 +293,7 @@ def test_logging_that_fails_does_not_keep_a_client_from_connecting(
 
 
 def test_the_throttle_counts_what_it_keeps_back() -> None:
-    throttle = Throttle(quiet_seconds=10.0)
+    throttle = Throttle(interval_seconds=10.0)
     assert throttle.admit(("a",), now=0.0) == 0
     assert throttle.admit(("a",), now=1.0) is None
     assert throttle.admit(("b",), now=1.0) == 0

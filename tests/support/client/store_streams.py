@@ -185,7 +185,7 @@ class StoreStreams(AsyncCore):
         super().__init__(runtime, call)
 
     def _pump(self, rpc: Any, machine: Any, metadata: Any) -> StorePump:
-        return StorePump(self.runtime, self.call, rpc, machine, self.runtime.store)
+        return StorePump(self.runtime, self.caller, rpc, machine, self.runtime.store)
 
     @property
     def watches(self) -> StorePump:

@@ -69,7 +69,7 @@ class KV:
     """A minimal client for transactions. It doubles as its ``_call``."""
 
     def __init__(self, server: Server, way_seconds: float = WAY_SECONDS) -> None:
-        self._call = self
+        self._caller = self
         self._server = server
         self._way_seconds = way_seconds
 
