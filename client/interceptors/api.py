@@ -52,7 +52,7 @@ class Interceptor:
             call: The call, with the ``endpoint`` of its last attempt.
             response: The response message, or None if the call failed.
             error: The exception, or None if the call succeeded. The failure of a single attempt
-                is a :class:`AttemptFailed`. Cancellation and Ctrl-C are reported, too.
+                is an :class:`AttemptFailed`. Cancellation and Ctrl-C are reported, too.
         """
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:

@@ -115,15 +115,11 @@ def promises_no_change(error: BaseException) -> bool:
     return isinstance(error, NotSent | Refused | InvalidArgument)
 
 
-def admits_write(error: BaseException, rpc: Rpc[Any, Any]) -> bool:
+def admits_write(error: BaseException) -> bool:
     """Return whether the error of a write says that it may have been applied."""
     if isinstance(error, CallError):
         return not promises_no_change(error)
-    return _note(rpc) in getattr(error, "__notes__", ())
-
-
-def _note(rpc: Rpc[Any, Any]) -> str:
-    return f"{rpc.path}: {MAY_HAVE_BEEN_APPLIED}"
+    return getattr(error, "_follows_write", False)
 
 
 def raise_after_write(
@@ -145,6 +141,7 @@ def raise_after_write(
             elapsed_seconds=seconds,
             advice=MAY_HAVE_BEEN_APPLIED,
         ) from error
-    if not admits_write(error, rpc):
-        error.add_note(_note(rpc))
+    if not admits_write(error):
+        error.add_note(f"{rpc.path}: {MAY_HAVE_BEEN_APPLIED}")
+        vars(error)["_follows_write"] = True
     raise error

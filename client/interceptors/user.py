@@ -9,17 +9,17 @@ from __future__ import annotations
 
 from collections.abc import Generator, Sequence
 from copy import copy
-from typing import Any
+from typing import Any, NoReturn
 
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
-from ..error_handler.classification import classify, error_class
+from ..error_handler.classification import classify
 from ..error_handler.decision import Idempotency
 from ..error_handler.request_kinds import consistency_of, idempotency_of, is_write
-from ..errors import NotSent, Refused
+from ..errors import ClientClosed
 from ..runtime.flow import AttemptFailed, Flow
 from .api import Interceptor, Proceed, chain
-from .attempts import admits_write
+from .attempts import CallState, admits_write
 from .call import Call
 from .tracker import raise_for_write
 
@@ -28,7 +28,7 @@ class UserInterceptors(Interceptor):
     """Runs the application's per-call or per-attempt interceptors as one link of the chain."""
 
     def __init__(self, interceptors: Sequence[Interceptor], *, per_attempt: bool) -> None:
-        self._interceptors = [_TypeChecked(each) for each in interceptors]
+        self._interceptors = interceptors
         self.per_attempt = per_attempt
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
@@ -37,27 +37,27 @@ class UserInterceptors(Interceptor):
         # Changes in place must not add up across attempts, nor reach the application's own message
         exposed.request = copy(call.request)
         exposed.state = exposed.ambiguous_failures = None
-        try:
-            return (yield from chain(self._interceptors, boundary.proceed)(exposed))
-        except Exception as error:
-            if boundary.may_have_written:
-                boundary.raise_after_write(error)
-            raise
+        checked = [_Checked(each, boundary) for each in self._interceptors]
+        return chain(checked, boundary.proceed)(exposed)
 
 
-class _TypeChecked(Interceptor):
-    """Names the interceptor that returns the wrong type, such as by forgetting ``return``."""
+class _Checked(Interceptor):
+    """Checks the outcome of one interceptor, so that it cannot mislead the next one either."""
 
-    def __init__(self, interceptor: Interceptor) -> None:
+    def __init__(self, interceptor: Interceptor, boundary: _Boundary) -> None:
         self._interceptor = interceptor
+        self._boundary = boundary
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         expected, name = call.rpc.reply, type(self._interceptor).__name__
-        flow = self._interceptor.intercept(call, proceed)
-        response = (yield from flow) if isinstance(flow, Generator) else flow
-        if not isinstance(response, expected):
-            got = type(response).__name__
-            raise TypeError(f"interceptor {name} must return a {expected.__name__}; got {got}")
+        try:
+            flow = self._interceptor.intercept(call, proceed)
+            response = (yield from flow) if isinstance(flow, Generator) else flow
+            if not isinstance(response, expected):  # such as after a forgotten ``return``
+                got = type(response).__name__
+                raise TypeError(f"interceptor {name} must return a {expected.__name__}; got {got}")
+        except Exception as error:
+            self._boundary.reraise(error)
         return response
 
 
@@ -67,7 +67,13 @@ class _Boundary:
     def __init__(self, call: Call, proceed: Proceed) -> None:
         self._call = call
         self._proceed = proceed
-        self.may_have_written = False
+        self._may_have_written = False
+
+    def reraise(self, error: Exception) -> NoReturn:
+        """Raise an interceptor's error, corrected if a write may have been applied."""
+        if self._may_have_written:
+            raise_for_write(error, self._call)
+        raise error
 
     def _accept(self, exposed: Call) -> Call:
         """Return the call to pass on, with the interceptors' request and metadata."""
@@ -99,17 +105,27 @@ class _CallBoundary(_Boundary):
         writes = is_write(call.rpc, inner.request)
         try:
             response = yield from self._proceed(inner)
-        except Exception as error:
-            self.may_have_written |= writes and admits_write(error, call.rpc)
+        except BaseException as error:
+            was_interrupted = inner.attempt > 0 and _is_interruption(error)
+            self._may_have_written |= writes and (was_interrupted or admits_write(error))
             raise
         finally:
             exposed.endpoint = call.endpoint = inner.endpoint
             exposed.attempt = call.attempt = inner.attempt
-        self.may_have_written |= writes
+        self._may_have_written |= writes
         return response
 
-    def raise_after_write(self, error: Exception) -> None:
-        raise_for_write(error, self._call)
+    def reraise(self, error: Exception) -> NoReturn:
+        # Above the retry interceptor, a failed attempt is final
+        if isinstance(error, AttemptFailed):
+            call = self._call
+            state = CallState(call.rpc, Idempotency.NON_IDEMPOTENT, call.started, call.deadline)
+            state.last = classify(error, time_left=True, rpc=call.rpc)
+            state.attempts, state.last_endpoint = call.attempt, call.endpoint
+            final = state.error(call.clock(), {})
+            final.__cause__ = error
+            error = final
+        super().reraise(error)
 
 
 class _AttemptBoundary(_Boundary):
@@ -117,9 +133,13 @@ class _AttemptBoundary(_Boundary):
         super().__init__(call, proceed)
         call.sent_at = None
         self._ambiguous: AttemptFailed | None = None
+        """A copy of the transport's failure, because an interceptor may change the original."""
 
     def proceed(self, exposed: Call) -> Flow[Any]:
         call, inner = self._call, self._accept(exposed)
+        if call.retry == "exactly_once" and call.idempotency is Idempotency.NON_IDEMPOTENT:
+            # The exactly-once interceptor let this call pass as a read, so it has no guard
+            call.retry = "safe"
         call.sent_at = call.clock()
         if inner.attempt_timeout is not None:
             inner.attempt_timeout = min(inner.attempt_timeout, call.deadline - call.sent_at)
@@ -127,22 +147,28 @@ class _AttemptBoundary(_Boundary):
         try:
             response = yield from self._proceed(inner)
         except AttemptFailed as failed:
-            if writes and not self._looks_unapplied(failed):
-                self.may_have_written, self._ambiguous = True, failed
+            if writes and classify(failed, time_left=True, rpc=call.rpc).may_have_been_applied:
+                self._may_have_written, self._ambiguous = True, copy(failed)
             raise
-        self.may_have_written |= writes
+        except BaseException as error:
+            self._may_have_written |= writes and _is_interruption(error)
+            raise
+        self._may_have_written |= writes
         return response
 
-    def raise_after_write(self, error: Exception) -> None:
-        if not isinstance(error, AttemptFailed):
-            raise_for_write(error, self._call)
-        if self._looks_unapplied(error):
-            real = self._ambiguous or AttemptFailed(
-                Code.UNKNOWN, "an interceptor discarded the response", Delivery.UNKNOWN
-            )
-            raise AttemptFailed(real.code, real.text, real.delivery) from error
+    def reraise(self, error: Exception) -> NoReturn:
+        if not (self._may_have_written and isinstance(error, AttemptFailed)):
+            super().reraise(error)
+        # The error handler acts on messages and codes, so it gets none that an interceptor chose
+        if self._ambiguous is None:
+            text = f"an interceptor discarded the response: {error.text}"
+            self._ambiguous = AttemptFailed(Code.UNAVAILABLE, text, Delivery.UNKNOWN)
+        real = self._ambiguous
+        if (error.code, error.text, error.delivery) == (real.code, real.text, real.delivery):
+            raise error
+        raise copy(real) from error
 
-    def _looks_unapplied(self, failed: AttemptFailed) -> bool:
-        failure = classify(failed, time_left=True, rpc=self._call.rpc)
-        is_rejection = issubclass(error_class(failure), NotSent | Refused)
-        return is_rejection or not failure.may_have_been_applied
+
+def _is_interruption(error: BaseException) -> bool:
+    """Return whether an error can end a call at any point, such as Ctrl-C or closing the client."""
+    return isinstance(error, ClientClosed) or not isinstance(error, Exception)

@@ -53,7 +53,7 @@ class LoopThread:
 @cache
 def _has_coroutines(kind: type) -> bool:
     """Whether objects of a type are of the client and have coroutine methods."""
-    return "etcd_pinwheel" in kind.__module__ and any(
+    return "etcd_pinwheel" in str(kind.__module__) and any(
         inspect.iscoroutinefunction(member) or name in ("commit", "status", "list", "grant")
         for name, member in inspect.getmembers(kind, callable)
         if not name.startswith("__")

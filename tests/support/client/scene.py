@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable
+from copy import copy
 from random import Random
 from typing import Any
 
@@ -12,6 +13,7 @@ from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
+from etcd_pinwheel.client.error_handler.retry_policy import to_retry_policy
 from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Sleep, Step
@@ -52,7 +54,11 @@ class Scene:
             self.channel,
             chosen.table,
             chosen.retry_rule(Backoff(Random(seed))),
-            CallOptions(settings.pop("timeout_seconds", 5.0), settings.pop("retry", "safe")),
+            CallOptions(
+                settings.pop("timeout_seconds", 5.0),
+                settings.pop("retry", "safe"),
+                to_retry_policy(settings.pop("retry_policy", None)),
+            ),
             first_attempt_share=chosen.first_attempt_share,
             clock=lambda: self.now,
             **settings,
@@ -67,17 +73,24 @@ class Scene:
             self.channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
 
     def play(self, flow: Flow[Any], answer: Callable[[Send], Any]) -> Any:
-        """Run a flow; ``answer`` gives each Send its reply, or the AttemptFailed it ends with."""
+        """Run a flow. ``answer`` returns the response of each Send, or its exception."""
         try:
             step = next(flow)
             while True:
                 outcome = self._do(step, answer)
                 if isinstance(outcome, AttemptFailed):
-                    step = flow.throw(AttemptFailed(outcome.code, outcome.text))
+                    step = flow.throw(copy(outcome))
+                elif isinstance(outcome, BaseException):
+                    step = flow.throw(outcome)
                 else:
                     step = flow.send(outcome)
         except StopIteration as stop:
             return stop.value
+
+    def script(self, flow: Flow[Any], *outcomes: Any) -> Any:
+        """Run a flow whose attempts have these outcomes. The last one repeats."""
+        first = len(self.sent) + 1
+        return self.play(flow, lambda _: outcomes[min(len(self.sent) - first, len(outcomes) - 1)])
 
     def _do(self, step: Step, answer: Callable[[Send], Any]) -> Any:
         match step:
