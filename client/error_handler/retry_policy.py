@@ -63,7 +63,9 @@ def to_retry_policy(value: RetryPolicyLike | None) -> RetryPolicy | None:
     if value is None or isinstance(value, RetryPolicy):
         return value
     if isinstance(value, BaseRetrying):
-        return RetryPolicy(wait=value.wait, stop=value.stop, before_sleep=value.before_sleep)
+        # tenacity's default is not to wait, which would flood a cluster that is recovering
+        wait = None if value.wait is _RETRYING.wait else value.wait
+        return RetryPolicy(wait=wait, stop=value.stop, before_sleep=value.before_sleep)
     raise InvalidArgument(
         f"retry_policy must be a RetryPolicy or a tenacity.Retrying; got {value!r}"
     )
