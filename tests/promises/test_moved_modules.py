@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from importlib import import_module
+from pkgutil import iter_modules
 
 import pytest
 
-from etcd_pinwheel.former_paths import MOVED_MODULES
+from etcd_pinwheel.former_paths import MOVED_MODULES, MOVED_PACKAGES
 
 
 @pytest.mark.parametrize(("old", "new"), MOVED_MODULES.items())
@@ -29,3 +30,14 @@ def test_the_load_generator_is_importable_from_the_cli() -> None:
 def test_other_missing_modules_still_fail_to_import() -> None:
     with pytest.raises(ModuleNotFoundError):
         import_module("etcd_pinwheel.cli.tools.failover.stats")
+
+
+@pytest.mark.parametrize(("old", "new"), MOVED_PACKAGES.items())
+def test_the_modules_of_a_moved_package_are_aliases(old, new):
+    package = import_module(f"etcd_pinwheel.{new}")
+    names = [module.name for module in iter_modules(package.__path__)]
+    assert names
+    for name in names:
+        if f"{old}.{name}" not in MOVED_MODULES:
+            moved = import_module(f"etcd_pinwheel.{old}.{name}")
+            assert moved is import_module(f"{package.__name__}.{name}")
