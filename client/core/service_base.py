@@ -56,12 +56,14 @@ class Configurable(ServiceBase[AnyCore]):
             quick = etcd.with_options(timeout=0.5, metadata={"x-request-id": "42"})
 
         Keyword Args:
-            timeout: The default timeout of a call, in seconds.
-            retry: The default way to handle a write whose outcome is unknown.
-            retry_policy: tenacity strategies for the delay between attempts and for when to stop.
-            metadata: gRPC metadata for calls and watches, added to the current metadata.
-            endpoint_timeout: The seconds that an attempt waits for an available endpoint before it
-                raises NotSent. By default, it waits until the call's timeout.
+            timeout (float): The default timeout of a call, in seconds.
+            retry (str): The default way to handle a write whose outcome is unknown.
+            retry_policy (RetryPolicy | tenacity.Retrying): The tenacity strategies for the delay
+                between attempts and for when to stop.
+            metadata (Mapping[str, str | bytes]): gRPC metadata for calls and watches, added to the
+                current metadata.
+            endpoint_timeout (float): The seconds that an attempt waits for an available endpoint
+                before it raises NotSent. By default, it waits until the call's timeout.
 
         Returns:
             An object of the same type.
