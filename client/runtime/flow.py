@@ -119,6 +119,10 @@ class AttemptFailed(Exception):
         return type(self), (self.code, self.text, self.delivery)
 
 
+CallFailed: TypeAlias = AttemptFailed
+"""The former name, which the cause of a pickled error still has."""
+
+
 def with_metadata(flow: Flow[T], metadata: Metadata) -> Flow[T]:
     """Add metadata to the requests of a flow that bypasses the interceptor chain."""
     try:

@@ -25,6 +25,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Any, TypeVar
 
+import etcd_pinwheel
 from etcd_pinwheel import Client, EtcdError
 from tests.support.paths import PROMISES
 
@@ -120,18 +121,25 @@ def instances_of(service: Any) -> list[tuple[Any, ...]]:
     )
 
 
+def _class_name(value: Any, released: str) -> str:
+    """Return the released name if it still names the value's class, or else the current name."""
+    return (
+        released if getattr(etcd_pinwheel, released, None) is type(value) else type(value).__name__
+    )
+
+
 def describe(value: Any, like: Any) -> Any:
     """Convert a value to the format of ``expected.json``.
 
     Objects are reduced to the attributes in ``like``, because later releases may add more.
     """
     if isinstance(value, Enum):
-        return f"{type(value).__name__}.{value.name}"
+        return f"{_class_name(value, str(like).partition('.')[0])}.{value.name}"
     fields = like if isinstance(like, dict) else {}
     if isinstance(value, BaseException) or dataclasses.is_dataclass(value):
         names = fields.keys() - {"class"}
         attributes = {name: describe(getattr(value, name), fields[name]) for name in names}
-        return {"class": type(value).__name__, **attributes}
+        return {"class": _class_name(value, fields.get("class", "")), **attributes}
     if isinstance(value, Mapping):
         return {str(key): describe(each, fields.get(str(key))) for key, each in value.items()}
     if isinstance(value, list | tuple):
