@@ -26,7 +26,7 @@ from ..error_handler.decision import ErrorTable, Idempotency, RetryDecision
 from ..error_handler.retry_limiter import RetryLimiter
 from ..error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ..errors import EtcdError
+from ..errors import EtcdError, InvalidArgument
 from ..metadata import Metadata, override
 from ..runtime.clock import monotonic
 from ..runtime.flow import AttemptFailed, Flow
@@ -214,6 +214,8 @@ class Caller:
 
         The request is resent only after a rejected token, or once if the server did not read it.
         """
+        if not isinstance(endpoint, str):  # None would let the balancer pick
+            raise InvalidArgument(f"endpoint must be a valid string; got {endpoint!r}")
         call = self._new_call(rpc, request, timeout)
         call.target = endpoint
         response: Reply = yield from self._chain(call)
