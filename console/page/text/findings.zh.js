@@ -12,8 +12,7 @@ export default {
   'Pass the CA certificate that signed it: --cacert FILE.': '请指定签发它的证书颁发机构：--cacert FILE。',
   'Correct the hostname, or contact your DNS administrator.': '请更正名称，或者联系您的 DNS 管理员。',
   'Another service is listening on that port. Correct the address.': '那里运行的是其他程序：请更正地址。',
-  "Increase --command-timeout, or check the member's load.":
-    '请用 --command-timeout 延长等待时间，或者检查它的负载。',
+  "Increase --command-timeout, or check the member's load.": '请用 --command-timeout 延长等待时间，或者检查它的负载。',
   'Check the network route to the member.': '请检查这里与它之间的网络。',
   'This may be the peer port, or the server may require TLS.': '它可能是供其他成员使用的端口，或者要求使用 TLS。',
   '{reason}': '{reason}',
@@ -28,8 +27,7 @@ export default {
   '{name} takes {milliseconds} ms to report its status.': '{name} 需要 {milliseconds} 毫秒才能返回状态。',
   'Network latency is high, or the member is overloaded.': '它距离太远，或者负载过重。',
   'Check its load and disk.': '请检查它的负载和磁盘。',
-  '{name} is a peer address, not a client address.':
-    '{name} 是成员之间通信的端口，不是供客户端使用的端口。',
+  '{name} is a peer address, not a client address.': '{name} 是成员之间通信的端口，不是供客户端使用的端口。',
   'Use {addresses}.': '请使用 {addresses}。',
   'The endpoints belong to different clusters.': '给出的地址属于不同的集群。',
   'Each has its own keys: {clusters}.': '每个集群都有各自的键：{clusters}。',
@@ -49,7 +47,8 @@ export default {
   '{reasons}. {follow}': '{reasons}。{follow}',
   '{name} is {seconds} s ahead': '{name} 快 {seconds} 秒',
   '{name} is {seconds} s behind': '{name} 慢 {seconds} 秒',
-  'Certificates and tokens may be rejected, and log timestamps will not match.': '证书和令牌可能被拒绝，日志的时间也对不上。',
+  'Certificates and tokens may be rejected, and log timestamps will not match.':
+    '证书和令牌可能被拒绝，日志的时间也对不上。',
   "This machine's clock differs: {clocks}.": '本机的时钟与其他机器不一致：{clocks}。',
   'Synchronize it with NTP.': '请用 NTP 校准它。',
   'The clocks differ: {clocks}.': '各台机器的时钟不一致：{clocks}。',
@@ -87,7 +86,8 @@ export default {
     '请逐个更换成员的程序，或者取消降级：pinwheel downgrade cancel。',
   'The members run different versions.': '各成员的软件版本不同。',
   '{versions}.': '{versions}。',
-  'Finish the upgrade. New features stay disabled until all members are upgraded.': '请完成升级：最后一个成员升级后，新功能才会启用。',
+  'Finish the upgrade. New features stay disabled until all members are upgraded.':
+    '请完成升级：最后一个成员升级后，新功能才会启用。',
   '{name} has space again, but all writes are still rejected.': '{name} 又有空间了，但所有写入仍被拒绝。',
   'Clear the alarm: pinwheel alarm disarm.': '请恢复写入：pinwheel alarm disarm。',
   '{name} has no space left: all writes are rejected.': '{name} 没有剩余空间：所有写入都被拒绝。',
@@ -102,7 +102,8 @@ export default {
   'At 100%, all writes are rejected.': '达到 100% 时，所有写入都会被拒绝。',
   'Compact the history, delete keys, or raise --quota-backend-bytes.':
     '请压缩历史，删除一些键，或者调大 --quota-backend-bytes。',
-  'The database of {name} is {size} MiB, but only {used} MiB is in use.': '{name} 的数据文件有 {size} MiB，而实际只需要 {used} MiB。',
+  'The database of {name} is {size} MiB, but only {used} MiB is in use.':
+    '{name} 的数据文件有 {size} MiB，而实际只需要 {used} MiB。',
   'The unused space also counts toward the quota.': '文件的大小也计入配额。',
   'Defragment it: pinwheel defrag, one member at a time.': '请整理碎片：pinwheel defrag，每次一个成员。',
   '{name} is {entries:,} log entries behind.': '{name} 落后 {entries} 次修改。',
@@ -144,8 +145,7 @@ export default {
   'Check the username and password.': '请检查用户名和密码。',
   'User {user!r} lacks the root role, so some checks were skipped.':
     '用户“{user}”没有 root 角色，因此有些内容未能检查。',
-  'This user lacks the root role, so some checks were skipped.':
-    '当前用户没有 root 角色，因此有些内容未能检查。',
+  'This user lacks the root role, so some checks were skipped.': '当前用户没有 root 角色，因此有些内容未能检查。',
   'Only root can read {facts}.': '只有 root 能看到{facts}。',
   'the status of members': '成员的状态',
   'a hash of their data': '成员数据的哈希值',

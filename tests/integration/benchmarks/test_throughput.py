@@ -172,13 +172,13 @@ def test_a_tiny_run_measures_every_cell(tmp_path: Path, monkeypatch: pytest.Monk
 
 
 async def test_our_overhead_is_measured_on_calls_that_work() -> None:
-    assert overhead.SyncClient().put("k", "v").revision == 123_456
-    found = overhead.SyncClient().get("k")
+    assert overhead.sync_client().put("k", "v").revision == 123_456
+    found = overhead.sync_client().get("k")
     assert found is not None
     assert found.value == VALUE
     _, bare_get = overhead.bare_calls(overhead.InstantConnection())
     assert bare_get().kvs[0].value == VALUE
-    awaited = await overhead.AioClient().get("k")
+    awaited = await overhead.aio_client().get("k")
     assert awaited == found
     picks = overhead.picks_us(rounds=1)
     assert set(picks) == set(BUILT_IN)

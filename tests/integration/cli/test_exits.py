@@ -11,7 +11,7 @@ import grpc
 import pytest
 
 from etcd_pinwheel.cli.program import run
-from etcd_pinwheel.client.error_handler.classification import ASK_DOCTOR, MAY_HAVE_HAPPENED
+from etcd_pinwheel.client.error_handler.classification import ASK_DOCTOR, MAY_HAVE_BEEN_APPLIED
 
 
 class Silent(grpc.GenericRpcHandler):
@@ -40,8 +40,8 @@ def silent_endpoint() -> Iterator[str]:
 @pytest.mark.parametrize(
     ("words", "told"),
     [
-        (["put", "price", "2"], f"{MAY_HAVE_HAPPENED}; {ASK_DOCTOR}"),
-        (["del", "price"], f"{MAY_HAVE_HAPPENED}; {ASK_DOCTOR}"),
+        (["put", "price", "2"], f"{MAY_HAVE_BEEN_APPLIED}; {ASK_DOCTOR}"),
+        (["del", "price"], f"{MAY_HAVE_BEEN_APPLIED}; {ASK_DOCTOR}"),
         (["get", "price"], ASK_DOCTOR),
     ],
 )

@@ -39,6 +39,7 @@ def run(program: str) -> None:
 def test_importing_it_loads_only_its_own_modules_beyond_the_clients() -> None:
     run(
         "import sys; from etcd_pinwheel import Client\n"
+        "from etcd_pinwheel import Lease, Watch; import etcd_pinwheel.protos.authpb\n"
         "Client().close(); before = set(sys.modules)\n"
         "from etcd_pinwheel.compat import etcd3; etcd3.client().close()\n"
         "new = {name for name in set(sys.modules) - before if '.compat' not in name}\n"

@@ -91,6 +91,7 @@ def test_version_imports_almost_nothing() -> None:
     ours = {name for name in imported if name.startswith("etcd_pinwheel.")}
     assert ours <= {
         "etcd_pinwheel.former_paths",  # by the package itself, with any import
+        "etcd_pinwheel.lazy",
         "etcd_pinwheel.server_stub",
         "etcd_pinwheel.server_stub.version",
     }

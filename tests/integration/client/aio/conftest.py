@@ -16,6 +16,7 @@ def set_timeout() -> Callable[[Any, float], None]:
     """
 
     def change(client: Any, seconds: float) -> None:
-        getattr(client, "_inner", client)._caller.timeout_seconds = seconds
+        caller = getattr(client, "_inner", client)._caller
+        caller.options = caller.options._replace(timeout=seconds)
 
     return change

@@ -250,7 +250,7 @@ def test_without_a_thread_to_close_it_a_channel_is_closed_later(
         assert first.handle is second.handle is None
         runtime.close(third)
     runtime.close_all([])
-    assert third.channel is None
+    assert third.handle is None
 
 
 @pytest.mark.process

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import TimedOut
-from etcd_pinwheel.client.error_handler.classification import MAY_HAVE_HAPPENED
+from etcd_pinwheel.client.error_handler.classification import MAY_HAVE_BEEN_APPLIED
 from etcd_pinwheel.server_stub.local import LocalMember
 
 
@@ -21,5 +21,5 @@ def test_a_write_to_a_member_that_hangs(
 ) -> None:
     etcd = connect([own_server.endpoint])
     etcd.put("price", "1")
-    with paused(own_server), pytest.raises(TimedOut, match=MAY_HAVE_HAPPENED):
+    with paused(own_server), pytest.raises(TimedOut, match=MAY_HAVE_BEEN_APPLIED):
         etcd.put("price", "2", timeout=0.2)

@@ -297,7 +297,10 @@ def test_endpoints_come_from_a_dns_server(server: LocalMember, connect: Connect)
         client = connect(discovery_srv="example.com", srv_resolver=resolve)
         client.put("k", "v", timeout=WAIT_SECONDS)
         assert list(client.endpoints) == ["http://127.0.0.1:1", f"http://localhost:{port}"]
-        for domain, problem in (("empty.example", "no members"), ("broken.example", "looked up")):
+        for domain, problem in (
+            ("empty.example", "no SRV records found"),
+            ("broken.example", "looked up"),
+        ):
             lost = connect(discovery_srv=domain, srv_resolver=resolve)
             with pytest.raises(DiscoveryFailed, match=problem):
                 lost.sync_endpoints()

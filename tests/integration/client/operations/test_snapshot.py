@@ -21,7 +21,7 @@ from etcd_pinwheel import (
     NotSent,
     TimedOut,
 )
-from etcd_pinwheel.client.streams import snapshot_source
+from etcd_pinwheel.client.streams import server_stream
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.client.forged_snapshots import Connect, signed
 from tests.support.real_etcds import ETCDUTL, since
@@ -118,7 +118,7 @@ def test_a_rejection_before_the_first_byte_is_retried(
     forge: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The last attempt may start just before the deadline, and still has to get its response
-    monkeypatch.setattr(snapshot_source, "MIN_BEGIN_SECONDS", WAIT_SECONDS)
+    monkeypatch.setattr(server_stream, "MIN_BEGIN_SECONDS", WAIT_SECONDS)
     good = signed(b"d" * 1024)
     forge(good, refusals=3, timeout=WAIT_SECONDS).maintenance.snapshot(tmp_path / "s.db")
     with pytest.raises(CallError, match="no leader"):

@@ -161,7 +161,7 @@ def test_a_keep_alive_whose_tokens_are_all_rejected_retries_with_backoff(
             seconds = super().next_seconds()
             return seconds if time.monotonic() + seconds < last_attempt_by else SOON
 
-    monkeypatch.setattr(stream, "Pauses", EndingEarly)
+    monkeypatch.setattr(stream, "BackoffSequence", EndingEarly)
     guard = Guard(good_from=10**9)
     with serving(guard) as endpoint:
         alice = connect([endpoint], **ALICE)

@@ -350,10 +350,10 @@ def test_bad_arguments_are_refused(
     etcd: Any, server: LocalMember, destination: Any, connect: Callable[..., Any]
 ) -> None:
     for wrong in (None, server.endpoint):
-        with pytest.raises(InvalidArgument, match="destination: another"):
+        with pytest.raises(InvalidArgument, match="destination must be another"):
             etcd.make_mirror(wrong)
     for name in ("prefix", "dest_prefix"):
-        with pytest.raises(InvalidArgument, match=f"{name}: .* not copied"):
+        with pytest.raises(InvalidArgument, match=f"^{name}.* copied"):
             etcd.make_mirror(destination, **{name: KEY})
     with pytest.raises(InvalidArgument, match="overlaps"):
         etcd.make_mirror(etcd, prefix="a/", dest_prefix="a/b/")

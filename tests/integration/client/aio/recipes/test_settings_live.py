@@ -275,7 +275,7 @@ def test_a_name_that_is_a_number_in_the_defaults_is_told(
     with etcd.settings("billing", defaults={"ports": {8080: "admin"}}) as settings:
         assert settings.current.ports["8080"] == "web"
     (doubt,) = settings_warnings(logged)
-    assert doubt.startswith("ports.8080 appears twice, as 8080 and as '8080': put it in quotes in")
+    assert doubt.startswith("ports.8080 appears twice, as 8080 and as '8080'; quote the name in")
     with etcd.settings("billing", defaults={"ports": {"8080": "admin"}}) as settings:
         assert dict(settings.current.ports) == {"8080": "web"}
     assert settings_warnings(logged) == [doubt]
