@@ -79,9 +79,8 @@ class AsyncKV(Configurable[AsyncCore]):
             Compacted: ``revision`` has been compacted.
             FutureRevision: ``revision`` does not exist yet.
         """
-        return await self._core.execute(
-            kv.get, key, revision=revision, serializable=serializable, timeout=timeout
-        )
+        # get and put pass positional arguments, which are cheaper to forward
+        return await self._core.execute(kv.get, key, revision, serializable, timeout)
 
     async def range(
         self,
@@ -338,16 +337,7 @@ class AsyncKV(Configurable[AsyncCore]):
             OutcomeUnknown: The key may or may not have been written.
         """
         return await self._core.execute(
-            kv.put,
-            key,
-            value,
-            lease=lease,
-            ttl=ttl,
-            prev_kv=prev_kv,
-            ignore_value=ignore_value,
-            ignore_lease=ignore_lease,
-            retry=retry,
-            timeout=timeout,
+            kv.put, key, value, lease, ttl, prev_kv, ignore_value, ignore_lease, retry, timeout
         )
 
     async def delete(

@@ -96,14 +96,18 @@ class Caller:
             login = Login(credentials, channel, self._authenticate, clock)
             self._auth = AuthInterceptor(self._tracker, credentials, login)
         self._pick = PickInterceptor(self._tracker, AttemptTimeouts(first_attempt_share))
-        self._chain = self._build_chain()
+        self._build_chains()
 
-    def _build_chain(self) -> Proceed:
-        """Link the interceptors that this client needs, outermost first."""
+    def _build_chains(self) -> None:
+        self._chain = self._build_chain(None)
+        self._exactly_once_chain = self._build_chain(ExactlyOnceInterceptor(self._keys))
+
+    def _build_chain(self, exactly_once: Interceptor | None) -> Proceed:
+        """Link the interceptors that a call needs, outermost first."""
         interceptors = [
             self.key_prefix,
             self._user_link(per_attempt=False),
-            ExactlyOnceInterceptor(self._keys),
+            exactly_once,
             self._telemetry,  # below exactly-once, so that it measures the RPCs that etcd sees
             self._retry,
             self._auth,
@@ -129,7 +133,7 @@ class Caller:
         # The markers are inside the namespace, so its user needs no other permission
         markers = inner.full_key(self._marker_prefix)
         inner._keys = IdempotencyKeys(markers, timeout_seconds=self.options.timeout)
-        inner._chain = inner._build_chain()
+        inner._build_chains()
         return inner
 
     def with_options(self, options: CallOptions) -> Caller:
@@ -200,7 +204,8 @@ class Caller:
         if need or kind or retry != "safe" or ambiguous_failures is not None:
             call.consistency = need or Consistency.QUORUM
             call.idempotency, call.retry, call.ambiguous_failures = kind, retry, ambiguous_failures
-        response = yield from self._chain(call)
+        proceed = self._exactly_once_chain if retry == "exactly_once" else self._chain
+        response = yield from proceed(call)
         return response if then is None else then(response)
 
     def at(

@@ -21,7 +21,7 @@ class ExactlyOnceInterceptor(Interceptor):
         self._keys = keys
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
-        if call.retry != "exactly_once" or call.idempotency is Idempotency.IDEMPOTENT:
+        if call.idempotency is Idempotency.IDEMPOTENT:
             return proceed(call)
         requests = SubRequests(call, proceed, self._keys)
         if call.rpc is KV_PUT:

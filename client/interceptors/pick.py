@@ -24,8 +24,12 @@ _new_step = tuple.__new__
 
 def send(call: Call) -> Flow[Any]:
     """Send one attempt. The runtime passes the :class:`.Send` step to the transport."""
+    return (yield _send_step(call))
+
+
+def _send_step(call: Call) -> Send:
     fields = (call.subchannel, call.rpc, call.request, call.attempt_timeout, call.headers or None)
-    return (yield _new_step(Send, fields))
+    return _new_step(Send, fields)
 
 
 class PickInterceptor(Interceptor):
@@ -53,7 +57,8 @@ class PickInterceptor(Interceptor):
             if state is not None:
                 state.log_move(subchannel)
             call.attempt_timeout = self._attempt_timeout(call, call.deadline - now)
-            response = yield from proceed(call)
+            # Most clients have no further link, and a generator less is measurable
+            response = (yield _send_step(call)) if proceed is send else (yield from proceed(call))
         except AttemptFailed as failed:
             self._report_failure(call, failed)
             raise

@@ -43,7 +43,6 @@ _SORT_ORDERS: Final = {"ascend": RangeRequest.ASCEND, "descend": RangeRequest.DE
 def get(
     caller: Caller,
     key: KeyLike,
-    *,
     revision: int = 0,
     serializable: bool = False,
     timeout: float | None = None,
@@ -206,7 +205,6 @@ def put(
     caller: Caller,
     key: KeyLike,
     value: KeyLike = b"",
-    *,
     lease: LeaseLike | None = None,
     ttl: int | None = None,
     prev_kv: bool = False,

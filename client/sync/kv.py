@@ -78,9 +78,8 @@ class KV(Configurable[SyncCore]):
             Compacted: ``revision`` has been compacted.
             FutureRevision: ``revision`` does not exist yet.
         """
-        return self._core.execute(
-            kv.get, key, revision=revision, serializable=serializable, timeout=timeout
-        )
+        # get and put pass positional arguments, which are cheaper to forward
+        return self._core.execute(kv.get, key, revision, serializable, timeout)
 
     def range(
         self,
@@ -337,16 +336,7 @@ class KV(Configurable[SyncCore]):
             OutcomeUnknown: The key may or may not have been written.
         """
         return self._core.execute(
-            kv.put,
-            key,
-            value,
-            lease=lease,
-            ttl=ttl,
-            prev_kv=prev_kv,
-            ignore_value=ignore_value,
-            ignore_lease=ignore_lease,
-            retry=retry,
-            timeout=timeout,
+            kv.put, key, value, lease, ttl, prev_kv, ignore_value, ignore_lease, retry, timeout
         )
 
     def delete(
