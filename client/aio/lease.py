@@ -29,6 +29,9 @@ from ..runtime.clock import clock_that_counts_sleep
 from ..streams.keep_alive import LossReason, Renewal
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
+
+# Loaded with this module, so that an existing lease or lock imports nothing when it opens
+from .drivers import pump as _pump  # noqa: F401
 from .drivers.core import AsyncCore
 from .loss import AsyncLossSignal
 from .release import retry_while

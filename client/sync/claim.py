@@ -45,6 +45,9 @@ from ..recipes.lock_queue import LockQueue, Position
 from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import postponable, shielded, sleep, undone_by
+
+# Loaded with this module, so that an existing lock imports nothing when it opens
+from ..streams import watch_machine as _watch_machine  # noqa: F401
 from ..streams.keep_alive import LossReason
 from ..streams.lease import open_until_known
 from ..streams.watch import WatchFilter, watch_after
