@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import etcd_pinwheel
-from etcd_pinwheel import Client, EtcdError
+from etcd_pinwheel import Client, EtcdError, balancers
 from tests.support.paths import PROMISES
 
 from .stored import members_on, unpack
@@ -123,9 +123,8 @@ def instances_of(service: Any) -> list[tuple[Any, ...]]:
 
 def _class_name(value: Any, released: str) -> str:
     """Return the released name if it still names the value's class, or else the current name."""
-    return (
-        released if getattr(etcd_pinwheel, released, None) is type(value) else type(value).__name__
-    )
+    named = getattr(etcd_pinwheel, released, None) or getattr(balancers, released, None)
+    return released if named is type(value) else type(value).__name__
 
 
 def describe(value: Any, like: Any) -> Any:

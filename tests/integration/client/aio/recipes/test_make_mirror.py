@@ -353,7 +353,7 @@ def test_bad_arguments_are_refused(
         with pytest.raises(InvalidArgument, match="destination must be another"):
             etcd.make_mirror(wrong)
     for name in ("prefix", "dest_prefix"):
-        with pytest.raises(InvalidArgument, match=f"^{name}.* copied"):
+        with pytest.raises(InvalidArgument, match=f"^{name} must not start with"):
             etcd.make_mirror(destination, **{name: KEY})
     with pytest.raises(InvalidArgument, match="overlaps"):
         etcd.make_mirror(etcd, prefix="a/", dest_prefix="a/b/")

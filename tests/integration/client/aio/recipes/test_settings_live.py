@@ -250,7 +250,7 @@ def test_a_copy_is_used_when_more_is_inherited_than_before(
     with etcd.settings("billing", env="prod", inherits=["common"], cache_file=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
     assert (
-        "is used, but it lacks the newly inherited settings of common/default, common/prod"
+        "but it lacks the newly inherited settings of common/default, common/prod"
         in settings_warnings(logged)[0]
     )
 
