@@ -355,7 +355,7 @@ def test_bad_arguments_are_refused(
     for name in ("prefix", "dest_prefix"):
         with pytest.raises(InvalidArgument, match=f"^{name} must not start with"):
             etcd.make_mirror(destination, **{name: KEY})
-    with pytest.raises(InvalidArgument, match="overlaps"):
+    with pytest.raises(InvalidArgument, match="must not overlap"):
         etcd.make_mirror(etcd, prefix="a/", dest_prefix="a/b/")
     with pytest.raises(MirrorConflict, match="is the source itself"):
         etcd.make_mirror(connect([server.endpoint]), prefix="a/").open()
