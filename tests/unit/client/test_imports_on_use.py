@@ -36,8 +36,9 @@ NOT_AT_THE_START = (
 def test_a_client_loads_no_recipe_and_no_library_that_it_may_not_need() -> None:
     program = (
         "import sys; sys.modules['tornado'] = None;"  # tenacity loads it, with asyncio, if it can
+        "import tenacity; before = set(sys.modules);"  # before 8.3, it always loads asyncio
         "from etcd_pinwheel import Client; Client(transport='auto').close();"
-        f"assert not (loaded := {set(NOT_AT_THE_START)!r} & set(sys.modules)), loaded"
+        f"assert not (loaded := {set(NOT_AT_THE_START)!r} & set(sys.modules) - before), loaded"
     )
     subprocess.run([sys.executable, "-c", program], check=True)
 

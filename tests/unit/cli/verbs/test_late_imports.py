@@ -14,8 +14,9 @@ def test_a_request_loads_no_recipe_and_no_optional_library():
     }
     script = (
         "import sys; sys.modules['tornado'] = None;"  # tenacity loads it, with asyncio, if it can
+        "import tenacity; before = set(sys.modules);"  # before 8.3, it always loads asyncio
         "from etcd_pinwheel.cli.verbs import endpoint, get, lease, member, put, txn;"
-        f"assert not (loaded := {unneeded!r} & set(sys.modules)), loaded"
+        f"assert not (loaded := {unneeded!r} & set(sys.modules) - before), loaded"
     )
     subprocess.run([sys.executable, "-c", script], check=True)
 
