@@ -72,11 +72,12 @@ class Configurable(ServiceBase[AnyCore]):
             InvalidArgument: An option is invalid.
         """
         core = self._core
-        view = object.__new__(type(self))
-        vars(view).update(vars(self))
+        view = self._copy()
         ServiceBase.__init__(view, core.with_options(updated(core.caller.options, options)))
-        view._init_view(self)
         return view
 
-    def _init_view(self, source: Self) -> None:
-        """Finish a view that was just copied from ``source``."""
+    def _copy(self) -> Self:
+        """Return a shallow copy to become a view."""
+        view = object.__new__(type(self))
+        vars(view).update(vars(self))
+        return view

@@ -107,10 +107,12 @@ class Client(Namespace):
         """Status, hashes, alarms, snapshots and downgrades."""
         return lazy.Maintenance(self._core)
 
-    def _init_view(self, source: Self) -> None:
-        self._owner = source._owner or source
+    def _copy(self) -> Self:
+        view = super()._copy()
+        view._owner = self._owner or self
         for service in ("leases", "members", "auth", "maintenance"):
-            vars(self).pop(service, None)  # it is bound to the options of the source
+            vars(view).pop(service, None)  # it is bound to this client's options
+        return view
 
     def _reset_after_fork(self) -> None:
         """Switch to new connections in a forked child.
