@@ -1,8 +1,29 @@
-"""Human-readable descriptions of exceptions."""
+"""Human-readable reasons for connection failures.
+
+A reason reaches ``client/doctor`` as text, together with those of the operating system, OpenSSL and
+grpcio. The doctor recognizes the client's own reasons by these constants, so they can be reworded.
+"""
 
 from __future__ import annotations
 
 import os
+from typing import Final
+
+NO_RESPONSE: Final = "no response"
+NO_SETTINGS: Final = "the server accepted the connection but sent no HTTP/2 settings"
+NOT_HTTP2: Final = "the server does not speak HTTP/2"
+SERVER_CLOSED: Final = "the server closed the connection"
+UNRESOLVED: Final = "cannot be resolved"
+UNTRUSTED_CERTIFICATE: Final = "the certificate is not accepted"
+WRONG_CERTIFICATE_NAME: Final = "the certificate is not for"
+
+
+def name_mismatch(server_name: str) -> str:
+    """Describe a certificate that was issued for another name."""
+    return (
+        f"{WRONG_CERTIFICATE_NAME} {server_name!r}; if this is the right member, "
+        f"set server_name to one of the names in its certificate"
+    )
 
 
 def cause(error: BaseException) -> str:

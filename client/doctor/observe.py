@@ -12,6 +12,7 @@ from statistics import median
 from typing import Final, TypeVar
 from urllib.parse import urlsplit
 
+from ..channel.failure_reason import NO_SETTINGS
 from ..config import Config
 from ..endpoints import Endpoint, is_local
 from ..errors import (
@@ -25,7 +26,6 @@ from ..operations.maintenance import Status
 from ..runtime.thread_pool import threads
 from ..sync.client import Client
 from ..transport.certificates import read_certificates
-from ..transport.http2.reasons import NO_SETTINGS
 from ..transport.http2.setup import connection_setup
 from . import probe
 from .observations import HANGS, EndpointFacts, Observations

@@ -7,6 +7,14 @@ from itertools import groupby
 from typing import Final
 from urllib.parse import urlsplit
 
+from ..channel.failure_reason import (
+    NO_RESPONSE,
+    NOT_HTTP2,
+    SERVER_CLOSED,
+    UNRESOLVED,
+    UNTRUSTED_CERTIFICATE,
+    WRONG_CERTIFICATE_NAME,
+)
 from ..endpoints import is_local
 from ..operations.members import Member
 from .findings import CERTIFICATE_DAYS, Finding, left, problem, warning
@@ -24,22 +32,22 @@ _ADVICE: Final = (
         Text("Nothing is listening on that port. Start the member or correct the address."),
     ),
     (
-        "no answer",
+        NO_RESPONSE,
         Text("The address is wrong, a firewall is dropping packets, or the member is hung."),
     ),
-    ("certificate is not for", Text("Correct the address, or set server_name in a --config file.")),
+    (WRONG_CERTIFICATE_NAME, Text("Correct the address, or set server_name in a --config file.")),
     ("expired", Text("Renew the member's certificate.")),
     ("not yet valid", Text("Compare the clocks of the two machines.")),
-    ("certificate is not accepted", Text("Pass the CA certificate that signed it: --cacert FILE.")),
+    (UNTRUSTED_CERTIFICATE, Text("Pass the CA certificate that signed it: --cacert FILE.")),
     ("Name or service not known", Text("Correct the hostname, or contact your DNS administrator.")),
-    ("cannot be resolved", Text("Correct the hostname, or contact your DNS administrator.")),
+    (UNRESOLVED, Text("Correct the hostname, or contact your DNS administrator.")),
     (
-        "does not speak HTTP/2",
+        NOT_HTTP2,
         Text("Another service is listening on that port. Correct the address."),
     ),
     ("Deadline Exceeded", Text("Increase --command-timeout, or check the member's load.")),
     ("No route", Text("Check the network route to the member.")),
-    ("closed the connection", Text("This may be the peer port, or the server may require TLS.")),
+    (SERVER_CLOSED, Text("This may be the peer port, or the server may require TLS.")),
 )
 """Advice for a connection error, keyed by a fragment of its message. The first match wins."""
 

@@ -19,6 +19,7 @@ import grpc
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...channel.endpoint_view import ConnectivityState
+from ...channel.failure_reason import name_mismatch
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls
@@ -163,10 +164,7 @@ def connect_failure(text: str, server_name: str = "") -> str:
     """Extract the reason for a connection failure from grpcio's error message."""
     reason = text.partition("last error: ")[2] or text
     if any(mismatch in reason for mismatch in _NAME_MISMATCHES):
-        return (
-            f"the certificate is not for {server_name!r}; if the member is the right one, set "
-            f"server_name to a name that its certificate carries ({reason})"
-        )
+        return f"{name_mismatch(server_name)} ({reason})"
     return reason
 
 

@@ -6,7 +6,7 @@ import asyncio
 import concurrent.futures.thread  # noqa: F401, asyncio would import it during the first DNS lookup
 import socket
 
-from ...channel.failure_reason import cause
+from ...channel.failure_reason import UNRESOLVED, cause
 from .addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,
@@ -81,7 +81,7 @@ async def _addresses(setup: ConnectionSetup) -> list[Address]:
     except TimeoutError:
         raise ConnectionError(f"the name {host!r} was not resolved in time") from None
     except OSError as error:
-        raise ConnectionError(f"the name {host!r} cannot be resolved: {error}") from error
+        raise ConnectionError(f"the name {host!r} {UNRESOLVED}: {error}") from error
 
 
 async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:

@@ -14,7 +14,7 @@ from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
-from ...channel.failure_reason import cause
+from ...channel.failure_reason import SERVER_CLOSED, cause
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...runtime.clock import monotonic
@@ -26,7 +26,7 @@ from .calls import StreamCall, parsed
 from .setup import ConnectionSetup
 from .subchannels import Http2Subchannels, SubchannelReport
 
-LOST_AT_ONCE: Final = "the server closed the connection at once"
+LOST_AT_ONCE: Final = f"{SERVER_CLOSED} immediately"
 
 
 class Http2Transport(Http2Subchannels):

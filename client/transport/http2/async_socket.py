@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any, Protocol
 
 from ....http2.client import PATIENCE_SECONDS, GoAway
+from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...runtime.clock import monotonic
 from .calls import GrpcCall
 from .keep_alive import EARLY_PING_SECONDS
@@ -82,8 +83,7 @@ class Wire(asyncio.Protocol):
         self.flush_soon()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        reason = "the server closed the connection" if exc is None else str(exc)
-        self._end(f"the connection was lost: {reason}")
+        self._end("the connection was lost", SERVER_CLOSED if exc is None else str(exc))
 
     # Connecting
 
@@ -199,7 +199,7 @@ class Wire(asyncio.Protocol):
             transport.abort()
         else:
             transport.close()
-        self._end(f"the connection was closed: {error}" if error else "the connection was closed")
+        self._end("the connection was closed", str(error or ""))
 
     def cancel(self, call: GrpcCall) -> None:
         """Cancel a call whose task was canceled."""
@@ -220,13 +220,14 @@ class Wire(asyncio.Protocol):
         finally:
             self.close(error)
 
-    def _end(self, text: str) -> None:
+    def _end(self, event: str, reason: str) -> None:
+        text = f"{event}: {reason}" if reason else event
         self._transport = None
         for timer in (self._timer, self._expiry, self._deferred_flush):
             if timer is not None:
                 timer.cancel()
         if not self.opened.done():
-            self.opened.set_exception(ConnectionError(text.partition(": ")[2] or text))
+            self.opened.set_exception(ConnectionError(reason or event))
         try:
             self._report_loss(text)  # first, so that retries pick another connection
         finally:
@@ -246,7 +247,7 @@ class Wire(asyncio.Protocol):
         now = monotonic()
         is_alive, next_check_at = self.session.check_alive(now)
         if not is_alive:
-            self._fail(ConnectionError("no answer to a ping"))
+            self._fail(ConnectionError(f"{NO_RESPONSE} to a ping"))
         elif self._transport is not None:
             self.flush()
             self._check_alive_at(next_check_at, now)

@@ -1,17 +1,19 @@
-"""Human-readable reasons for connection failures.
-
-``client/doctor`` chooses its advice by matching fragments of these messages.
-"""
+"""Descriptions of the errors that occur while connecting."""
 
 from __future__ import annotations
 
 import sys
 from typing import Any, Final
 
-from ...channel.failure_reason import cause
+from ...channel.failure_reason import (
+    NO_RESPONSE,
+    NO_SETTINGS,
+    UNTRUSTED_CERTIFICATE,
+    cause,
+    name_mismatch,
+)
 from .setup import ConnectionSetup
 
-NO_SETTINGS: Final = "it accepted, but sent no HTTP/2 settings"
 _NAME_MISMATCH_CODES: Final = frozenset({62, 64})
 """OpenSSL's verification codes for a host name mismatch and an IP address mismatch."""
 
@@ -19,7 +21,7 @@ _NAME_MISMATCH_CODES: Final = frozenset({62, 64})
 def connect_reason(error: BaseException, setup: ConnectionSetup, *, is_connected: bool) -> str:
     """Describe a failed connection attempt. ``is_connected`` means that the server accepted it."""
     if isinstance(error, TimeoutError):
-        what = NO_SETTINGS if is_connected else "no answer"
+        what = NO_SETTINGS if is_connected else NO_RESPONSE
         return f"{what} within {setup.connect_seconds:g} s"
     ssl: Any = sys.modules.get("ssl")
     if ssl is not None and isinstance(error, ssl.SSLError):
@@ -29,12 +31,9 @@ def connect_reason(error: BaseException, setup: ConnectionSetup, *, is_connected
 
 def _of_tls(error: Any, setup: ConnectionSetup) -> str:
     if getattr(error, "verify_code", None) in _NAME_MISMATCH_CODES:
-        return (
-            f"the certificate is not for {setup.server_name!r}; if the member is the right one, "
-            f"set server_name to a name that its certificate carries"
-        )
+        return name_mismatch(setup.server_name)
     if message := getattr(error, "verify_message", None):
-        return f"the certificate is not accepted: {message}"
+        return f"{UNTRUSTED_CERTIFICATE}: {message}"
     if error.reason == "WRONG_VERSION_NUMBER":
         return "the server does not speak TLS: use http://"
     return f"TLS failed: {error.reason or error}"

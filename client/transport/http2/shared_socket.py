@@ -26,6 +26,7 @@ from contextlib import suppress
 from typing import Any, Final, Protocol
 
 from ....http2.client import PATIENCE_SECONDS, GoAway
+from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...runtime.clock import monotonic
 from ...runtime.helper_threads import locked
 from ...runtime.interrupts import wait
@@ -283,7 +284,7 @@ class SharedSocket:
             self._lose(error)
             return
         if not data:
-            self._lose(ConnectionError("the server closed the connection"))
+            self._lose(ConnectionError(SERVER_CLOSED))
             return
         try:
             with self.lock:
@@ -359,7 +360,7 @@ class SharedSocket:
 
         self.send(check)
         if not is_alive:
-            self._lose(ConnectionError("no answer to a ping"))
+            self._lose(ConnectionError(f"{NO_RESPONSE} to a ping"))
 
     def _make_poll(self) -> Any:
         poll = new_poll()

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Any, Final, cast
 
 from ....http2.client import GoAway
+from ...channel.failure_reason import SERVER_CLOSED, UNRESOLVED
 from ...runtime.clock import monotonic
 from .addresses import (
     ATTEMPT_DELAY_SECONDS,
@@ -41,7 +42,7 @@ def addresses_of(setup: ConnectionSetup) -> list[Address]:
     try:
         return interleaved(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
     except OSError as error:
-        raise ConnectionError(f"the name {host!r} cannot be resolved: {error}") from error
+        raise ConnectionError(f"the name {host!r} {UNRESOLVED}: {error}") from error
 
 
 class DialAttempt:
@@ -81,7 +82,7 @@ class DialAttempt:
         elif self.events == selectors.EVENT_READ:
             received = self.socket.recv(READ_BYTES)
             if not received:
-                raise ConnectionError("the server closed the connection")
+                raise ConnectionError(SERVER_CLOSED)
         if not self._unsent:
             try:
                 self._unsent = self._steps.send(received)

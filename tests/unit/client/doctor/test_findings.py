@@ -38,7 +38,7 @@ def test_a_healthy_cluster():
     ("trouble", "advice"),
     [
         ("Connection refused", "Nothing is listening"),
-        ("no answer within 3 s", "a firewall is dropping packets"),
+        ("no response within 3 s", "a firewall is dropping packets"),
         (HANGS, "The member is hung"),
         ("the certificate is not for '10.0.0.1'; if the member", "set server_name"),
         ("the certificate is not accepted: certificate has expired", "Renew"),

@@ -164,7 +164,7 @@ def test_a_hung_member_does_not_block_readers(
         with paused(own_server):
             assert mirror["a/x"] == "1"
             with pytest.raises(
-                Exception, match=r"not answered|no answer|sent|in time|timed out|Deadline"
+                Exception, match=r"not answered|no response|sent|in time|timed out|Deadline"
             ):
                 mirror.sync(timeout=0.2)
         etcd.put("a/x", "2", timeout=SOON)
