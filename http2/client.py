@@ -1,7 +1,7 @@
-"""The client's side of an HTTP/2 connection: it opens streams, and knows what became of each.
+"""The client side of an HTTP/2 connection, which opens streams and tracks their delivery.
 
-What can be proved about a stream that got no answer (RFC 9113, 6.8 and 8.7): it was never written;
-the server says that it has not processed it (an id above GOAWAY's, or REFUSED_STREAM); or nothing.
+A stream without a response is safe to retry in two cases (RFC 9113, 6.8 and 8.7): it was never
+written, or the server reported it as unprocessed, with REFUSED_STREAM or a GOAWAY below its ID.
 """
 
 from __future__ import annotations
@@ -28,25 +28,25 @@ from .outbox import Outbox
 from .stream import Stream
 
 MAX_HEADER_LIST_BYTES: Final = 64 * 1024
-"""The most for the headers of a response; servers send a few hundred, and error texts of 1 KiB."""
+"""The size limit of response headers. Servers send a few hundred bytes, or 1 KiB with an error."""
 
 
 @dataclass(frozen=True, slots=True)
 class StreamFailure:
-    """Why a stream ended without an answer."""
+    """The reason that a stream ended without a response."""
 
     text: str
     delivery: Delivery
     code: int | None = None
-    """The error code of the server's RST_STREAM; None: it sent none."""
+    """The error code of the server's RST_STREAM, or None if it sent none."""
 
 
 @dataclass(frozen=True, slots=True)
 class GoAway:
-    """The server takes no new streams on this connection."""
+    """The server's notice that it accepts no new streams on this connection."""
 
     last_stream_id: int
-    """It may have processed those up to this one; 0: none."""
+    """The highest stream ID that the server may have processed, or 0 for none."""
     code: int
     text: str
 
@@ -55,26 +55,26 @@ class ClientStream(Stream, Generic[Head]):
     """A request that this side has opened. ``on_open`` sends it."""
 
     id = 0
-    """0: it is not open yet."""
+    """The stream ID, or 0 until the stream is open."""
 
     def on_head(self, head: Head, ended: bool) -> None:
-        """Headers or trailers have arrived; ``ended``: nothing follows."""
+        """Handle headers or trailers. ``ended`` means that they end the stream."""
 
     def on_answer(self, head: Head, data: bytes, trailers: Head) -> None:
-        """All of the answer has arrived: headers, one piece of data, and trailers that end it."""
+        """Handle a complete response: headers, one DATA frame and trailers."""
         self.on_head(head, False)
         self.on_data(data, False)
         self.on_head(trailers, True)
 
     def on_failure(self, failure: StreamFailure) -> None:
-        """It has ended without an answer; nothing follows."""
+        """Handle the end of a stream that got no response."""
 
 
 class ClientSide(Http2[Head, ClientStream[Head]]):
     """The frames, streams and flow control of a connection to a server.
 
-    Streams are opened when the server's settings have come (``is_ready``). Those for which there is
-    no room yet wait in order.
+    Streams open once the server's SETTINGS have arrived (``is_ready``). Streams beyond the
+    concurrency limit wait in FIFO order.
     """
 
     stream_window: ClassVar[int] = 4 << 20
@@ -86,23 +86,23 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         clock: Callable[[], float],
         on_goaway: Callable[[GoAway], None],
     ) -> None:
-        """``parse`` makes the head of a response; see :class:`.HeadDecoder`."""
+        """``parse`` builds the head of a response; see :class:`.HeadDecoder`."""
         outbox = Outbox({}, is_server=False)
         decoder = HeadDecoder(MAX_HEADER_LIST_BYTES, parse)
         super().__init__(outbox, decoder, MAX_HEADER_LIST_BYTES, clock)
         self._on_goaway_from_server = on_goaway
         self._next_id = 1
         self._written_id = -1
-        """The last stream of which something was written."""
+        """The last stream that was at least partly written."""
         self._max_streams = 2**32
         self.waiting: dict[ClientStream[Head], None] = {}
-        """Streams for which there is no room yet, in order."""
+        """Streams that wait to be opened, in FIFO order."""
         self._pings = 0
         self._completed_at_pong = 0
         self.goaway: GoAway | None = None
-        """The server's latest; None: there was none."""
+        """The server's latest GOAWAY, if any."""
         self.busy_since = clock()
-        """When a stream was opened while there was no other."""
+        """The time at which a stream was last opened on an idle connection."""
         outbox.send_frame(frames.PREFACE)
         self._send_settings(
             {Setting.ENABLE_PUSH: 0, Setting.MAX_HEADER_LIST_SIZE: MAX_HEADER_LIST_BYTES}
@@ -110,7 +110,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
 
     @property
     def is_ready(self) -> bool:
-        """Whether the server's settings have come."""
+        """Whether the server's SETTINGS have arrived."""
         return self._expected != frames.SETTINGS
 
     def start(self, stream: ClientStream[Head]) -> None:
@@ -133,7 +133,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         stream.on_open()
 
     def cancel(self, stream: ClientStream[Head]) -> None:
-        """End a stream; the server is told, unless it has ended it, too. Nothing more is called."""
+        """Cancel a stream without further callbacks, and reset it unless it has ended."""
         if stream in self.waiting:
             del self.waiting[stream]
         elif stream.id in self.streams:
@@ -149,7 +149,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
             self.outbox.reset(stream, code)
 
     def delivery(self, stream: ClientStream[Head]) -> Delivery:
-        """Return what is known about a stream that got no answer yet."""
+        """Return the delivery state of a stream that has no response yet."""
         return Delivery.UNKNOWN if 0 < stream.id <= self._written_id else Delivery.NOT_SENT
 
     def take(self) -> bytes:
@@ -160,7 +160,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         return self.outbox.take()
 
     def take_no_more(self) -> None:
-        """Refuse new streams, because the connection was lost."""
+        """Reject new streams, because the connection was lost."""
         if self.goaway is None:
             self.goaway = GoAway(frames.MAX_STREAM_ID, ErrorCode.NO_ERROR, "")
 
@@ -186,8 +186,8 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
     def receive(self, data: bytes) -> None:
         """Handle bytes from the server. Raises ConnectionFailed.
 
-        Nearly all frames belong to answers whose headers were seen before. They are passed on here,
-        which takes a third of the time; ``_handle`` has the rules for all others.
+        Nearly all frames belong to responses whose headers are cached. This fast path delivers them
+        in a third of the time. ``_handle`` processes all other frames.
         """
         if self._unread:
             data = self._unread + data
@@ -216,7 +216,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         self._unread = data[position:]
 
     def _pass_on(self, stream: ClientStream[Head], head: Head, data: bytes, position: int) -> int:
-        """Pass on headers, with the rest of the answer if that has arrived; return where it ends.
+        """Deliver headers, and the rest of the response if available. Return the new position.
 
         The rest is one DATA frame, and trailers that were seen before.
         """
@@ -310,8 +310,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
 
     @property
     def can_wait(self) -> bool:
-        """Whether what is to be written can wait for the next request, for at most
-        PATIENCE_SECONDS.
+        """Whether pending output can wait up to PATIENCE_SECONDS for the next request.
 
         etcd measures the bandwidth with a ping for nearly every request. An acknowledgement by
         itself would cost as much as the request.
@@ -320,9 +319,9 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
 
     @property
     def can_wait_for_a_call(self) -> bool:
-        """Whether it can wait also while there is no call.
+        """Whether pending output can wait even though no call is in flight.
 
-        Not after much data: by the answer's time, the server decides how much it accepts at once.
+        It cannot after a large write, because the server sizes its window by the ping's round trip.
         """
         return self.outbox.can_wait and not self.outbox.wrote_much
 
@@ -336,11 +335,11 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
 
     @property
     def may_ping(self) -> bool:
-        """Whether a ping is free: servers do not count the first one after they sent an answer."""
+        """Whether a ping is free: servers do not count the first one after a response."""
         return self.outbox.completed > self._completed_at_pong
 
     def _stream(self, stream_id: int, *, free: bool = False) -> ClientStream[Head] | None:
-        """Return a stream, or None if it has ended; what is late for a cancelled one is normal."""
+        """Return a stream, or None if it has ended. Late frames for a canceled one are normal."""
         stream = self.streams.get(stream_id)
         if stream is None and (stream_id % 2 == 0 or stream_id >= self._next_id):
             raise violation("a frame on a stream that was never opened")
@@ -353,7 +352,7 @@ _TRAILERS: Final = END_HEADERS | END_STREAM
 _LARGEST: Final = MAX_FRAME_BYTES << 8 | 0xFF
 _LEAST_REST: Final = 2 * HEADER_BYTES
 _LOW_WINDOW: Final = 8 << 20
-"""The connection's window is extended when it is so small."""
+"""The connection's window is extended when it falls to this size."""
 _LAST_ID: Final = frames.MAX_STREAM_ID - 2**20
 """More streams are opened only until what was sent so far is written."""
 _NOT_TAKEN: Final = StreamFailure("the connection takes no new calls", Delivery.NOT_SENT)

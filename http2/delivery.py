@@ -1,4 +1,4 @@
-"""What is known about a request that did not succeed."""
+"""The delivery state of a failed request."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from enum import Enum
 
 
 class Delivery(Enum):
-    """How far a request got, as far as that can be proved (RFC 9113, 6.8 and 8.7)."""
+    """The provable progress of a request (RFC 9113, 6.8 and 8.7)."""
 
     NOT_SENT = "not sent"
-    """Nothing of it was written to the connection."""
+    """No part of the request was written to the connection."""
     NOT_PROCESSED = "not processed"
-    """The server says that it has not processed it."""
+    """The server reported that it did not process the request."""
     UNKNOWN = "unknown"
-    """It may have been processed."""
+    """The request may have been processed."""
     ANSWERED = "answered"
-    """The server has answered, with an error."""
+    """The server responded with an error."""

@@ -276,8 +276,7 @@ def is_about_token(error: object) -> bool:
 
 
 _NOT_WRITTEN: Final = "Internal error from Core"
-"""What grpc.aio reports when a message is written to a stream that has ended, instead of the reason
-for its end."""
+"""The error text of grpc.aio for a write to a stream that has ended. It hides the real reason."""
 
 
 def nothing_came_of(error: object, requests: int) -> bool:

@@ -1,4 +1,4 @@
-"""What a request's content says about retrying and routing it, beyond what its RPC says."""
+"""Retry and routing properties that depend on a request's content rather than on its RPC."""
 
 from __future__ import annotations
 

@@ -101,7 +101,7 @@ def commit(sender: SubRequests, request: TxnRequest) -> Flow[TxnResponse]:
 
 
 class _Mark(NamedTuple):
-    """What a slot says about an operation."""
+    """The record of an operation in a slot."""
 
     branch: bytes
     header: ResponseHeader
