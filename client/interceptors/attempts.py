@@ -142,6 +142,7 @@ def raise_after_write(
             advice=MAY_HAVE_BEEN_APPLIED,
         ) from error
     if not admits_write(error):
-        error.add_note(f"{rpc.path}: {MAY_HAVE_BEEN_APPLIED}")
+        # add_note() fails for an exception that is a frozen dataclass
+        vars(error).setdefault("__notes__", []).append(f"{rpc.path}: {MAY_HAVE_BEEN_APPLIED}")
         vars(error)["_follows_write"] = True
     raise error

@@ -229,7 +229,7 @@ def _slot(sender: SubRequests) -> Flow[Slot]:
         except NoSpace as error:
             raise _recast(error, NoSpaceRefused, error.text) from error
         except OutcomeUnknown as error:
-            text = f"the write was not sent, because its marker could not be created: {error.text}"
+            text = f"the write was not sent, because its marker request failed: {error.text}"
             raise _recast(error, NotSent, text) from error
         else:
             return slot

@@ -12,7 +12,7 @@ from ...protos.rpc import Rpc
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ..errors import EtcdError
+from ..errors import CallError
 from ..runtime.flow import Flow
 from .api import Proceed
 from .call import Call
@@ -38,10 +38,10 @@ class SubRequests:
 
     @contextmanager
     def after_write(self) -> Iterator[None]:
-        """Make a foreign exception in a follow-up request say that the write may be applied."""
+        """Make an interceptor's error in a follow-up request say that the write may be applied."""
         try:
             yield
-        except EtcdError:
+        except CallError:  # the protocol's own result
             raise
         except Exception as error:
             raise_for_write(error, self._call)

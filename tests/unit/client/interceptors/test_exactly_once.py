@@ -489,7 +489,7 @@ def test_a_full_store_that_lets_no_transaction_in(
 def test_nothing_was_sent_when_no_slot_could_be_made() -> None:
     site = Site()
     site.draw = lambda: Fate.LOST
-    with pytest.raises(NotSent, match="its marker could not be created"):
+    with pytest.raises(NotSent, match="its marker request failed"):
         site.do(kv.put, "k", "v", timeout=0.5)
     txns = [send.request for send in site.scene.sent if send.rpc is not rpcs.LEASE_LEASE_GRANT]
     assert all(op.request_put.key.startswith(SLOTS) for txn in txns for op in txn.success)

@@ -1,6 +1,7 @@
 """An interceptor cannot get a write retried, or reported as not applied, if it may have been."""
 
 from contextlib import suppress
+from dataclasses import dataclass
 
 import pytest
 
@@ -148,6 +149,36 @@ def test_an_exactly_once_write_cannot_be_denied_after_a_bug_in_an_attempt():
             kv.put(scene.call, "k", retry="exactly_once"),
             lambda send: store.serve(send, Fate.ANSWERED),
         )
+
+
+@pytest.mark.parametrize("denial", [InvalidArgument("bad metadata"), not_sent()], ids=repr)
+def test_an_exactly_once_write_cannot_be_denied_in_a_follow_up_request(denial):
+    store = UnreliableStore()
+
+    def before(call):
+        if store.get(b"k"):
+            raise denial
+
+    def after(call, response, error):
+        if store.get(b"k"):
+            raise AttemptFailed(Code.UNAVAILABLE, "lost", Delivery.UNKNOWN)
+
+    scene = scene_with(interceptor(before=before, after=after, per_attempt=True))
+    with pytest.raises(OutcomeUnknown):
+        scene.play(
+            kv.put(scene.call, "k", retry="exactly_once"),
+            lambda send: store.serve(send, Fate.ANSWERED),
+        )
+
+
+def test_a_frozen_exception_gets_the_note():
+    @dataclass(frozen=True)
+    class Frozen(Exception):
+        pass
+
+    scene = scene_with(interceptor(after=raising(Frozen())))
+    with pytest.raises(Frozen, match=MAY_HAVE_BEEN_APPLIED):
+        scene.script(kv.put(scene.call, "k"), BROKEN)
 
 
 def add_put(call):
