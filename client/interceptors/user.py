@@ -38,7 +38,8 @@ class UserInterceptors(Interceptor):
         exposed.request = copy(call.request)
         exposed.state = exposed.ambiguous_failures = None
         checked = [_Checked(each, boundary) for each in self._interceptors]
-        return chain(checked, boundary.proceed)(exposed)
+        response = yield from chain(checked, boundary.proceed)(exposed)
+        return copy(response)  # the links above change it in place, and an interceptor may keep it
 
 
 class _Checked(Interceptor):

@@ -29,6 +29,19 @@ def test_requests_and_responses_can_be_changed(client_with, direct):
     assert direct.get("k").text == "VALUE"
 
 
+@pytest.mark.parametrize("per_attempt", [False, True])
+def test_a_response_that_an_interceptor_keeps_is_not_changed(client_with, direct, per_attempt):
+    cache = {}
+    caching = interceptor(
+        before=lambda call: cache.get(call.request.key),
+        after=lambda call, response, error: cache.setdefault(call.request.key, response),
+        per_attempt=per_attempt,
+    )
+    direct.put("app/color", "blue")
+    app = client_with(caching).namespace("app/")
+    assert [app.get("color").key for _ in range(3)] == [b"color"] * 3
+
+
 def test_an_injected_lost_response(client_with, direct):
     def after(call, response, error):
         if call.attempt == 1 and direct.count("k"):
