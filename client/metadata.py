@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Mapping
 from typing import Final, TypeAlias
@@ -13,8 +14,12 @@ MetadataValue: TypeAlias = str | bytes
 Metadata: TypeAlias = tuple[tuple[str, MetadataValue], ...]
 """Validated name-value pairs, in the form that the transports send."""
 
-MAX_METADATA_BYTES: Final = 32 * 1024
-"""The limit for the names and values of one request."""
+MAX_METADATA_BYTES: Final = 16 * 1024
+"""The limit for the metadata of one request. It leaves room for the other headers, because a server
+may close the shared connection when the headers exceed its own limit."""
+
+_ENTRY_OVERHEAD_BYTES: Final = 32
+"""The size that HTTP/2 adds for each header (RFC 9113, 6.5.2)."""
 
 _NAME: Final = re.compile(r"[0-9A-Za-z_.-]+")
 _VALUE: Final = re.compile(r"[\x20-\x7e]*")
@@ -42,7 +47,7 @@ def merge_metadata(base: Metadata, extra: Mapping[str, MetadataValue]) -> Metada
         name = _check_name(given)
         _check_value(name, value)
         merged[name] = value
-    if (size := sum(len(name) + len(value) for name, value in merged.items())) > MAX_METADATA_BYTES:
+    if (size := sum(_size(*entry) for entry in merged.items())) > MAX_METADATA_BYTES:
         raise InvalidArgument(f"metadata must be at most {MAX_METADATA_BYTES} bytes; got {size}")
     return tuple(merged.items())
 
@@ -50,6 +55,12 @@ def merge_metadata(base: Metadata, extra: Mapping[str, MetadataValue]) -> Metada
 def override(base: Metadata, extra: Metadata) -> Metadata:
     """Combine validated metadata. Entries of ``extra`` replace those with the same name."""
     return tuple(dict(base + extra).items()) if base else extra
+
+
+def _size(name: str, value: MetadataValue) -> int:
+    """Return the size of an entry as a server counts it. Binary values are sent in base64."""
+    encoded = len(value) if isinstance(value, str) else 4 * math.ceil(len(value) / 3)
+    return len(name) + encoded + _ENTRY_OVERHEAD_BYTES
 
 
 def _check_name(name: object) -> str:

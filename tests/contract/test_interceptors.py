@@ -8,6 +8,7 @@ from etcd_pinwheel import BalancingPolicy, NotSent, OutcomeUnknown
 from etcd_pinwheel.balancers import Connected, RoundRobin
 from etcd_pinwheel.client.balancing import ROUND_ROBIN_TABLE, QuorumBackoff
 from etcd_pinwheel.client.interceptors import AttemptFailed, Code, Delivery
+from etcd_pinwheel.client.metadata import MAX_METADATA_BYTES
 from tests.support.client.interceptors import interceptor, raising
 from tests.support.contract import BRIEF, DEADLINE, TTL, eventually
 
@@ -53,6 +54,11 @@ def test_an_injected_lost_response(client_with, direct):
     with pytest.raises(OutcomeUnknown, match="injected"):
         etcd.put("k", "2")
     assert direct.get("k").version == 2
+
+
+def test_the_largest_metadata_is_accepted(client_with):
+    metadata = {"x": "~" * (MAX_METADATA_BYTES - 33)}
+    assert client_with().with_options(metadata=metadata).count("k") == 0
 
 
 def test_every_stream_has_a_hook(client_with, server):

@@ -16,6 +16,8 @@ INVALID = [
     {"a": None},
     {"a-bin": "secret"},
     {"a": "secret" * MAX_METADATA_BYTES},
+    {"a-bin": bytes(MAX_METADATA_BYTES * 3 // 4)},
+    {str(number): "" for number in range(MAX_METADATA_BYTES // 32)},
 ]
 each_invalid = pytest.mark.parametrize("metadata", INVALID, ids=lambda each: repr(each)[:40])
 
