@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
-from contextlib import suppress
 from typing import Final, Protocol, TypeVar
 
 from ..error_handler.retry_modes import is_temporary
 from ..errors import EtcdError
+from ..runtime import events
 from ..runtime.async_waiting import shielded, sleep
 from ..streams.release import RETRY_SECONDS
 
@@ -45,8 +45,10 @@ class ReleaseAll:
     async def work(self) -> None:
         """Release resources one at a time until none remain or the deadline passes."""
         while (left := self.seconds_left()) and (held := _pop(self._held)) is not None:
-            with suppress(EtcdError):  # the resource is released when its lease expires
+            try:
                 await held._end_on_close(left)
+            except Exception as error:  # the resource is released when its lease expires
+                events.unexpected_error(error)
 
 
 async def retry_while(
@@ -54,13 +56,15 @@ async def retry_while(
 ) -> T | None:
     """Retry a call after transient errors, and return its result.
 
-    Return None if the call is rejected, the client is closed, or ``is_needed`` returns False.
+    Return None if the call is rejected, an interceptor raises, the client is closed, or
+    ``is_needed`` returns False.
     """
     while is_needed():
         try:
             return await attempt()
-        except EtcdError as error:
-            if not is_temporary(error):
+        except Exception as error:
+            if not (isinstance(error, EtcdError) and is_temporary(error)):
+                events.unexpected_error(error)
                 return None
         await sleep(RETRY_SECONDS)
     return None

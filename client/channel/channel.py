@@ -407,6 +407,10 @@ class Channel:
             return {"discovery_srv": self.missing}
         return {url: view.trouble for url, view in self.view().items() if view.trouble}
 
+    def has_endpoint(self, url: str) -> bool:
+        """Return whether a URL is among the current endpoints."""
+        return url in self._subchannels
+
     def subchannel(self, url: str) -> Subchannel:
         """Return an endpoint's subchannel. Raises KeyError for an unknown endpoint."""
         with self._lock:

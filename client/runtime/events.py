@@ -16,9 +16,10 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from types import ModuleType
-from typing import Any, Final
+from typing import Any, Final, TypeGuard
 
 from ...balancers.api import Health
+from ..errors import ConfigError, EtcdError, InvalidArgument
 from . import reentrancy
 from .clock import monotonic
 
@@ -268,6 +269,19 @@ def background_error(event: str, error: Exception) -> None:
     """
     if _throttle.admit((event, type(error).__name__), monotonic()) is not None:
         reentrancy.defer_log(partial(_log_exception, event, error))
+
+
+def is_expected(error: Exception) -> TypeGuard[EtcdError]:
+    """Return whether an error is an ordinary failure rather than a bug in the application."""
+    if isinstance(error, InvalidArgument):  # such as invalid metadata
+        return isinstance(error, ConfigError)  # such as an unreadable token file
+    return isinstance(error, EtcdError)
+
+
+def unexpected_error(error: Exception) -> None:
+    """Log the error of a background request, unless it is an ordinary failure."""
+    if not is_expected(error):
+        background_error("interceptor_failed", error)
 
 
 def _log_exception(event: str, error: Exception) -> None:

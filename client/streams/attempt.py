@@ -144,4 +144,7 @@ class StreamAttempt:
     def _report(self, subchannel: Subchannel, failure: Failure | None) -> None:
         self._owes_report = False
         now = self._clock()
-        self._caller.channel.done(subchannel, failure, now - self._started, now)
+        try:
+            self._caller.channel.done(subchannel, failure, now - self._started, now)
+        except Exception as error:  # from a custom balancer, which must not end a shared stream
+            events.background_error("balancer_failed", error)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
@@ -136,24 +136,28 @@ class Pump(Generic[Q, R]):
 
     def _place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Pick an endpoint for the next stream, avoiding the previous one if possible."""
-        attempt.token = yield from self.caller.stream_token(self._rpc)
+        try:
+            attempt.token = yield from self.caller.stream_token(self._rpc)
+        except Exception as error:
+            if events.is_expected(error):
+                raise
+            raise _failed("interceptor", error, self._rpc) from error
         tried = [self._last_endpoint] if self._last_endpoint else []
-        return (yield from self.caller.place(self._rpc, tried=tried))
+        try:
+            return (yield from self.caller.place(self._rpc, tried=tried))
+        except Exception as error:
+            if events.is_expected(error):
+                raise
+            raise _failed("balancer", error, self._rpc) from error
 
     def _metadata_for(self, attempt: StreamAttempt) -> Metadata:
-        """Return the metadata of the next stream.
-
-        If an ``on_stream`` hook raises, the stream is opened again later. Ending it would cost
-        every watch or lease that shares it.
-        """
+        """Return the metadata of the next stream, after the ``on_stream`` hooks have run."""
         try:
             return attempt.metadata(self._metadata)
-        except (AttemptFailed, EtcdError):
+        except AttemptFailed:
             raise
         except Exception as error:
-            events.background_error("interceptor_failed", error)
-            text = f"an interceptor failed: {error!r}"
-            raise NotSent(text, code=Code.UNKNOWN, rpc=self._rpc.path) from error
+            raise _failed("interceptor", error, self._rpc) from error
 
     # Actions that the subclass executes
 
@@ -175,7 +179,7 @@ def read_revision(caller: Caller) -> Flow[ResponseHeader | None]:
     try:
         reply = yield from caller.invoke(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
     except Exception as error:
-        _log_unexpected(error)
+        events.unexpected_error(error)
         return None
     return reply.header
 
@@ -190,7 +194,8 @@ def read_version(caller: Caller, endpoint: str) -> Flow[str | None]:
     except PermissionDenied:
         return (yield from _read_version_page(caller, endpoint))
     except Exception as error:
-        _log_unexpected(error)
+        if caller.channel.has_endpoint(endpoint):  # a removed one raises InvalidArgument
+            events.unexpected_error(error)
         return None
     return reply.version
 
@@ -212,15 +217,19 @@ def check_permission(caller: Caller, key: bytes, range_end: bytes) -> Flow[EtcdE
         yield from caller.invoke(
             KV_RANGE, RangeRequest(key=key, range_end=range_end, limit=1, keys_only=True)
         )
-    except EtcdError as error:
-        return error
     except Exception as error:
-        _log_unexpected(error)
-        return NotSent(f"an interceptor failed: {error!r}", code=Code.UNKNOWN, rpc=KV_RANGE.path)
+        return error if events.is_expected(error) else _failed("interceptor", error, KV_RANGE)
     return None
 
 
-def _log_unexpected(error: Exception) -> None:
-    """Log an exception from the application's code. The machine still needs a result."""
-    if not isinstance(error, EtcdError):
-        events.background_error("interceptor_failed", error)
+def _failed(
+    part: Literal["interceptor", "balancer"], error: Exception, rpc: Rpc[Any, Any]
+) -> NotSent:
+    """Log an exception from the application's code, and return a failure that the machine retries.
+
+    Ending the machine instead would cost every watch or lease that shares its stream.
+    """
+    events.background_error(f"{part}_failed", error)
+    failure = NotSent(f"the {part} raised {error!r}", code=Code.UNKNOWN, rpc=rpc.path)
+    failure.__cause__ = error
+    return failure

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from typing import Final, Protocol, TypeVar
 
 from ..error_handler.retry_modes import is_temporary
 from ..errors import EtcdError
+from ..runtime import events
 from ..runtime.waiting import shielded, sleep
 from ..streams.release import RETRY_SECONDS
 
@@ -46,20 +46,24 @@ class ReleaseAll:
     def work(self) -> None:
         """Release resources one at a time until none remain or the deadline passes."""
         while (left := self.seconds_left()) and (held := _pop(self._held)) is not None:
-            with suppress(EtcdError):  # the resource is released when its lease expires
+            try:
                 held._end_on_close(left)
+            except Exception as error:  # the resource is released when its lease expires
+                events.unexpected_error(error)
 
 
 def retry_while(is_needed: Callable[[], bool], attempt: Callable[[], T]) -> T | None:
     """Retry a call after transient errors, and return its result.
 
-    Return None if the call is rejected, the client is closed, or ``is_needed`` returns False.
+    Return None if the call is rejected, an interceptor raises, the client is closed, or
+    ``is_needed`` returns False.
     """
     while is_needed():
         try:
             return attempt()
-        except EtcdError as error:
-            if not is_temporary(error):
+        except Exception as error:
+            if not (isinstance(error, EtcdError) and is_temporary(error)):
+                events.unexpected_error(error)
                 return None
         sleep(RETRY_SECONDS)
     return None

@@ -1,10 +1,10 @@
 """Interceptors and custom balancers, through the public API."""
 
-import threading
+from contextvars import ContextVar
 
 import pytest
 
-from etcd_pinwheel import BalancingPolicy, NotSent, OutcomeUnknown
+from etcd_pinwheel import BalancingPolicy, InvalidArgument, NotSent, OutcomeUnknown
 from etcd_pinwheel.balancers import Connected, RoundRobin
 from etcd_pinwheel.client.balancing import ROUND_ROBIN_TABLE, QuorumBackoff
 from etcd_pinwheel.client.interceptors import AttemptFailed, Code, Delivery
@@ -88,22 +88,83 @@ def test_yielding_anything_else_is_reported(client_with):
         client_with(interceptor(intercept=intercept)).get("k")
 
 
-def test_an_exception_in_a_background_stream_is_logged(client_with, logged):
-    failed = threading.Event()
+def raising_once(error):
+    """Return a hook that raises ``error`` on its first call."""
+    errors = [error]
 
-    def on_stream(call):
-        if not failed.is_set():
-            failed.set()
-            raise KeyError("bug")
+    def hook(*_):
+        if errors:
+            raise errors.pop()
 
-    etcd = client_with(interceptor(on_stream=on_stream))
+    return hook
+
+
+def open_watch(etcd, direct):
     with etcd.watch("k") as watch:
-        etcd.put("k", "v")
+        direct.put("k", "v")
         assert watch.next_event(DEADLINE).value == b"v"
+
+
+def renew_lease(etcd, direct):
+    assert etcd.leases.keep_alive_once(direct.leases.grant(TTL).id) > 0
+
+
+each_stream = pytest.mark.parametrize("use_stream", [open_watch, renew_lease])
+
+
+@each_stream
+@pytest.mark.parametrize("error", [KeyError, InvalidArgument])
+def test_a_stream_survives_an_interceptors_exception(
+    client_with, direct, logged, use_stream, error
+):
+    use_stream(client_with(interceptor(on_stream=raising_once(error("bug")))), direct)
     assert "interceptor_failed" in [line["event"] for line in logged]
 
 
-def policy_with_bug(method):
+@each_stream
+@pytest.mark.parametrize("method", ["pick", "done"])
+def test_a_stream_survives_a_balancers_exception(
+    connect, server, direct, logged, use_stream, method
+):
+    policy = policy_with_bug(method, raising_once(KeyError("bug")))
+    use_stream(connect([server.endpoint], balancer=policy), direct)
+    assert "balancer_failed" in [line["event"] for line in logged]
+
+
+def test_a_watch_that_cannot_open_names_the_exception(client_with):
+    etcd = client_with(interceptor(on_stream=raising(KeyError("bug"))))
+
+    def message():
+        with pytest.raises(NotSent) as caught, etcd.watch("k", timeout=BRIEF):
+            pass
+        return str(caught.value)
+
+    eventually(lambda: "KeyError('bug')" in message())
+
+
+def test_a_shared_stream_has_an_empty_context(client_with, direct):
+    request_id, seen = ContextVar("request_id", default=None), []
+    request_id.set("42")
+    open_watch(client_with(interceptor(on_stream=lambda _: seen.append(request_id.get()))), direct)
+    assert seen == [None]
+
+
+def test_closing_logs_an_exception_and_releases_the_rest(client_with, direct, logged):
+    def before(call):
+        if call.rpc.name == "LeaseRevoke" and first.id == call.request.ID:
+            raise KeyError("bug")
+
+    etcd = client_with(interceptor(before=before))
+    first, second = (etcd.lease(TTL).open() for _ in range(2))
+    etcd.put("k", "v", lease=second.id)
+    etcd.close()
+    assert direct.get("k") is None
+    assert "interceptor_failed" in [line["event"] for line in logged]
+
+
+def policy_with_bug(method, bug=None):
+    bug = bug or raising(KeyError("bug"))
+
     class Buggy:
         def __init__(self, random, options):
             self._inner = RoundRobin(random)
@@ -111,7 +172,7 @@ def policy_with_bug(method):
         def __getattr__(self, name):
             def call(first, *rest):
                 if name == method and (name != "update" or isinstance(first, Connected)):
-                    raise KeyError("bug")
+                    bug()
                 return getattr(self._inner, name)(first, *rest)
 
             return call

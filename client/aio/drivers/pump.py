@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextvars import Context
 from functools import partial
 from typing import Any
 
@@ -79,7 +80,10 @@ class AsyncPump(Pump[Q, R]):
     def _open(self) -> None:
         attempt = StreamAttempt(self.caller, self._rpc)
         self._attempt = attempt
-        task = asyncio.get_running_loop().create_task(self._serve(attempt), name=self._rpc.name)
+        # The stream is shared, so it must not inherit the context of the request that opens it
+        task = asyncio.get_running_loop().create_task(
+            self._serve(attempt), name=self._rpc.name, context=Context()
+        )
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
