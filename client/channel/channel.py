@@ -66,7 +66,7 @@ MIN_POLL_SECONDS: Final = 0.01
 """The shortest delay before a call checks again whether a connection attempt has started."""
 
 LOOK_SECONDS: Final = 1.0
-"""How often a waiting call polls when no timer could be set."""
+"""The polling interval of a waiting call when no timer could be set."""
 
 
 class Channel:
@@ -166,7 +166,7 @@ class Channel:
         url = subchannel.url
         if not subchannel.wanted:
             return
-        if url in self._subchannels:
+        if self.has_endpoint(url):
             self._pending.append(Connect(url))
         self._update(Disconnected(url, "the endpoints have changed"))
 
@@ -246,7 +246,7 @@ class Channel:
 
     def failed_over(self, subchannel: Subchannel, failure: Failure) -> None:
         """Report to the balancer that the error handler wants a failover."""
-        if subchannel.url in self._subchannels:
+        if self.has_endpoint(subchannel.url):
             self._handle(FailedOver(subchannel.url, failure))
 
     def when_changed(self, seen_version: int, wake: Callable[[], None]) -> None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Generic, Literal, TypeAlias, TypeVar
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
@@ -37,6 +37,7 @@ from .stream import (
 )
 
 X = TypeVar("X")
+Part: TypeAlias = Literal["interceptor", "balancer"]
 
 
 class Pump(Generic[Q, R]):
@@ -136,19 +137,19 @@ class Pump(Generic[Q, R]):
 
     def _place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Pick an endpoint for the next stream, avoiding the previous one if possible."""
-        try:
-            attempt.token = yield from self.caller.stream_token(self._rpc)
-        except Exception as error:
-            if events.is_expected(error):
-                raise
-            raise _failed("interceptor", error, self._rpc) from error
+        login = self.caller.stream_token(self._rpc)
+        attempt.token = yield from self._guarded("interceptor", login)
         tried = [self._last_endpoint] if self._last_endpoint else []
+        return (yield from self._guarded("balancer", self.caller.place(self._rpc, tried=tried)))
+
+    def _guarded(self, part: Part, flow: Flow[X]) -> Flow[X]:
+        """Run a flow, and turn a bug in the application's code into a failure to open."""
         try:
-            return (yield from self.caller.place(self._rpc, tried=tried))
+            return (yield from flow)
         except Exception as error:
             if events.is_expected(error):
                 raise
-            raise _failed("balancer", error, self._rpc) from error
+            raise _failed(part, error, self._rpc) from error
 
     def _metadata_for(self, attempt: StreamAttempt) -> Metadata:
         """Return the metadata of the next stream, after the ``on_stream`` hooks have run."""
@@ -222,9 +223,7 @@ def check_permission(caller: Caller, key: bytes, range_end: bytes) -> Flow[EtcdE
     return None
 
 
-def _failed(
-    part: Literal["interceptor", "balancer"], error: Exception, rpc: Rpc[Any, Any]
-) -> NotSent:
+def _failed(part: Part, error: Exception, rpc: Rpc[Any, Any]) -> NotSent:
     """Log an exception from the application's code, and return a failure that the machine retries.
 
     Ending the machine instead would cost every watch or lease that shares its stream.
