@@ -57,7 +57,7 @@ class PickInterceptor(Interceptor):
             if state is not None:
                 state.log_move(subchannel)
             call.attempt_timeout = self._attempt_timeout(call, call.deadline - now)
-            # Most clients have no further link, and a generator less is measurable
+            # Most clients have no further link, and skipping its generator saves CPU time
             response = (yield _send_step(call)) if proceed is send else (yield from proceed(call))
         except AttemptFailed as failed:
             self._report_failure(call, failed)

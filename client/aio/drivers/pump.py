@@ -95,7 +95,7 @@ class AsyncPump(Pump[Q, R]):
     # The task of a stream
 
     async def _serve(self, attempt: StreamAttempt) -> None:
-        """Open a stream and read it until it ends, in a task of its own."""
+        """Open a stream and read it until it ends. Runs in a dedicated task."""
         error: Exception | None
         try:
             error = await self._open_and_read(attempt)
