@@ -31,7 +31,7 @@ from .error_handler.decision import (
     Row,
     Verdict,
 )
-from .error_handler.health_aware import FIRST_ATTEMPT_SHARE, HEALTH_AWARE_TABLE
+from .error_handler.health_aware import HEALTH_AWARE_TABLE
 from .error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
 from .error_handler.retry_policy import RetryState, Wait
 from .errors import ConfigError
@@ -92,6 +92,13 @@ def as_wait_strategy(rule: RetryRule) -> Wait:
     )
 
 
+class _Omitted(float):
+    """A default value that can be told apart from the same number passed explicitly."""
+
+
+_SHARE_OF_TABLE: Final = _Omitted(1.0)
+
+
 @dataclass(frozen=True, repr=False)
 class BalancingPolicy:
     """A complete balancing policy.
@@ -107,10 +114,11 @@ class BalancingPolicy:
     """The error handler's decision for each kind of failure."""
     retry_rule: Callable[[Backoff], RetryRule]
     """Builds the retry rule from the client's backoff settings."""
-    first_attempt_share: float = 1.0
+    first_attempt_share: float = _SHARE_OF_TABLE
     """The largest share of a call's timeout that the first attempt of an idempotent call gets.
 
-    With 1, every attempt may use all the remaining time.
+    With 1, every attempt may use all the remaining time. If it is omitted, the table decides: 0.4
+    for ``HEALTH_AWARE_TABLE`` and 1 for the other built-in tables.
     """
     name: str = ""
     """The name in messages. It defaults to the name of ``balancer``."""
@@ -123,6 +131,8 @@ class BalancingPolicy:
             raise ConfigError("table", f"must be an ErrorTable; got {self.table!r}")
         if missing := [cause.name for cause in Cause if cause not in self.table.rows]:
             raise ConfigError("table", f"has no row for {', '.join(missing)}")
+        if isinstance(self.first_attempt_share, _Omitted):
+            object.__setattr__(self, "first_attempt_share", self.table.first_attempt_share)
         share = self.first_attempt_share
         if isinstance(share, bool) or not isinstance(share, int | float) or not 0 < share <= 1:
             raise ConfigError("first_attempt_share", f"must be in (0, 1]; got {share!r}")
@@ -190,13 +200,7 @@ BUILT_IN: Final[Mapping[str, BalancingPolicy]] = {
         BalancingPolicy(_pinned_multi, PINNED_MULTI_TABLE, NoBackoff, name="pinned_multi"),
         BalancingPolicy(_pinned_single, PINNED_SINGLE_TABLE, NoBackoff, name="pinned_single"),
         BalancingPolicy(_round_robin, ROUND_ROBIN_TABLE, QuorumBackoff, name="round_robin"),
-        BalancingPolicy(
-            _health_aware,
-            HEALTH_AWARE_TABLE,
-            FailoverPace,
-            FIRST_ATTEMPT_SHARE,
-            name="health_aware",
-        ),
+        BalancingPolicy(_health_aware, HEALTH_AWARE_TABLE, FailoverPace, name="health_aware"),
     )
 }
 

@@ -35,6 +35,7 @@ HEALTH_AWARE_TABLE: Final = ErrorTable(
         table.PROPOSAL_DROPPED.text: (_RETRY, _RETRY),
         **dict.fromkeys(TOKEN_REJECTIONS, (_REFRESH, _REFRESH)),
     },
+    first_attempt_share=FIRST_ATTEMPT_SHARE,
 )
 """A call that was certainly not applied is retried elsewhere, even a write. A call that may have
 been applied is retried only if it is idempotent."""

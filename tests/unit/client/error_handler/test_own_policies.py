@@ -16,7 +16,13 @@ import etcd_pinwheel
 from etcd_pinwheel import AsyncClient, BalancingPolicy, Client, Config, ConfigError
 from etcd_pinwheel.balancers.round_robin import RoundRobin
 from etcd_pinwheel.client import balancing
-from etcd_pinwheel.client.balancing import BUILT_IN, ROUND_ROBIN_TABLE, Cause, QuorumBackoff
+from etcd_pinwheel.client.balancing import (
+    BUILT_IN,
+    HEALTH_AWARE_TABLE,
+    ROUND_ROBIN_TABLE,
+    Cause,
+    QuorumBackoff,
+)
 
 
 class Rotation(RoundRobin):
@@ -172,3 +178,17 @@ def test_a_config_with_a_name_loads_no_policy() -> None:
         "assert 'etcd_pinwheel.client.balancing' not in sys.modules"
     )
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+@pytest.mark.parametrize(
+    ("table", "arguments", "share"),
+    [
+        (HEALTH_AWARE_TABLE, {}, 0.4),
+        (replace(HEALTH_AWARE_TABLE, streams_fail_over=False), {}, 0.4),
+        (HEALTH_AWARE_TABLE, {"first_attempt_share": 1.0}, 1.0),
+        (ROUND_ROBIN_TABLE, {}, 1.0),
+    ],
+)
+def test_the_table_supplies_an_omitted_first_attempt_share(table, arguments, share):
+    policy = BalancingPolicy(ROTATION.balancer, table, ROTATION.retry_rule, **arguments)
+    assert policy.first_attempt_share == share
