@@ -44,6 +44,19 @@ _KV_AND_LEASE: Final[frozenset[Rpc[Any, Any]]] = frozenset(
     }
 )
 
+_RETRIED_BY_3_1: Final[frozenset[Rpc[Any, Any]]] = frozenset(
+    {
+        rpcs.KV_RANGE,
+        rpcs.LEASE_LEASE_GRANT,
+        rpcs.LEASE_LEASE_REVOKE,
+        rpcs.LEASE_LEASE_TIME_TO_LIVE,
+        rpcs.CLUSTER_MEMBER_LIST,
+        rpcs.MAINTENANCE_ALARM,
+        rpcs.AUTH_AUTHENTICATE,
+    }
+)
+"""The RPCs that have a retry loop in clientv3 3.1 (kv.go, lease.go, cluster.go, maintenance.go)."""
+
 _SENT_AS_UNKNOWN: Final[Mapping[str | Code, Row]] = {
     error.text: (_RAISE, _RAISE)
     for error in (table.PROPOSAL_DROPPED, table.RAFT_STOPPED, table.LEADER_TRANSFER_TIMEOUT)
@@ -70,12 +83,13 @@ PINNED_MULTI_TABLE: Final = ErrorTable(
         table.UNHEALTHY.text: (_RETRY, _RAISE),
         table.INVALID_AUTH_TOKEN.text: (_REFRESH, _REFRESH),
     },
-    repeatable=frozenset({rpcs.KV_RANGE, rpcs.AUTH_AUTHENTICATE}),
+    repeatable=_RETRIED_BY_3_1,
     refreshed=_KV_AND_LEASE,
     streams_fail_over=False,
 )
-"""clientv3 3.1: errors never move the pin. Reads and read-only transactions are retried on the same
-member after Unavailable and Internal. Other requests are retried only if they were not sent."""
+"""clientv3 3.1: errors never move the pin. Reads, read-only transactions, and lease, member list
+and alarm calls are retried on the same member after Unavailable and Internal. Other requests are
+retried only if they were not sent."""
 
 PINNED_SINGLE_TABLE: Final = ErrorTable(
     {

@@ -295,7 +295,17 @@ SINCE_3_2_10 = {
 @pytest.mark.parametrize(
     ("policy", "repeatable"),
     [
-        ("pinned_multi", {rpcs.KV_RANGE}),
+        (
+            "pinned_multi",
+            {
+                rpcs.KV_RANGE,
+                rpcs.LEASE_LEASE_GRANT,
+                rpcs.LEASE_LEASE_REVOKE,
+                rpcs.LEASE_LEASE_TIME_TO_LIVE,
+                rpcs.CLUSTER_MEMBER_LIST,
+                rpcs.MAINTENANCE_ALARM,
+            },
+        ),
         ("pinned_single", SINCE_3_2_10),
         ("round_robin", SINCE_3_2_10),
         ("health_aware", SINCE_3_2_10),
