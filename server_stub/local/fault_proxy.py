@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from typing import Self
 
+from .errors import LocalMemberError
 from .loop_thread import LoopThread
 from .ports import HOST
 from .proxy import Connection, Proxy
@@ -21,6 +23,7 @@ class FaultProxy:
         _, _, port = target.rpartition(":")
         self._proxy = Proxy(int(port), self._admit, self._count)
         self._past_client_bytes = 0
+        self._delay_seconds = 0.0
         self._flowing = asyncio.Event()
         self._thread: LoopThread | None = None
 
@@ -50,6 +53,14 @@ class FaultProxy:
     def stall(self) -> None:
         """Forward nothing in either direction, on old and new connections, until ``heal``."""
         self._loop.call(self._stall)
+
+    def delay(self, seconds: float) -> None:
+        """Deliver data this much later in each direction. ``heal`` does not change it."""
+        if not 0 <= seconds < math.inf:
+            problem = f"delay must be a finite, non-negative number of seconds; got {seconds!r}"
+            raise LocalMemberError(problem)
+        self._delay_seconds = seconds
+        self._loop.call(self._delay_all)
 
     def refuse(self) -> None:
         """Reset every connection, and refuse new ones."""
@@ -84,7 +95,12 @@ class FaultProxy:
     # On the loop
 
     async def _admit(self, connection: Connection) -> None:
+        self._delay_all()
         await self._flowing.wait()
+
+    def _delay_all(self) -> None:
+        for connection in self._proxy.connections:
+            connection.caller.delay_seconds = connection.target.delay_seconds = self._delay_seconds
 
     def _count(self, connection: Connection) -> None:
         self._past_client_bytes += connection.caller.bytes_read

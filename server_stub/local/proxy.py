@@ -109,6 +109,10 @@ class Side(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
+        # Nagle's algorithm would hold a response back until the previous frame is acknowledged
+        with suppress(OSError):
+            connection: socket.socket = transport.get_extra_info("socket")
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._connection.made(self)
 
     def data_received(self, data: bytes) -> None:
