@@ -56,6 +56,11 @@ def test_members_with_an_empty_directory_are_refused(cluster: LocalCluster) -> N
 def test_an_empty_directory_is_refused_when_all_start_together(cluster: LocalCluster) -> None:
     """No member answers when it starts; the others tell it when they connect."""
     own_id = cluster_id_of(cluster, process(cluster[2]))
+    # A member saves its commit index lazily, or with the next entry. Without that, it could restart
+    # unaware that the third member has ever published itself.
+    for member in (*cluster, *cluster):
+        with Client(member.endpoint, timeout=30) as etcd:
+            etcd.put("k", "v", retry="at_least_once")
     for member in cluster:
         member.kill()
     forgetful = process(cluster[2])
