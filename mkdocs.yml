@@ -83,8 +83,10 @@ nav:
       - Transports: client/transports.md
   - Load balancing:
       - load-balancing/index.md
+      - Routing: load-balancing/health-aware.md
+      - Health checks and failover: load-balancing/failover.md
+      - Consistency safeguards: load-balancing/safeguards.md
       - clientv3 balancers: load-balancing/clientv3.md
-      - Health-aware balancer: load-balancing/health-aware.md
       - Custom balancers: load-balancing/custom.md
   - Recipes:
       - recipes/index.md

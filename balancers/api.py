@@ -22,22 +22,26 @@ For each call, the driver runs::
     actions = balancer.done(endpoint, failure, seconds, now)
     actions = balancer.update(FailedOver(endpoint, failure), now)  # if the error table says so
 
+A :class:`RequestAwareBalancer` gets ``update_for``, ``pick_for`` and ``done_for`` instead. They
+describe the request and its response, and have additional events and actions.
+
 The built-in policies use different parts of the interface:
 
 - ``pinned_multi`` and ``round_robin`` need only ``Connected`` and ``Disconnected``.
   ``pinned_multi`` also uses ``done`` if it switches on errors.
 - ``pinned_single`` adds ``FailedOver``, ``Probe`` (before it pins an endpoint again) and
   ``SetBalancerTimer`` (to expire entries of its unhealthy list).
-- ``health_aware`` uses everything: latencies and failures from ``done``, health from ``Probe``, and
-  ``Drain`` to move streams off an ejected member.
+- ``health_aware`` is request-aware and uses everything.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from enum import Enum, auto
-from typing import Protocol, TypeAlias
+from dataclasses import dataclass, field
+from enum import Enum, IntEnum, auto
+from typing import Literal, NamedTuple, Protocol, TypeAlias
+
+from .pickling import accepts_older_pickles
 
 Endpoint: TypeAlias = str
 """A member's normalized client URL, such as ``http://10.0.0.1:2379``."""
@@ -69,6 +73,82 @@ class Failure(Enum):
     """The caller canceled the call, which says nothing about the member's health."""
 
 
+class RequestKind(IntEnum):
+    """The kind of a request. The values count from 0, so they can index a list."""
+
+    WRITE = 0
+    """A request that goes through the Raft log, and therefore through the leader."""
+    LINEARIZABLE_READ = 1
+    """A read that needs a voting member, and usually the leader's confirmation."""
+    SERIALIZABLE_READ = 2
+    """A read that a member serves from its own data, including Status."""
+    STREAM = 3
+    """A watch, a lease keep-alive or a download."""
+
+
+@dataclass(frozen=True, slots=True)
+class PickInfo:
+    """Description of the request that needs an endpoint, like grpc-go's ``PickInfo``."""
+
+    kind: RequestKind
+    """The kind of request."""
+    is_small: bool = False
+    """Whether the request is a routine write or a read of single keys, so that its latency
+    describes the member rather than the request."""
+    min_revision: int = 0
+    """The revision that the member should have reached to serve a serializable read."""
+    is_extra: bool = False
+    """Whether the call can do without this attempt, which is a hedge or a search for newer data.
+    Return None rather than an endpoint that was already tried."""
+    consistency: Consistency = field(init=False)
+    """The consistency that follows from ``kind``."""
+
+    def __post_init__(self) -> None:
+        is_local = self.kind is RequestKind.SERIALIZABLE_READ
+        need = Consistency.ANY_MEMBER if is_local else Consistency.QUORUM
+        object.__setattr__(self, "consistency", need)
+
+
+class ResponseHeader(Protocol):
+    """The header of an etcd response. A field is 0 if the server did not set it."""
+
+    @property
+    def cluster_id(self) -> int:
+        """The ID of the cluster."""
+        ...
+
+    @property
+    def member_id(self) -> int:
+        """The ID of the member that responded."""
+        ...
+
+    @property
+    def revision(self) -> int:
+        """The revision of the member's store."""
+        ...
+
+    @property
+    def raft_term(self) -> int:
+        """The member's Raft term."""
+        ...
+
+
+class DoneInfo(NamedTuple):
+    """The outcome of a picked request, like grpc-go's ``DoneInfo``."""
+
+    request: PickInfo
+    """The description that the endpoint was picked for."""
+    failure: Failure | None
+    """The kind of failure, or None if the request succeeded."""
+    seconds: float
+    """The duration of the attempt."""
+    header: ResponseHeader | None = None
+    """The response header, if there is one. It keeps the whole response alive, so do not store it.
+    """
+    lost_to_hedge: bool = False
+    """Whether the attempt was canceled because another member responded to its hedge first."""
+
+
 @dataclass(frozen=True, slots=True)
 class Health:
     """The result of a probe."""
@@ -94,9 +174,23 @@ class Health:
     """Whether the member is the leader, or None if the probe did not check."""
 
 
+class Identity(NamedTuple):
+    """The server behind a new connection. An ID is 0 if the server did not report it."""
+
+    cluster_id: int = 0
+    """The ID of its cluster."""
+    member_id: int = 0
+    """The ID of the member."""
+    is_learner: bool = False
+    """Whether the member is a learner."""
+    seconds: float = 0.0
+    """How long the server took to respond."""
+
+
 # Events: from the driver to the balancer
 
 
+@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class EndpointsChanged:
     """Event: the list of endpoints was set or replaced. This is always the first event.
@@ -107,20 +201,29 @@ class EndpointsChanged:
 
     Args:
         endpoints: All current endpoints. Never empty.
+        labels: The labels of each endpoint that has any, including its ``zone``.
+        zone: The client's own zone, or None.
     """
 
     endpoints: tuple[Endpoint, ...]
+    labels: Mapping[Endpoint, Mapping[str, str]] = field(
+        default_factory=dict, hash=False, repr=False
+    )
+    zone: str | None = field(default=None, repr=False)
 
 
+@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class Connected:
     """Event: a connection is ready for calls.
 
     Args:
         endpoint: The connected endpoint.
+        identity: The result of the cluster ID check, or None if the driver made none.
     """
 
     endpoint: Endpoint
+    identity: Identity | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,6 +271,58 @@ class TimerFired:
 
 
 Event: TypeAlias = EndpointsChanged | Connected | Disconnected | Probed | FailedOver | TimerFired
+
+
+class CallWaiting(NamedTuple):
+    """Event: a call got no endpoint. It asks again after :class:`WakeCalls` or any other event.
+
+    Args:
+        request: The waiting request.
+    """
+
+    request: PickInfo
+
+
+class StreamsChanged(NamedTuple):
+    """Event: a stream that :class:`Drain` can move has opened or ended.
+
+    Args:
+        endpoint: The stream's endpoint.
+        streams: The number of such streams that the endpoint has now.
+    """
+
+    endpoint: Endpoint
+    streams: int
+
+
+class QuorumChecked(NamedTuple):
+    """Event: a :class:`CheckQuorum` has finished.
+
+    Args:
+        endpoint: The checked endpoint.
+        health: The result. ``has_leader`` is true if the member served the read.
+    """
+
+    endpoint: Endpoint
+    health: Health
+
+
+class LeaderFound(NamedTuple):
+    """Event: a :class:`FindLeader` has finished.
+
+    Args:
+        leader_id: The leader's member ID, or 0 if the member named none.
+        raft_term: The term that it leads, or 0 if unknown.
+        denied: Whether the server rejected the request, so that asking again is pointless.
+    """
+
+    leader_id: int = 0
+    raft_term: int = 0
+    denied: bool = False
+
+
+RequestAwareEvent: TypeAlias = Event | CallWaiting | StreamsChanged | QuorumChecked | LeaderFound
+"""The events of a :class:`RequestAwareBalancer`."""
 
 
 # Actions: from the balancer to the driver
@@ -243,9 +398,46 @@ class SetBalancerTimer:
     time: float
 
 
+class CheckQuorum(NamedTuple):
+    """Action: send one linearizable read. The result arrives as :class:`QuorumChecked`.
+
+    The read needs no permission.
+
+    Args:
+        endpoint: The endpoint to check.
+        timeout_seconds: How long to wait for the response.
+        require_leader: Fail at once if the member has no leader, instead of waiting for one.
+    """
+
+    endpoint: Endpoint
+    timeout_seconds: float
+    require_leader: bool = False
+
+
+class FindLeader(NamedTuple):
+    """Action: ask a member for its leader with Status. The result arrives as :class:`LeaderFound`.
+
+    Args:
+        endpoint: The endpoint to ask.
+        timeout_seconds: How long to wait for the response.
+    """
+
+    endpoint: Endpoint
+    timeout_seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class WakeCalls:
+    """Action: let the waiting calls ask for an endpoint again. Events do this anyway."""
+
+
 Action: TypeAlias = Connect | Disconnect | Drain | Probe | SetBalancerTimer
 
+RequestAwareAction: TypeAlias = Action | CheckQuorum | FindLeader | WakeCalls
+"""The actions of a :class:`RequestAwareBalancer`."""
 
+
+@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class EndpointStatus:
     """Snapshot of a balancer's view of one endpoint, for display and metrics only."""
@@ -264,6 +456,8 @@ class EndpointStatus:
     """Why the endpoint is ejected. Empty if it is not."""
     ejections: int = 0
     """Number of ejections since the endpoint was added."""
+    leader: bool = False
+    """Whether the balancer knows that the endpoint is the leader."""
 
 
 class Balancer(Protocol):
@@ -321,6 +515,71 @@ class Balancer(Protocol):
 
         Returns:
             The status of each endpoint.
+        """
+        ...
+
+
+MonotonicReads: TypeAlias = Literal["off", "best_effort", "strict"]
+
+
+class Safeguards(NamedTuple):
+    """The protections that a balancer asks its driver for."""
+
+    verify_cluster: bool = False
+    """Report a connection only after checking that it leads to the client's cluster."""
+    hedge_ratio: float = 0.0
+    """The extra load that hedged reads may cause, as a fraction of the successful requests."""
+    monotonic_reads: MonotonicReads = "off"
+    """What to do about a serializable read that is older than a revision already seen."""
+
+
+class RequestAwareBalancer(Balancer, Protocol):
+    """Interface of a balancer that routes by request. The driver detects it by ``pick_for``."""
+
+    @property
+    def safeguards(self) -> Safeguards:
+        """The protections that the driver should apply. The driver reads them once."""
+        ...
+
+    def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[RequestAwareAction]:
+        """Handle an event without raising. The driver calls this instead of ``update``.
+
+        Args:
+            event: The event to handle. Ignore unknown types, because later releases may add some.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
+        """
+        ...
+
+    def pick_for(
+        self, request: PickInfo, now: float, tried: Sequence[Endpoint] = ()
+    ) -> Endpoint | None:
+        """Choose the endpoint for a request. The driver calls this instead of ``pick``.
+
+        Args:
+            request: The description of the request.
+            now: Monotonic time in seconds.
+            tried: Endpoints that this call has already used, most recent last.
+
+        Returns:
+            The endpoint, or None to make the call wait.
+        """
+        ...
+
+    def done_for(
+        self, endpoint: Endpoint, outcome: DoneInfo, now: float
+    ) -> Sequence[RequestAwareAction]:
+        """Record the outcome of a picked request. The driver calls this instead of ``done``.
+
+        Args:
+            endpoint: The endpoint that :meth:`pick_for` returned.
+            outcome: The outcome, with the response header.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
         """
         ...
 

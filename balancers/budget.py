@@ -18,23 +18,24 @@ class Budget:
     When almost nothing succeeds, the client adds almost no load, so an overload ends with its
     cause. There is no lock, because an update that is lost between threads is harmless.
 
-    Invariant: 0 <= spent <= MAX_TOKENS.
+    Invariant: 0 <= spent <= capacity.
     """
 
-    __slots__ = ("spent",)
+    __slots__ = ("capacity", "spent")
 
-    def __init__(self) -> None:
+    def __init__(self, capacity: float = MAX_TOKENS) -> None:
+        self.capacity = capacity
         self.spent = 0.0
         """Number of missing tokens. Callers may skip ``earn`` while it is 0."""
 
     @property
     def exhausted(self) -> bool:
         """Whether less than one token is left."""
-        return self.spent > MAX_TOKENS - 1.0
+        return self.spent > self.capacity - 1.0
 
     def spend(self) -> None:
         """Record a call or probe that timed out."""
-        self.spent = min(self.spent + 1.0, MAX_TOKENS)
+        self.spent = min(self.spent + 1.0, self.capacity)
 
     def earn(self, tokens: float = TOKEN_RATIO) -> None:
         """Record a response."""

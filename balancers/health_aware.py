@@ -1,32 +1,12 @@
-"""The ``health_aware`` policy: send each call to the less loaded of two healthy members.
+"""The ``health_aware`` policy: writes go to the leader, and reads to the nearest healthy members.
 
 This policy does not model any release of etcd's client. It keeps a connection to every endpoint and
-a :class:`.health_record.Record` for each, fed by call outcomes and probes.
+a :class:`.health_record.Record` for each. Four parts make its decisions:
 
-Rule 1: picks. The *rotation* is the set of connected, healthy endpoints. A pick draws two of them
-at random and takes the one with fewer in-flight calls (power of two choices). If one is more than
-twice as slow as the other, in-flight calls are weighted by latency. Smaller differences are
-ignored, so similar members share the load evenly. A member's latency expires after a while without
-responses, so a slow member is tried again.
-
-Rule 2: ejection. A member leaves the rotation on suspicion or after a failed probe. Suspicion means
-consecutive failed calls, a failover, or silence while other members respond, and it can eject only
-a fraction of the endpoints. A probe fails if the member is unresponsive, not serving, leaderless, a
-learner, corrupt or lagging.
-
-Rule 3: recovery. An ejected member returns after its first successful quorum call or linearizable
-probe, and its share then ramps up (slow start). It is probed about as often as it would receive
-calls. Only a member that is ejected repeatedly stays out for a minimum time. A member that lost its
-connection serves as soon as it reconnects, one call at a time until its first response.
-
-Rule 4: overload protection. If the other members are slow too, or almost nothing succeeds, the
-cause is an overload or the client itself, and probes would prolong it. A member therefore counts as
-late only after several times the latest response's latency, and routine probes are postponed while
-responses are slow. Timed-out calls and probes drain a budget that responses refill (budget.py).
-While the budget is exhausted, one member is probed per ``probe_interval``, and each member is
-probed once when it is ejected.
-
-Rule 5: fallback. If the rotation is empty, all connected endpoints serve calls.
+- health_tracker.py ejects, probes and restores members.
+- selection.py chooses among healthy members by zone, latency and load.
+- leader.py sends writes to the leader, and holds them while the leader is in doubt.
+- stream_checks.py moves streams off members that fall behind.
 """
 
 from __future__ import annotations
@@ -38,12 +18,11 @@ from typing import Final
 
 from .api import (
     Action,
-    Connect,
+    CallWaiting,
     Connected,
     Consistency,
-    Disconnect,
     Disconnected,
-    Drain,
+    DoneInfo,
     Endpoint,
     EndpointsChanged,
     EndpointStatus,
@@ -51,39 +30,46 @@ from .api import (
     FailedOver,
     Failure,
     Health,
-    Probe,
+    LeaderFound,
+    PickInfo,
     Probed,
+    QuorumChecked,
+    RequestAwareAction,
+    RequestAwareEvent,
+    RequestKind,
+    Safeguards,
     SetBalancerTimer,
+    StreamsChanged,
     TimerFired,
 )
-from .budget import Budget
 from .health_record import (
-    EWMA_WEIGHT,
-    FAILURE_WEIGHT,
-    LATENCY_MULTIPLE,
-    MAX_LENIENCY,
-    MIN_LATENCY_SECONDS,
     HealthAwareOptions,
     Record,
-    Watermark,
 )
+from .health_tracker import HealthTracker
+from .leader import LeaderTracker
+from .selection import Selector
+from .stream_checks import StreamChecks
 
-SLOWNESS_RATIO: Final = 2.0
-"""Latency affects a pick only if one member is more than this many times as slow as the other."""
-CHECK_SECONDS: Final = 0.05
-"""Minimum interval between the checks for silent members that responses trigger."""
-REMOVED_TIMEOUT_FACTOR: Final = 10.0
-"""Multiplier for the probe timeout after a failed probe. No call waits for that probe, and a busy
-member would still have to process a timed-out probe in addition to the next one."""
-MAX_SKIPPED_INTERVALS: Final = 6
-"""Maximum number of consecutive routine probes that successful calls may replace. Only a probe
-detects a corrupt store."""
+# Cached because looking up an Enum member takes ten times as long on Python 3.11
 _QUORUM: Final = Consistency.QUORUM
-"""Cached because looking up an Enum member takes ten times as long on Python 3.11."""
+_WRITE: Final = RequestKind.WRITE
+_SERIALIZABLE: Final = RequestKind.SERIALIZABLE_READ
+_STREAM: Final = RequestKind.STREAM
+
+SAMPLE_SECONDS: Final = 0.01
+"""The minimum interval between latency samples of a member, which saves a busy client CPU time."""
+
+# The requests that are assumed if the driver does not describe them
+_QUORUM_READ: Final = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True)
+_LOCAL_READ: Final = PickInfo(_SERIALIZABLE, is_small=True)
 
 
 class HealthAware:
-    """Balancer that sends calls to healthy members and probes the others until they recover.
+    """Balancer that routes by leadership, latency and load, and avoids unhealthy members.
+
+    A subclass may override :meth:`update`, :meth:`pick` and :meth:`done`, or their request-aware
+    counterparts. It keeps this class's routing for everything that it passes to ``super()``.
 
     Args:
         random: Source of randomness for picks and jitter.
@@ -91,28 +77,27 @@ class HealthAware:
     """
 
     def __init__(self, random: Random, options: HealthAwareOptions | None = None) -> None:
-        self._random = random
-        self._draw = random.random
-        self._options = options or HealthAwareOptions()
-        self._memory = self._options.latency_memory
-        self._records: dict[Endpoint, Record] = {}
-        self._rotation: list[Record] = []
-        """Pool for quorum calls. Invariant: the records with ``in_rotation``."""
-        self._any: list[Record] = []
-        """Pool for ``ANY_MEMBER`` calls. Invariant: the records with ``serves_any``."""
-        self._fallback: list[Record] = []
-        """Pool of last resort. Invariant: all records are connected."""
-        self._watermark = Watermark(self._options.max_lag)
-        self._budget = Budget()
-        """Probe budget, drained by calls and probes that time out."""
-        self._no_probes_until = -inf
-        """When the next probe may be sent despite an exhausted budget."""
-        self._last_latency = 0.0
-        """Latency of the latest successful call to any member."""
-        self._next_check = -inf
+        self._options = options = options or HealthAwareOptions()
+        self._is_leader_aware = options.leader_aware
+        self._tracker = tracker = HealthTracker(random, options)
+        self._selector = Selector(random, options, tracker)
+        self._leader_tracker = LeaderTracker(random, options, tracker)
+        self._stream_checks = StreamChecks(random, options, tracker)
         self._timer_at = inf
+        self._is_overridden = False
+        """Whether pick or done is the application's, so that requests must pass through them."""
+        # pick and done have no parameters for the descriptions, so attributes carry them
+        self._pick_info: PickInfo | None = None
+        self._done_info: DoneInfo | None = None
+        self._set_aside: list[RequestAwareAction] = []
+        """The actions that ``done`` cannot return."""
 
-    # Balancer interface
+    @property
+    def safeguards(self) -> Safeguards:
+        """The cluster ID check, hedged reads and monotonic reads, as the options set them."""
+        return Safeguards(True, self._options.hedge_ratio, self._options.monotonic_reads)
+
+    # Events
 
     def update(self, event: Event, now: float) -> Sequence[Action]:
         """Handle an event from the driver.
@@ -124,30 +109,99 @@ class HealthAware:
         Returns:
             The actions for the driver to execute, in order.
         """
+        tracker, leader = self._tracker, self._leader_tracker
+        actions: list[Action] = []
         match event:
-            case EndpointsChanged(endpoints):
-                actions = self._set_endpoints(endpoints)
-            case Connected(endpoint) if record := self._records.get(endpoint):
-                actions = self._connected(record, now)
-            case Disconnected(endpoint) if record := self._records.get(endpoint):
+            case EndpointsChanged():
+                actions = tracker.set_endpoints(event)
+                self._selector.forget()
+            case Connected(endpoint, identity) if record := tracker.records.get(endpoint):
+                actions = tracker.connected(record, identity, now)
+                leader.check_soon(now)
+            case Disconnected(endpoint) if record := tracker.records.get(endpoint):
+                if record.connected and self._is_leader_aware:
+                    leader.connection_lost(record, now)
                 record.down()
-                actions = []
-            case Probed(endpoint, health) if record := self._records.get(endpoint):
-                actions = self._probe_ended(record, health, now)
-            case FailedOver(endpoint, failure) if record := self._records.get(endpoint):
-                actions = self._suspect(record, f"failed over: {failure.name.lower()}", now)
+            case Probed(endpoint, health) if record := tracker.records.get(endpoint):
+                actions = tracker.probe_ended(record, health, now)
+            case FailedOver(endpoint, failure) if record := tracker.records.get(endpoint):
+                actions = tracker.suspect(record, f"failed over: {failure.name.lower()}", now)
             case TimerFired():
                 self._timer_at = inf
-                actions = self._probe_due(now)
+                actions = tracker.probe_due(now)
             case _:
                 return ()
-        self._rebuild_pools()
-        return self._with_timer(actions, now)
+        tracker.rebuild_pools()
+        leader.resolve()
+        return [*actions, *self._timer(now)]
+
+    def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[RequestAwareAction]:
+        """Handle any event. Those of the original interface pass through :meth:`update`.
+
+        Args:
+            event: The event to handle. Events for unknown endpoints are ignored.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
+        """
+        records, leader = self._tracker.records, self._leader_tracker
+        actions: list[RequestAwareAction] = []
+        match event:
+            case CallWaiting(request):
+                if request.kind is not _WRITE:
+                    return ()
+                actions = leader.write_waiting(now)
+            case QuorumChecked(endpoint, health):
+                if record := records.get(endpoint):
+                    actions = self._quorum_checked(record, health, now)
+            case StreamsChanged(endpoint, streams):
+                if record := records.get(endpoint):
+                    record.streams = streams
+            case LeaderFound():
+                leader.leader_found(event)
+            case _:
+                self._is_overridden = self._finds_override()  # an event precedes every pick
+                actions = [*self.update(event, now)]
+        return [*actions, *self._stream_checks.advance(now), *self._timer(now)]
+
+    def _finds_override(self) -> bool:
+        methods = (getattr(each, "__func__", None) for each in (self.pick, self.done))
+        return tuple(methods) != _OWN_METHODS
+
+    def _quorum_checked(
+        self, record: Record, health: Health, now: float
+    ) -> list[RequestAwareAction]:
+        is_pending = record.check_expires_at > -inf  # or else its connection was lost meanwhile
+        actions: list[RequestAwareAction] = []
+        if is_pending:
+            actions += self._tracker.quorum_checked(record, health, now)
+        if is_pending and record.confirmed_at >= record.check_sent_at:
+            actions += self._leader_tracker.confirm(record.check_sent_at)
+        if health.answered or now - record.check_sent_at < self._options.silence:
+            self._leader_tracker.check_soon(now)
+        else:
+            self._leader_tracker.check_timed_out(now)
+        return actions
+
+    def _timer(self, now: float) -> list[Action]:
+        """Return a SetBalancerTimer if something is due before the current timer expires."""
+        records = self._tracker.records.values()
+        due = min((each.probe_at for each in records if each.connected), default=inf)
+        due = min(due, self._stream_checks.due_at)
+        if now < self._leader_tracker.check_at:  # the event wakes the writes, if any still wait
+            due = min(due, self._leader_tracker.check_at)
+        if due >= self._timer_at:
+            return []
+        self._timer_at = due
+        return [SetBalancerTimer(due)]
+
+    # Picks
 
     def pick(
         self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
     ) -> Endpoint | None:
-        """Choose the less loaded of two random healthy endpoints.
+        """Choose an endpoint as :meth:`pick_for` does. Called directly, it assumes a small read.
 
         Args:
             need: The consistency that the call requires.
@@ -156,34 +210,80 @@ class HealthAware:
                 avoided if possible.
 
         Returns:
-            The endpoint, or None if none is connected.
+            The endpoint, or None if none is connected or a write has to wait for the leader.
         """
-        needs_quorum = need is _QUORUM
-        pool = self._rotation if needs_quorum else self._any
-        if tried or not pool:
-            pool = self._untried(pool, tried)
-            if not pool:
+        described = request = self._pick_info
+        if request is None or request.consistency is not need:
+            request = _QUORUM_READ if need is _QUORUM else _LOCAL_READ
+        self._pick_info = request
+        try:
+            endpoint = HealthAware.pick_for(self, request, now, tried)
+        finally:
+            self._pick_info = described
+        if described is None and endpoint is not None and need is not _QUORUM:
+            self._tracker.records[endpoint].in_flight_any += 1
+        return endpoint
+
+    def pick_for(
+        self, request: PickInfo, now: float, tried: Sequence[Endpoint] = ()
+    ) -> Endpoint | None:
+        """Choose the leader for a write, and a near, lightly loaded member for anything else.
+
+        Args:
+            request: The description of the request.
+            now: Monotonic time in seconds.
+            tried: Endpoints that this call has already used, most recent last.
+
+        Returns:
+            The endpoint, or None if the call has to wait.
+        """
+        if self._is_overridden and self._pick_info is None:
+            self._pick_info = request
+            try:
+                return self.pick(request.consistency, now, tried)
+            finally:
+                self._pick_info = None
+        kind, leader = request.kind, self._leader_tracker
+        record = None
+        if kind is _WRITE:
+            if now >= leader.doubt_at and leader.holds_writes(now):
                 return None
-        count = len(pool)
-        if count == 1:
-            record = pool[0]
-        else:
-            first = int(self._draw() * count)
-            second = int(self._draw() * (count - 1))
-            if second >= first:
-                second += 1
-            record = self._better(pool[first], pool[second], now)
+            record = leader.choose(now, tried)
+        if record is None:
+            if not (tried or request.is_extra or kind is _STREAM):
+                record = self._selector.choose(request, now)
+            if record is None and (record := self._choose_otherwise(request, now, tried)) is None:
+                return None
         record.in_flight += 1
-        if not needs_quorum:
-            record.in_flight_any += 1
         if record.waiting_since > now:
             record.waiting_since = now
+        if (
+            leader.doubt_at == inf
+            and kind is not _SERIALIZABLE
+            and request.is_small
+            and self._is_leader_aware
+        ):
+            leader.waiting_since, leader.doubt_at = now, now + record.late_after
         return record.endpoint
+
+    def _choose_otherwise(
+        self, request: PickInfo, now: float, tried: Sequence[Endpoint]
+    ) -> Record | None:
+        selector, kind, leader = self._selector, request.kind, self._leader_tracker.record
+        if request.is_extra:
+            return selector.choose_extra(request, now, tried)
+        if kind is _STREAM and (host := selector.choose_for_stream(now, tried)):
+            return host
+        # Followers are late during an election too, but they respond once it is over
+        is_suspect = kind is not _WRITE and leader is not None and leader.is_late(now)
+        return selector.choose_again(kind, now, tried, leader if is_suspect else None)
+
+    # Outcomes
 
     def done(
         self, endpoint: Endpoint, failure: Failure | None, seconds: float, now: float
     ) -> Sequence[Action]:
-        """Record the outcome of a call, which may eject or restore a member.
+        """Record an outcome as :meth:`done_for` does. Called directly, it assumes a small read.
 
         Args:
             endpoint: The endpoint that :meth:`pick` returned.
@@ -194,32 +294,102 @@ class HealthAware:
         Returns:
             The actions for the driver to execute, in order.
         """
-        record = self._records.get(endpoint)
+        described, record = self._done_info, self._tracker.records.get(endpoint)
+        if described is not None:
+            outcome = described._replace(failure=failure, seconds=seconds)
+        elif record is not None and record.in_flight_any:
+            record.in_flight_any = min(record.in_flight_any, max(record.in_flight - 1, 0))
+            outcome = DoneInfo(_LOCAL_READ, failure, seconds)
+        else:
+            outcome = DoneInfo(_QUORUM_READ, failure, seconds)
+        self._done_info = outcome
+        try:
+            actions = HealthAware.done_for(self, endpoint, outcome, now)
+        finally:
+            self._done_info = described
+        self._set_aside += [each for each in actions if not isinstance(each, Action)]
+        return [each for each in actions if isinstance(each, Action)]
+
+    def done_for(
+        self, endpoint: Endpoint, outcome: DoneInfo, now: float
+    ) -> Sequence[RequestAwareAction]:
+        """Record the outcome of a request, which may eject or restore a member.
+
+        Args:
+            endpoint: The endpoint that :meth:`pick_for` returned.
+            outcome: The outcome, with the response header.
+            now: Monotonic time in seconds.
+
+        Returns:
+            The actions for the driver to execute, in order.
+        """
+        request, failure, seconds, header, lost_to_hedge = outcome
+        if self._is_overridden and self._done_info is None:
+            self._done_info = outcome
+            try:
+                return [*self.done(endpoint, failure, seconds, now), *self._set_aside]
+            finally:
+                self._done_info, self._set_aside = None, []
+        tracker, leader, kind = self._tracker, self._leader_tracker, request.kind
+        record = tracker.records.get(endpoint)
         if record is None:
             return ()
         in_flight = record.in_flight
         if in_flight:
             record.in_flight = in_flight = in_flight - 1
-        if in_flight_any := record.in_flight_any:
-            record.in_flight_any = min(in_flight_any, in_flight)
         if failure is not None:
-            actions = self._call_failed(record, failure, seconds, now)
-            return self._with_timer(actions, now) if actions else ()
-        latency = seconds
-        if now - record.responded_at < self._memory:
-            latency = record.latency + EWMA_WEIGHT * (seconds - record.latency)
-        record.latency = latency if latency > MIN_LATENCY_SECONDS else MIN_LATENCY_SECONDS
-        record.responded_at = now
+            if lost_to_hedge:
+                return self._lost_to_hedge(record, kind, seconds, now)
+            return self._failed(record, failure, seconds, now)
         record.waiting_since = now if in_flight else inf
-        self._last_latency = seconds
-        if self._budget.spent:
-            self._budget.earn()
-        if not in_flight_any:
+        tracker.last_latency = seconds
+        if now - record.measured_at[kind] >= SAMPLE_SECONDS:
+            self._selector.measure(record, request, seconds, now)
+        if tracker.budget.spent:
+            tracker.budget.earn()
+        actions: list[RequestAwareAction] = []
+        if kind is not _SERIALIZABLE:
             record.failures = record.open_failures = 0
             record.quorum_response_at = now
             if record.out_reason and record.read_proves_recovery and record.hold_until <= now:
-                self._restore(record, now)
-        return () if now < self._next_check else self._check_others(now)
+                tracker.restore(record, now)
+            if request.is_small:
+                record.confirmed_at = now - seconds
+                if leader.needs_confirmation:
+                    actions = leader.confirm(now - seconds)
+                else:
+                    leader.doubt_at = inf
+                if kind is _WRITE and header is not None and self._is_leader_aware:
+                    actions += leader.write_succeeded(record, header, seconds, now)
+        elif request.min_revision and header is not None:
+            actions += tracker.read_served(record, header.revision, request.min_revision, now)
+        if now >= tracker.next_check:
+            for each in tracker.fallback:
+                self._selector.update_patience(each, now)
+            actions += tracker.check_others(now)
+        return [*actions, *self._timer(now)] if actions else ()
+
+    def _failed(
+        self, record: Record, failure: Failure, seconds: float, now: float
+    ) -> Sequence[RequestAwareAction]:
+        actions: list[RequestAwareAction] = [
+            *self._tracker.call_failed(record, failure, seconds, now)
+        ]
+        if failure in (Failure.BROKEN, Failure.NOT_SENT) and self._is_leader_aware:
+            self._leader_tracker.connection_lost(record, now)  # grpcio reports the loss later
+        is_unanswered = failure is Failure.TIMED_OUT or failure is Failure.CANCELLED
+        if not (is_unanswered and seconds > record.late_after):
+            actions += self._leader_tracker.request_ended(now - seconds)
+        return [*actions, *self._timer(now)] if actions else ()
+
+    def _lost_to_hedge(
+        self, record: Record, kind: RequestKind, seconds: float, now: float
+    ) -> Sequence[RequestAwareAction]:
+        self._selector.set_latency(record, kind, seconds, now)  # a lower bound
+        # The member counts as silent until it responds, and the aborted read never will
+        return self._tracker.check_quorum(record, now, require_leader=True)
+
+    # Status
 
     def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
         """Report the status of every endpoint.
@@ -230,348 +400,19 @@ class HealthAware:
         Returns:
             The status of each endpoint, including its latency and ejection reason.
         """
+        tracker = self._tracker
         return {
             endpoint: EndpointStatus(
                 connected=record.connected,
-                eligible=record in (self._rotation or self._fallback),
+                eligible=record in (tracker.rotation or tracker.fallback),
                 ejected_until=max(now, record.hold_until) if record.out_reason else None,
                 latency_seconds=record.latency if record.responded_at > -inf else None,
                 reason=record.out_reason,
                 ejections=record.times_removed,
+                leader=record is self._leader_tracker.record,
             )
-            for endpoint, record in self._records.items()
+            for endpoint, record in tracker.records.items()
         }
 
-    # Picks
 
-    def _better(self, one: Record, other: Record, now: float) -> Record:
-        """Return the record with the lower cost, or the first one on a tie."""
-        if now < one.warm_at and (
-            one.awaits_first_response or self._draw() * self._options.slow_start < one.warm_at - now
-        ):
-            return other
-        if now < other.warm_at and other.awaits_first_response:
-            return one
-        cost: float = one.in_flight + 1
-        other_cost: float = other.in_flight + 1
-        if one.open_failures or other.open_failures:
-            cost += FAILURE_WEIGHT * one.open_failures
-            other_cost += FAILURE_WEIGHT * other.open_failures
-        latency, other_latency = one.latency, other.latency
-        if latency > SLOWNESS_RATIO * other_latency or other_latency > SLOWNESS_RATIO * latency:
-            remembered = now - self._memory
-            if one.responded_at > remembered and other.responded_at > remembered:
-                cost, other_cost = cost * latency, other_cost * other_latency
-        return other if cost > other_cost else one
-
-    def _untried(self, pool: list[Record], tried: Sequence[Endpoint]) -> list[Record]:
-        """Return the records on which the call has not failed yet, or else the next best ones."""
-        fresh = [record for record in pool if record.endpoint not in tried]
-        if fresh:
-            return fresh
-        if len(pool) > 1:  # the call has failed everywhere, so avoid only the latest endpoint
-            return [record for record in pool if record.endpoint != tried[-1]]
-        fallback = [record for record in self._fallback if record.endpoint not in tried]
-        return fallback or pool or self._fallback
-
-    def _rebuild_pools(self) -> None:
-        records = self._records.values()
-        self._rotation = [record for record in records if record.in_rotation]
-        self._any = [record for record in records if record.serves_any]
-        connected = [record for record in records if record.connected]
-        self._fallback = [record for record in connected if record.may_reach_quorum] or connected
-
-    # Call outcomes
-
-    def _tolerated_silence(self) -> float:
-        """Return the base silence limit in seconds, which grows while all members are slow."""
-        return max(self._options.silence, LATENCY_MULTIPLE * self._last_latency)
-
-    def _call_failed(
-        self, record: Record, failure: Failure, seconds: float, now: float
-    ) -> list[Action]:
-        silence = self._tolerated_silence()
-        match failure:
-            case Failure.CANCELLED:
-                record.on_no_response(now, silence)
-                return []
-            case Failure.REFUSED:
-                record.on_response(now)
-                return []
-            case Failure.TIMED_OUT:
-                record.on_no_response(now, silence)
-                if seconds < record.silence_limit(silence):
-                    return []  # the deadline was too short to prove anything
-                self._budget.spend()
-            case Failure.UNAVAILABLE:
-                record.on_response(now)
-            case Failure.NOT_SENT | Failure.BROKEN:
-                record.waiting_since = inf
-        record.failures += 1
-        record.open_failures += 1
-        if record.failures >= self._options.eject_after:
-            return self._eject(record, failure, now)
-        return self._probe(record, now)
-
-    def _eject(self, record: Record, failure: Failure, now: float) -> list[Action]:
-        if not self._may_remove(record):
-            return self._probe(record, now)
-        options = self._options
-        if now - record.ejected_at > options.forgiven_after:
-            record.ejections = 0
-        record.ejections += 1
-        record.ejected_at = now
-        if record.ejections > 1:
-            hold = min(options.hold_first * 2 ** min(record.ejections - 2, 30), options.hold_max)
-            record.hold_until = now + hold * self._random.uniform(0.75, 1.25)
-        reason = f"{record.failures} calls in a row failed: {failure.name.lower()}"
-        return [*self._remove(record, reason), *self._probe(record, now, charged=True)]
-
-    def _check_others(self, now: float) -> Sequence[Action]:
-        """Look for silent members and for ejected members that may have recovered.
-
-        This runs only after a response, which proves that the client itself is not stalled.
-        """
-        self._next_check = now + CHECK_SECONDS
-        actions: list[Action] = []
-        silence = self._tolerated_silence()
-        for record in self._rotation:
-            silent = now - record.waiting_since
-            if silent > record.silence_limit(silence):
-                actions += self._suspect(record, f"silent for {silent:.2f} s", now, silent=True)
-        if len(self._rotation) < len(self._records) and self._last_latency <= self._options.silence:
-            actions += self._probe_instead_of_calls(now)
-        return self._with_timer(actions, now) if actions else ()
-
-    def _probe_instead_of_calls(self, now: float) -> list[Action]:
-        """Probe each ejected member with the probability that it would have received this call.
-
-        A fleet of any size thus sends a recovering member no more probes than it will send calls.
-        """
-        actions: list[Action] = []
-        for record in self._records.values():
-            if record.probe_from <= now and self._draw() * len(self._records) < 1.0:
-                actions += self._probe_again(record, now, charged=True)
-        return actions
-
-    def _suspect(
-        self, record: Record, reason: str, now: float, *, silent: bool = False
-    ) -> list[Action]:
-        """Take a member out of the rotation until a probe decides, without draining its streams."""
-        if not self._may_remove(record):
-            return self._probe(record, now)
-        record.leave(reason, silent=silent)
-        self._rebuild_pools()
-        return self._probe(record, now)
-
-    def _may_remove(self, record: Record) -> bool:
-        """Return whether suspicion may eject the member, given the limits on ejections."""
-        if record.out_reason or not record.connected:
-            return False
-        connected = [each for each in self._records.values() if each.connected]
-        max_removed = max(1, int(self._options.max_ejected_share * len(connected)))
-        others_out = sum(1 for each in connected if each.out_reason)
-        return len(self._rotation) > 1 and others_out < max_removed
-
-    def _remove(self, record: Record, reason: str) -> list[Action]:
-        """Take a member out of the rotation and drain its streams if another one can take them."""
-        record.leave(reason)
-        self._rebuild_pools()
-        if record.drained or not self._rotation:
-            return []
-        record.drained = True
-        return [Drain(record.endpoint)]
-
-    # Probes
-
-    def _probe(
-        self, record: Record, now: float, *, fresh: bool = False, charged: bool = False
-    ) -> list[Action]:
-        """Probe a member unless a probe is pending. A suspect member gets a linearizable read."""
-        if not record.connected:
-            return []
-        if now < record.probe_expires_at:  # pending, possibly on an earlier connection
-            record.probe_at, record.probe_from = record.probe_expires_at, inf
-            return []
-        if (
-            not charged
-            and self._budget.exhausted
-            and not self._may_probe_without_budget(record, now)
-        ):
-            return []
-        timeout = max(
-            record.leniency * self._options.probe_timeout, LATENCY_MULTIPLE * self._last_latency
-        )
-        silent = now - record.waiting_since > record.silence_limit(self._tolerated_silence())
-        linearizable = bool(record.out_reason) or silent or record.open_failures > 0
-        brief = linearizable and record.read_proves_recovery
-        if record.out_reason and record.failed_probes:
-            timeout *= REMOVED_TIMEOUT_FACTOR
-        record.probe = Probe(
-            record.endpoint, timeout, fresh_connection=fresh, linearizable=linearizable, brief=brief
-        )
-        record.probe_sent_at, record.probe_expires_at = now, now + 4 * timeout
-        record.probe_at, record.probe_from = record.probe_expires_at, inf
-        return [record.probe]
-
-    def _may_probe_without_budget(self, record: Record, now: float) -> bool:
-        """Claim the one probe per interval that needs no budget, or else postpone the probe."""
-        if record.probe_at <= now and self._no_probes_until <= now:
-            self._no_probes_until = now + self._jittered(self._options.probe_interval)
-            return True
-        # Randomized, because the first member that is due claims the probe
-        turn = self._no_probes_until + self._options.reprobe_first * self._draw()
-        record.probe_at = max(record.probe_at, turn)
-        if record.out_reason:
-            record.probe_from = min(record.probe_from, now)
-        return False
-
-    def _probe_due(self, now: float) -> list[Action]:
-        actions: list[Action] = []
-        for record in self._records.values():
-            if record.probe_at > now:
-                continue
-            interval = self._options.probe_interval
-            next_at = record.quorum_response_at + interval
-            skipped_until = min(next_at, record.full_probe_at + MAX_SKIPPED_INTERVALS * interval)
-            if not record.out_reason and not record.open_failures and now < skipped_until:
-                record.probe_at = next_at  # a recent call proved more than a probe would
-            elif not record.postponed and self._last_latency > self._options.silence:
-                record.postponed = True  # only once, in case the members are always this slow
-                delay = self._options.reprobe_max if record.out_reason else interval
-                record.probe_at = now + self._jittered(delay)
-            else:
-                if actions and not self._rotation:
-                    self._probe_later(record, now)  # one at a time, in case of an overload
-                    continue
-                actions += self._probe_again(record, now)
-        return actions
-
-    def _probe_again(self, record: Record, now: float, *, charged: bool = False) -> list[Action]:
-        """Probe a member again, on a new connection every other time if it is unresponsive."""
-        is_odd = record.failed_probes % 2 == 1 and not record.new_connection_works
-        failed = record.health is not None and not record.health.serving
-        return self._probe(record, now, fresh=is_odd and failed, charged=charged)
-
-    def _probe_ended(self, record: Record, health: Health, now: float) -> list[Action]:
-        probe, record.probe, record.probe_expires_at = record.probe, None, -inf
-        if not record.connected:
-            return []
-        record.postponed = False
-        if health.serving:
-            self._budget.earn(1.0)
-        elif not health.answered:
-            self._budget.spend()
-        if probe is not None and probe.fresh_connection:
-            record.new_connection_works = health.serving
-            return self._probe(record, now) if health.serving else self._probe_later(record, now)
-        if not health.answered and record.quorum_response_at > record.probe_sent_at:
-            # A call succeeded after the probe was sent
-            record.probe_at = record.quorum_response_at + self._options.probe_interval
-            return []
-        if probe is None or not probe.brief:
-            record.full_probe_at = now
-        record.health = health
-        if health.serving:
-            record.open_failures = 0
-            record.on_response(now)
-        if problem := self._unhealthy_reason(health, now):
-            return self._found_unhealthy(record, problem, now)
-        if health.applied_index:
-            self._watermark.observe(health.applied_index, now)
-        return self._found_healthy(record, probe is not None and probe.linearizable, now)
-
-    def _unhealthy_reason(self, health: Health, now: float) -> str:
-        """Return why a member must stay out of the rotation, or an empty string if it need not."""
-        if not health.serving:
-            return health.reason or "not serving"
-        if health.corrupt:
-            return "corrupt"
-        if health.learner:
-            return "a learner"
-        if not health.has_leader:
-            return health.reason or "no leader"
-        if health.applied_index and self._watermark.behind(health.applied_index, now):
-            if self._rotation:
-                return "lagging"
-            self._watermark.reset()
-        return ""
-
-    def _found_healthy(self, record: Record, linearizable: bool, now: float) -> list[Action]:
-        record.failed_probes = 0
-        record.new_connection_works = False
-        if not record.out_reason:
-            record.probe_at = now + self._jittered(self._options.probe_interval)
-        elif now < record.hold_until:
-            record.probe_at = record.hold_until
-        elif not linearizable:
-            return self._probe(record, now)
-        else:
-            self._restore(record, now)
-        return []
-
-    def _restore(self, record: Record, now: float) -> None:
-        """Return a member to the rotation, after a probe or call has shown that it is healthy."""
-        if record.out_for_silence:  # a false alarm
-            record.leniency = min(2 * record.leniency, MAX_LENIENCY)
-        else:
-            record.leniency = 1.0
-            record.warm_at = now + self._options.slow_start
-        record.recover()
-        record.probe_at = now + self._jittered(self._options.probe_interval)
-        self._rebuild_pools()
-
-    def _found_unhealthy(self, record: Record, problem: str, now: float) -> list[Action]:
-        actions = self._remove(record, problem)
-        if not record.health or record.health.serving or not record.new_connection_works:
-            return [*actions, *self._probe_later(record, now)]
-        # The member responds on a new connection, so the existing connection is broken
-        record.new_connection_works = False
-        return [*actions, Disconnect(record.endpoint), Connect(record.endpoint)]
-
-    def _probe_later(self, record: Record, now: float) -> list[Action]:
-        options = self._options
-        delay = options.reprobe_first * 2.0 ** min(record.failed_probes, 30)
-        record.failed_probes += 1
-        jitter = self._jittered(1.0)
-        record.probe_from = now + jitter * min(delay, options.reprobe_max)
-        record.probe_at = now + jitter * min(delay, options.probe_interval)
-        return []
-
-    def _jittered(self, seconds: float) -> float:
-        """Return the delay with jitter of up to 40% in either direction."""
-        return seconds * self._random.uniform(0.6, 1.4)
-
-    # Connections and timers
-
-    def _set_endpoints(self, endpoints: tuple[Endpoint, ...]) -> list[Action]:
-        removed = [endpoint for endpoint in self._records if endpoint not in endpoints]
-        known = self._records
-        self._records = {each: known.get(each) or Record(each) for each in endpoints}
-        return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in removed)]
-
-    def _connected(self, record: Record, now: float) -> list[Action]:
-        """Start using a connection immediately, with a slow start after a reconnect.
-
-        No probe is sent. A restarted etcd serves clients only after it has reached its leader, and
-        a fleet's probes would add to the load of its reconnects.
-        """
-        if record.connected:
-            return []
-        if record.hold_until <= now:
-            record.out_reason = ""
-        if record.ever_connected:
-            record.warm_at = now + self._options.slow_start
-            record.leniency = MAX_LENIENCY
-        record.up(now)
-        first = now + self._options.probe_interval * (1.0 + self._draw())
-        record.probe_at = record.hold_until if record.out_reason else first
-        return []
-
-    def _with_timer(self, actions: list[Action], now: float) -> list[Action]:
-        """Append a SetBalancerTimer if the next probe is due before the current timer expires."""
-        due = min((each.probe_at for each in self._records.values() if each.connected), default=inf)
-        if due < self._timer_at:
-            self._timer_at = due
-            actions.append(SetBalancerTimer(due))
-        return actions
+_OWN_METHODS: Final = (HealthAware.pick, HealthAware.done)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from math import inf, isfinite
-from typing import Any, Final
+from typing import Any, Final, get_args
 
-from .api import Endpoint, Health, Probe
+from .api import Endpoint, Health, MonotonicReads, Probe, RequestKind
 
 EWMA_WEIGHT: Final = 0.2
 """Weight of a new sample in the moving average of the latency."""
@@ -19,11 +19,26 @@ FAILURE_WEIGHT: Final = 4
 """Each unresolved failure costs as much as this many in-flight calls."""
 MAX_LENIENCY: Final = 4.0
 """Upper bound of ``Record.leniency``."""
+MIN_LATE_SECONDS: Final = 0.03
+"""A member counts as late after this long without a response, or longer if it is usually slow.
+Lateness only diverts the next requests, so a false alarm costs little."""
+RISE_WEIGHT: Final = 0.1
+FALL_WEIGHT: Final = 0.3
+"""The latency of a request kind rises slowly and falls quickly, so that one slow response does not
+send the following requests to a distant member."""
+TRUSTED_SAMPLES: Final = 10
+"""Number of responses after which a member's fastest one counts as its distance."""
+FAR_SECONDS: Final = 0.015
+FAR_SAMPLES: Final = 3
+"""Fewer responses suffice for a member that is farther away than start-up noise can explain."""
+
+_MAY_BE_ZERO: Final = ("hedge_ratio", "stream_check_interval")
+_FRACTIONS: Final = ("hedge_ratio", "max_ejected_share")
 
 
 @dataclass(frozen=True, kw_only=True)
 class HealthAwareOptions:
-    """Options of the ``health_aware`` policy. All values must be positive.
+    """Options of the ``health_aware`` policy. Numbers must be positive unless noted.
 
     Args:
         probe_interval: Seconds between routine probes of a member. A successful quorum call defers
@@ -49,6 +64,16 @@ class HealthAwareOptions:
         latency_memory: Seconds for which a member's latency stays valid after its last response.
         max_lag: A member lags if it has not yet applied what another member had applied this many
             seconds ago.
+        leader_aware: Send writes to the leader, and hold them while the leader is in doubt.
+        latency_window: Members share the requests of a kind if they take at most this many seconds,
+            plus 10%, longer than the fastest member.
+        hedge_ratio: Extra load that hedged reads may cause, as a fraction of the successful
+            requests, up to 1. Zero disables hedging.
+        monotonic_reads: What a serializable read does if no reachable member has a revision that
+            the client has already seen. ``"best_effort"`` returns the newest data and logs a
+            warning, and ``"strict"`` raises :class:`StaleRead`. ``"off"`` does not check revisions.
+        stream_check_interval: Minimum seconds between the checks of the members that serve the
+            client's streams. Zero disables the checks.
 
     Raises:
         ValueError: An option has the wrong type or is out of range.
@@ -68,19 +93,17 @@ class HealthAwareOptions:
     slow_start: float = 1.0
     latency_memory: float = 2.0
     max_lag: float = 5.0
+    leader_aware: bool = True
+    latency_window: float = 0.001
+    hedge_ratio: float = 0.05
+    monotonic_reads: MonotonicReads = "best_effort"
+    stream_check_interval: float = 1.0
 
     def __post_init__(self) -> None:
         for option in fields(self):
             value = getattr(self, option.name)
-            if option.name == "eject_after":
-                if type(value) is not int or value < 1:
-                    raise ValueError(f"eject_after must be a positive integer; got {value!r}")
-            elif isinstance(value, bool) or not isinstance(value, int | float):
-                raise ValueError(f"{option.name} must be a number; got {value!r}")
-            elif not (value > 0 and isfinite(value)):
-                raise ValueError(f"{option.name} must be positive and finite; got {value!r}")
-        if self.max_ejected_share > 1:
-            raise ValueError(f"max_ejected_share must be at most 1; got {self.max_ejected_share!r}")
+            if requirement := _unmet_requirement(option.name, value):
+                raise ValueError(f"{option.name} must be {requirement}; got {value!r}")
 
     @classmethod
     def of(cls, options: Mapping[str, Any]) -> HealthAwareOptions:
@@ -103,6 +126,25 @@ class HealthAwareOptions:
         return cls(**options)
 
 
+def _unmet_requirement(name: str, value: Any) -> str:
+    """Return what an option's value must be, or an empty string if the value is valid."""
+    if name == "leader_aware":
+        return "" if isinstance(value, bool) else "true or false"
+    if name == "monotonic_reads":
+        modes = get_args(MonotonicReads)
+        return "" if value in modes else f"one of {', '.join(map(repr, modes))}"
+    if name == "eject_after":
+        return "" if type(value) is int and value >= 1 else "a positive integer"
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        return "a number"
+    if name in _MAY_BE_ZERO:
+        if not (value >= 0 and isfinite(value)):
+            return "zero or positive, and finite"
+    elif not (value > 0 and isfinite(value)):
+        return "positive and finite"
+    return "at most 1" if name in _FRACTIONS and value > 1 else ""
+
+
 @dataclass(slots=True, eq=False)
 class Record:
     """State of one endpoint, fed by calls and probes. Unset timestamps are infinite."""
@@ -115,7 +157,7 @@ class Record:
     arrive for an older pick. Invariant: never negative."""
     in_flight_any: int = 0
     """Upper bound of the in-flight ``ANY_MEMBER`` calls, whose responses do not prove contact with
-    a quorum. Invariant: at most ``in_flight``."""
+    a quorum. Only a driver without ``DoneInfo`` needs it. Invariant: at most ``in_flight``."""
     latency: float = MIN_LATENCY_SECONDS
     """Moving average in seconds. Invariant: at least ``MIN_LATENCY_SECONDS``."""
     responded_at: float = -inf
@@ -163,6 +205,36 @@ class Record:
     """Whether the due probe has been postponed because responses are slow."""
     drained: bool = False
 
+    is_local: bool = False
+    """Whether the endpoint is in the client's zone."""
+    member_id: int = 0
+    latencies: list[float] = field(default_factory=lambda: [0.0] * len(RequestKind))
+    """Typical latency of small requests in seconds, by request kind."""
+    measured_at: list[float] = field(default_factory=lambda: [-inf] * len(RequestKind))
+    """When each of those latencies was last updated."""
+    trial_at: list[float] = field(default_factory=lambda: [-inf] * len(RequestKind))
+    """When a request of each kind was last sent to measure an expired latency."""
+    round_trip: float = inf
+    """The fastest response in seconds, which approximates the network distance."""
+    samples: int = 0
+    """Number of responses behind ``round_trip``, up to ``TRUSTED_SAMPLES``."""
+    probed_round_trip: float = 0.0
+    """The round trip that the last full probe measured."""
+    late_after: float = MIN_LATE_SECONDS
+    """Seconds of silence after which picks prefer other members."""
+    confirmed_at: float = -inf
+    """When the latest request was sent whose response proved contact with a quorum."""
+    check_sent_at: float = -inf
+    check_expires_at: float = -inf
+    """When the pending quorum check counts as lost."""
+    streams: int = 0
+    """Number of open streams that can move."""
+    revision: int = 0
+    """The revision of the last write or serializable read."""
+    missing_revision: int = 0
+    """A revision that the client had seen when the member returned an older one."""
+    missing_since: float = inf
+
     # Eligibility
 
     @property
@@ -184,18 +256,30 @@ class Record:
         return self.connected and not self.out_reason
 
     @property
-    def serves_any(self) -> bool:
-        """Whether the member should receive ``ANY_MEMBER`` calls."""
-        if not self.connected:
-            return False
+    def serves_locally(self) -> bool:
+        """Whether the member is out of the rotation only because it cannot reach a quorum."""
         health = self.health
-        is_serving = health is not None and health.serving and not health.corrupt
-        lacks_quorum = (
-            is_serving and health is not None and (health.learner or not health.has_leader)
+        if not self.connected or health is None or not health.serving or health.corrupt:
+            return False
+        lacks_quorum = health.learner or not health.has_leader
+        return lacks_quorum and not self.open_failures and self.waiting_since == inf
+
+    @property
+    def serves_any(self) -> bool:
+        """Whether the member should receive ``ANY_MEMBER`` calls while others are available."""
+        is_learner = self.health is not None and self.health.learner
+        return self.in_rotation or (
+            is_learner and not self.missing_revision and self.serves_locally
         )
-        return not self.out_reason or (
-            lacks_quorum and not self.open_failures and self.waiting_since == inf
-        )
+
+    @property
+    def has_known_distance(self) -> bool:
+        """Whether ``round_trip`` rests on enough responses."""
+        return self.samples >= (FAR_SAMPLES if self.round_trip > FAR_SECONDS else TRUSTED_SAMPLES)
+
+    def is_late(self, now: float) -> bool:
+        """Return whether the member has kept requests waiting for unusually long."""
+        return now - self.waiting_since > self.late_after
 
     @property
     def awaits_first_response(self) -> bool:
@@ -216,10 +300,22 @@ class Record:
             self.health = None
         self.out_reason, self.failures, self.failed_probes = "", 0, 0
         self.drained = self.new_connection_works = False
+        self.missing_revision = 0
 
     def on_response(self, now: float) -> None:
         """Record a response of any kind."""
         self.waiting_since = now if self.in_flight else inf
+
+    def on_round_trip(self, seconds: float) -> None:
+        """Record the duration of a request of any kind."""
+        self.round_trip = min(self.round_trip, seconds)
+        self.samples = min(self.samples + 1, TRUSTED_SAMPLES)
+
+    def on_probed_round_trip(self, seconds: float) -> None:
+        """Record a probe's round trip. Two slow probes in a row mean that the route has changed."""
+        self.round_trip = max(self.round_trip, min(seconds, self.probed_round_trip))
+        self.probed_round_trip = seconds
+        self.on_round_trip(seconds)
 
     def on_no_response(self, now: float, silence: float) -> None:
         """Record a call that ended without a response. A call that ended early proves nothing."""
@@ -247,6 +343,9 @@ class Record:
         self.waiting_since = inf
         self.new_connection_works = self.drained = self.postponed = False
         self.latency, self.responded_at = MIN_LATENCY_SECONDS, -inf
+        self.measured_at = [-inf] * len(RequestKind)
+        self.check_expires_at = -inf
+        self.revision = self.missing_revision = 0
 
 
 @dataclass(slots=True)

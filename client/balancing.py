@@ -160,12 +160,14 @@ class BalancingPolicy:
             built = self.balancer(random, options)
         except (TypeError, ValueError) as error:
             raise ConfigError("balancer_options", str(error)) from error
-        if missing := [each for each in _CONTRACT if not callable(getattr(built, each, None))]:
+        needed = _REQUEST_AWARE_CONTRACT if hasattr(type(built), "pick_for") else _CONTRACT
+        if missing := [each for each in needed if not callable(getattr(built, each, None))]:
             raise ConfigError("balancer", f"{self} builds no balancer: {missing[0]} is missing")
         return built
 
 
 _CONTRACT: Final = ("update", "pick", "done", "standings")
+_REQUEST_AWARE_CONTRACT: Final = ("update_for", "done_for", "standings")
 
 
 def _pinned_multi(random: Random, options: Mapping[str, Any]) -> Balancer:

@@ -4,9 +4,20 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from numbers import Number
-from typing import TYPE_CHECKING, Any, Final, Literal, SupportsInt, TypeAlias, TypedDict, get_args
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Literal,
+    SupportsInt,
+    TypeAlias,
+    TypedDict,
+    cast,
+    get_args,
+)
 
 from .arguments import TOKEN_FORMAT, is_text, is_token
 from .config_sources.precedence import collect, merge
@@ -20,7 +31,7 @@ from .config_sources.schema import (
 )
 from .config_sources.source import Source
 from .config_sources.srv import SrvResolver
-from .endpoints import Endpoint, PathLike, Tls, parse_endpoints
+from .endpoints import Endpoint, PathLike, Tls, check_zone, parse_endpoints
 from .error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry_setting
 from .error_handler.retry_policy import RetryPolicyLike, to_retry_policy
 from .errors import ConfigError, InvalidArgument
@@ -53,8 +64,8 @@ class Config:
     """
 
     endpoints: tuple[Endpoint, ...] = (Endpoint("127.0.0.1:2379"),)
-    """The members' client URLs. In a file, each is a string or a table with ``url`` and TLS
-    settings."""
+    """The members' client URLs. In a file, each is a string or a table with ``url``, and
+    optionally ``zone``, ``labels`` and TLS settings."""
     discovery_srv: str | None = None
     """The domain whose DNS SRV records list the members. It replaces ``endpoints``."""
     discovery_srv_name: str | None = None
@@ -68,6 +79,11 @@ class Config:
     """The balancing policy: a name, ``module:attribute``, or a BalancingPolicy."""
     balancer_options: Mapping[str, Any] = field(default_factory=dict)
     """The options of the balancing policy."""
+    zone: str | None = None
+    """The client's availability zone. ``health_aware`` prefers endpoints with the same ``zone``."""
+    cluster_id: int | str | None = None
+    """The ID that every endpoint must report, under any policy. A string is hexadecimal, as
+    etcdctl prints it. With None, ``health_aware`` learns the ID from the endpoints."""
     timeout: float = 5.0
     """The default timeout of a call, including its waits and retries."""
     retry: Retry = "safe"
@@ -132,6 +148,8 @@ class Config:
         for name in DURATIONS:
             object.__setattr__(self, name, _seconds(name, getattr(self, name)))
         _check_policy(self.balancer)
+        check_zone(self.zone)
+        object.__setattr__(self, "cluster_id", parse_cluster_id(self.cluster_id))
         if not isinstance(self.exactly_once_prefix, str) or not self.exactly_once_prefix:
             raise ConfigError("exactly_once_prefix", "must be a non-empty string")
         check_retry_setting(self.retry)
@@ -265,6 +283,8 @@ class Settings(TypedDict, total=False):
     sync_interval: float | None
     balancer: str | BalancingPolicy
     balancer_options: Mapping[str, Any]
+    zone: str | None
+    cluster_id: int | str | None
     timeout: float
     retry: Retry
     retry_policy: RetryPolicyLike | None
@@ -324,6 +344,20 @@ def _seconds(name: str, value: Any) -> float | None:
     if isinstance(value, bool) or not isinstance(value, int | float) or not value > 0:
         raise ConfigError(name, f"must be a positive number of seconds; got {value!r}")
     return float(value)
+
+
+def parse_cluster_id(value: Any) -> int | None:
+    """Return the ``cluster_id`` setting as a number. Raises ConfigError."""
+    number = value
+    if isinstance(value, str):
+        with suppress(ValueError):
+            number = int(value, 16)
+            if number >= 2**64 and value.isdecimal():  # as in etcdctl's JSON output
+                number = int(value)
+    if value is None or (type(number) is int and 0 < number < 2**64):
+        return cast("int | None", number)
+    problem = f"must be a 64-bit ID such as 'cdf818194e3a8c32'; got {value!r}"
+    raise ConfigError("cluster_id", problem)
 
 
 def _check_policy(value: Any) -> None:

@@ -17,6 +17,7 @@ from ipaddress import ip_address
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
+from ..balancers.pickling import accepts_older_pickles
 from .arguments import is_text
 from .errors import ConfigError
 
@@ -62,6 +63,7 @@ class Tls:
             raise ConfigError("server_name", f"must be a valid string; got {self.server_name!r}")
 
 
+@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class Endpoint:
     """The client address of one member.
@@ -71,9 +73,12 @@ class Endpoint:
             The default port is 2379.
         tls: TLS settings for this endpoint, which enable TLS if ``url`` has no scheme. With None,
             a TLS endpoint uses the client's settings.
+        zone: The member's availability zone. A client with the same ``zone`` prefers it.
+        labels: Other attributes, which a custom balancer can route by.
 
     Raises:
-        ConfigError: ``url`` is malformed, or ``tls`` is set and ``url`` has a plaintext scheme.
+        ConfigError: ``url`` is malformed, ``tls`` is set and ``url`` has a plaintext scheme, or a
+            label is not a string.
     """
 
     url: str
@@ -82,8 +87,14 @@ class Endpoint:
     """The endpoint's own TLS settings. With None, a TLS endpoint uses the client's settings."""
     scheme_given: bool = field(init=False, repr=False, compare=False)
     """Whether the URL had an explicit scheme, which then determines whether TLS is used."""
+    zone: str | None = field(default=None, kw_only=True, repr=False)
+    """The member's availability zone, or None if it is unknown."""
+    labels: Mapping[str, str] = field(default_factory=dict, kw_only=True, repr=False, hash=False)
+    """Other attributes of the endpoint. Balancers get them together with ``zone``."""
 
     def __post_init__(self) -> None:
+        check_zone(self.zone)
+        object.__setattr__(self, "labels", _checked_labels(self.labels))
         url = normalize(self.url)
         object.__setattr__(self, "scheme_given", _has_scheme(self.url))
         if self.tls is not None and not self.scheme_given:
@@ -107,6 +118,20 @@ class Endpoint:
         """The address as a gRPC target."""
         scheme, _, rest = self.url.partition("://")
         return f"unix:{rest}" if scheme.startswith("unix") else rest
+
+
+def check_zone(zone: object) -> None:
+    """Raise ConfigError unless the value is a zone's name or None."""
+    if zone is not None and not (is_text(zone) and zone):
+        raise ConfigError("zone", f"must be a non-empty string; got {zone!r}")
+
+
+def _checked_labels(labels: Any) -> dict[str, str]:
+    if not isinstance(labels, Mapping) or not all(map(is_text, (*labels, *labels.values()))):
+        raise ConfigError("labels", f"must be a table of strings; got {labels!r}")
+    if "zone" in labels:
+        raise ConfigError("labels", "cannot contain 'zone'; use the endpoint's zone setting")
+    return dict(labels)
 
 
 EndpointLike: TypeAlias = str | Endpoint | Mapping[str, Any]
@@ -192,7 +217,7 @@ def _require_tls(endpoint: Endpoint) -> Endpoint:
     if endpoint.scheme_given:
         problem = "is plaintext, but TLS is configured (ca, cert, key or server_name)"
         raise ConfigError("url", f"{endpoint.url} {problem}; use https:// or etcds://")
-    return Endpoint(_with_tls(endpoint.url))
+    return Endpoint(_with_tls(endpoint.url), zone=endpoint.zone, labels=endpoint.labels)
 
 
 def _from_mapping(given: Mapping[str, Any]) -> Endpoint:
@@ -201,12 +226,13 @@ def _from_mapping(given: Mapping[str, Any]) -> Endpoint:
     url = settings.pop("url", None)
     if not isinstance(url, str):
         raise ConfigError("url", "must have a url string, such as https://10.0.0.1:2379")
-    known = {field.name for field in fields(Tls)}
+    known = {"zone", "labels", *(field.name for field in fields(Tls))}
     for name in settings:
         if name not in known:
             problem = f"no such endpoint setting; valid settings: url, {', '.join(sorted(known))}"
             raise ConfigError(name, problem)
-    return Endpoint(url, Tls(**settings) if settings else None)
+    zone, labels = settings.pop("zone", None), settings.pop("labels", {})
+    return Endpoint(url, Tls(**settings) if settings else None, zone=zone, labels=labels)
 
 
 def normalize(url: str) -> str:

@@ -9,6 +9,8 @@
      +- DiscoveryFailed           member discovery failed; the endpoints are unchanged
      +- CallError                 a call failed: code, text, endpoint, attempts, elapsed_seconds
          +- NotSent               no member was reachable; nothing was sent   (ConnectionError)
+         |   +- WrongCluster      the endpoints belong to other clusters, or disagree
+         +- StaleRead             no reachable member has a revision that the client has seen
          +- OutcomeUnknown        the request was sent and may or may not have been applied
          |   +- TimedOut          no response before the deadline   (TimeoutError)
          |   +- ConnectionLost    the connection broke during the call   (ConnectionError)
@@ -247,7 +249,21 @@ class CallError(EtcdError):
 
 
 class NotSent(CallError, ConnectionError):
-    """No member was reachable before the deadline, so the request was not sent."""
+    """The request was not sent, because no member was reachable or had a leader in time."""
+
+
+class WrongCluster(NotSent):
+    """No endpoint may serve the request, because of the cluster IDs that the endpoints report.
+
+    Either they all differ from the expected ID, or the endpoints are evenly split between clusters.
+    """
+
+
+class StaleRead(CallError):
+    """Every reachable member is behind a revision that this client has already seen.
+
+    A serializable read raises it if the ``monotonic_reads`` option is ``"strict"``.
+    """
 
 
 class OutcomeUnknown(CallError):

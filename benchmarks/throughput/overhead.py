@@ -17,7 +17,7 @@ from typing import Any
 
 from benchmarks import report
 from benchmarks.throughput.worker import KEYS, VALUE
-from etcd_pinwheel.balancers import Consistency
+from etcd_pinwheel.balancers.api import DoneInfo, PickInfo, RequestKind
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.client.aio.drivers.core import AsyncCore
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
@@ -29,6 +29,7 @@ from etcd_pinwheel.client.channel.runtime import SubchannelChanged
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Endpoint
+from etcd_pinwheel.client.runtime.flow import Flow, T
 from etcd_pinwheel.client.sync.drivers.core import SyncCore
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.client.sync.kv import KV
@@ -65,7 +66,7 @@ class InstantConnection:
         parse = rpc.reply.FromString
         reply = REPLIES.get(rpc.path, b"")  # balancer probes get an empty response
 
-        def call(request: Any, timeout: float | None, metadata: Any) -> Any:
+        def call(request: Any, timeout: float | None, metadata: Any, hedge: Any = None) -> Any:
             request.SerializeToString()
             return parse(reply)
 
@@ -92,6 +93,16 @@ class InstantRuntime(SyncRuntime):
 
     def close(self, subchannel: Subchannel) -> None:
         subchannel.handle = None
+
+    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
+        """Run a probe or a cluster ID check at once, so that no thread disturbs the measurement."""
+        response = None
+        try:
+            while True:
+                step: Any = flow.send(response)
+                response = step.rpc.reply()
+        except StopIteration as stop:
+            then(stop.value)
 
 
 class InstantAioRuntime(AsyncRuntime):
@@ -196,14 +207,14 @@ def pick_us(policy: str) -> float:
     channel = Channel(BUILT_IN[policy].build(Random(1), {}), runtime)
     runtime.channel = channel
     channel.set_endpoints([Endpoint(f"10.0.0.{number}:2379") for number in (1, 2, 3)])
-    now = time.monotonic()
+    now, read = time.monotonic(), PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True)
 
     def call() -> None:
         nonlocal now
-        subchannel = channel.pick(Consistency.QUORUM, now)
+        subchannel = channel.pick(read, now)
         assert subchannel is not None
         now += 0.0002
-        channel.done(subchannel, None, 0.0002, now)
+        channel.done(subchannel, DoneInfo(read, None, 0.0002), now)
 
     cost = cost_us(call) - cost_us(lambda: None)
     channel.close()

@@ -7,10 +7,10 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
-from ...balancers.api import Action
+from ...balancers.api import RequestAwareAction
 from .scheduler import Task
 
-Pending: TypeAlias = Action | Task
+Pending: TypeAlias = RequestAwareAction | Task
 
 
 class NoTimer(Exception):

@@ -66,7 +66,7 @@ class EndpointSet(Generic[Setup]):
             setups = {each: self._prepare(self._config, each) for each in endpoints}
             self._setups = {**self._setups, **setups}
             if self._channel is not None:
-                self._channel.set_endpoints(endpoints)
+                self._channel.set_endpoints(endpoints, is_deliberate=why == "set")
             before, self.endpoints = self.endpoints, endpoints
             self._setups = setups
         events.endpoints_changed(_urls(before), _urls(endpoints), why)

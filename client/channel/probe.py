@@ -1,19 +1,20 @@
-"""Health probes for a single member."""
+"""The requests that the client sends for its own use: probes, checks and leader lookups."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
 
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
-from ...balancers.api import Health
+from ...balancers.api import Health, Identity, LeaderFound
 from ...protos import errors as table
 from ...protos.errors import Code
-from ...protos.etcdserverpb import RangeRequest, StatusRequest, StatusResponse
+from ...protos.etcdserverpb import RangeRequest, StatusRequest, StatusResponse, TxnRequest
 from ...protos.rpc import Rpc
-from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
+from ...protos.rpcs import KV_RANGE, KV_TXN, MAINTENANCE_STATUS
 from ..error_handler.classification import GO_DEADLINE_TEXT
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata, Send
 from .subchannel import Subchannel
@@ -52,7 +53,7 @@ def check_health(
             counts as a response.
     """
     if brief:
-        return (yield from _probe_with_read(subchannel, timeout_seconds, token))
+        return (yield from _probe_with_read(subchannel, timeout_seconds, REQUIRE_LEADER + token))
     try:
         serving = yield from _is_serving(subchannel, timeout_seconds)
         status = yield from _status(subchannel, timeout_seconds, token)
@@ -62,7 +63,7 @@ def check_health(
     if status is None:
         if not_serving:
             return Health(serving=False, reason=not_serving)
-        found = yield from _probe_with_read(subchannel, timeout_seconds, token)
+        found = yield from _probe_with_read(subchannel, timeout_seconds, REQUIRE_LEADER + token)
         return replace(found, serving=True, answered=True)
     has_leader = status.leader != 0
     reason = not_serving or "; ".join(status.errors)
@@ -143,11 +144,11 @@ def _linearizable_read_error(
 
 
 def _probe_with_read(
-    subchannel: Subchannel, timeout_seconds: float, token: Metadata
+    subchannel: Subchannel, timeout_seconds: float, metadata: Metadata
 ) -> Flow[Health]:
-    """Probe a member with one linearizable read, which fails fast if there is no leader."""
+    """Probe a member with one linearizable read."""
     try:
-        yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, REQUIRE_LEADER + token)
+        yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, metadata or None)
     except AttemptFailed as failed:
         if failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text:
             return Health(serving=True, learner=True)
@@ -160,6 +161,68 @@ def _probe_with_read(
             reason = f"no linearizable read: {failed.text or failed.code.name}"
             return Health(serving=answered, has_leader=False, reason=reason, answered=answered)
     return Health(serving=True)
+
+
+def check_quorum(
+    subchannel: Subchannel, timeout_seconds: float, require_leader: bool
+) -> Flow[Health]:
+    """Send a linearizable read, which outlasts an election unless it requires a leader.
+
+    It carries no token. etcd checks permissions only after the quorum has responded, and it would
+    log a warning for each check with an expired token.
+    """
+    metadata = REQUIRE_LEADER if require_leader else ()
+    health = yield from _probe_with_read(subchannel, timeout_seconds, metadata)
+    if health.reason.endswith(table.LEADER_CHANGED.text):  # etcd aborts the reads that waited
+        health = yield from _probe_with_read(subchannel, timeout_seconds, metadata)
+    return health
+
+
+def find_leader(
+    subchannel: Subchannel, timeout_seconds: float, token: Metadata
+) -> Flow[LeaderFound]:
+    """Ask a member which member leads."""
+    try:
+        status = yield from _status(subchannel, timeout_seconds, token)
+    except AttemptFailed:
+        return LeaderFound()
+    return (
+        LeaderFound(denied=True) if status is None else LeaderFound(status.leader, status.raftTerm)
+    )
+
+
+def identify(
+    subchannel: Subchannel, timeout_seconds: float, token: Metadata, clock: Callable[[], float]
+) -> Flow[Identity | str]:
+    """Ask a new connection for its cluster ID. Return the identity, or why there is none.
+
+    etcd serves an empty transaction locally and to anyone, even without a leader or a token, while
+    most other RPCs require a user. A learner rejects it, and is asked for its Status instead.
+    """
+    started = clock()
+    try:
+        response = yield Send(subchannel, KV_TXN, TxnRequest(), timeout_seconds, None)
+    except AttemptFailed as failed:
+        is_learner = failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text
+        if failed.text not in table.BY_TEXT and effective_code(failed) in _UNREACHABLE_CODES:
+            return failed.text or failed.code.name
+    else:
+        header = response.header
+        return Identity(header.cluster_id, header.member_id, seconds=clock() - started)
+    try:
+        status = yield from _status(subchannel, timeout_seconds, token)
+    except AttemptFailed as failed:
+        if failed.text not in table.BY_TEXT:
+            return failed.text or failed.code.name
+        status = None
+    if status is None:  # a server that is not etcd is left to fail the calls with its own error
+        return (
+            "a learner that does not report its cluster ID"
+            if is_learner
+            else Identity(seconds=clock() - started)
+        )
+    header = status.header
+    return Identity(header.cluster_id, header.member_id, is_learner, clock() - started)
 
 
 def effective_code(failed: AttemptFailed) -> Code:

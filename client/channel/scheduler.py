@@ -25,7 +25,11 @@ class ScheduleTimer:
     time: float
 
 
-Task: TypeAlias = Reconnect | ScheduleTimer
+class ElectCluster:
+    """Count the cluster IDs without waiting any longer for the remaining endpoints."""
+
+
+Task: TypeAlias = Reconnect | ScheduleTimer | ElectCluster
 
 
 class Scheduler:
@@ -33,15 +37,20 @@ class Scheduler:
 
     def __init__(self) -> None:
         self.balancer_wakes_at = math.inf
+        self.elects_at = math.inf
+        """When to yield :class:`ElectCluster`."""
         self._timer_at = math.inf
         """When the timer fires, or ``math.inf`` if it is not set."""
         self._fired_at = -math.inf
         """The latest time that the timer fired for. It may be slightly ahead of the clock."""
 
     def tasks(self, subchannels: Iterable[Subchannel], now: float) -> Iterator[Task]:
-        """Yield the due reconnects, then a timer for the next event unless it is already set."""
+        """Yield the due tasks, then a timer for the next event unless it is already set."""
         now = max(now, self._fired_at)
-        timer_at = self.balancer_wakes_at
+        if self.elects_at <= now:
+            self.elects_at = math.inf
+            yield ElectCluster()
+        timer_at = min(self.balancer_wakes_at, self.elects_at)
         for subchannel in subchannels:
             if not subchannel.wanted:
                 continue

@@ -11,11 +11,13 @@ from ...balancers.api import (
     Disconnected,
     EndpointsChanged,
     EndpointStatus,
-    Event,
     FailedOver,
     Failure,
     Health,
     Probed,
+    QuorumChecked,
+    RequestAwareEvent,
+    TimerFired,
 )
 from ..runtime import events
 from ..runtime.clock import monotonic
@@ -48,6 +50,10 @@ class StateChanges:
         """Collect the differences from the previous statuses, attributing them to ``cause``."""
         self._reports.add(differences(self._seen, statuses, cause, self.changes))
         self._seen = statuses
+
+    def add(self, report: Report) -> None:
+        """Collect a report of another change."""
+        self._reports.add([report])
 
     def publish(self) -> None:
         """Report the collected changes in order."""
@@ -82,7 +88,7 @@ def _is_ejected(status: EndpointStatus) -> bool:
     return bool(status.reason) or status.ejected_until is not None
 
 
-def cause_of(event: Event) -> str:
+def cause_of(event: RequestAwareEvent) -> str:
     """Describe a balancer event for the log."""
     match event:
         case EndpointsChanged():
@@ -95,8 +101,12 @@ def cause_of(event: Event) -> str:
             return f"a call on {endpoint} failed: {describe_outcome(failure)}"
         case Probed(endpoint, health):
             return f"{endpoint} was probed" + (f": {health.reason}" if health.reason else "")
-        case _:
+        case QuorumChecked(endpoint):
+            return f"{endpoint} was checked for a quorum"
+        case TimerFired():
             return "a timer fired"
+        case _:
+            return "the balancer's state changed"
 
 
 def describe_outcome(failure: Failure | None) -> str:

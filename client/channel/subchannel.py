@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable
 from typing import Any, Final
 
-from ...balancers.api import EndpointStatus, Health
+from ...balancers.api import EndpointStatus, Health, Identity
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
@@ -41,8 +41,10 @@ class Subchannel:
         "endpoint",
         "gone",
         "handle",
+        "identity",
         "idle_since",
         "in_flight",
+        "is_identifying",
         "reason",
         "registrations",
         "retired",
@@ -51,6 +53,7 @@ class Subchannel:
         "unopened",
         "url",
         "wanted",
+        "was_identified",
         "watcher",
     )
 
@@ -70,8 +73,14 @@ class Subchannel:
         self.reason = ""
         """Why the latest attempt failed, or the last connection was lost."""
         self.idle_since = math.inf
-        """When the last call or stream ended. ``-math.inf`` marks the replacement of an idle
-        connection that has not connected yet."""
+        """When the last call or stream ended. ``-math.inf`` marks a subchannel that counts as
+        ready but cannot serve yet: it replaces an idle one, or awaits its cluster ID check."""
+        self.is_identifying = False
+        """Whether the transport is connected and the cluster ID check is in flight."""
+        self.identity: Identity | None = None
+        """The result of that check, for as long as the connection lasts."""
+        self.was_identified = False
+        """Whether the check has ever succeeded. The transport must not reconnect after that."""
         self.tally = Tally()
         self.attempts = attempts or ReconnectBackoff()
         self.in_flight = 0
@@ -128,6 +137,11 @@ class Subchannel:
         return self.handle is not None or bool(self.unopened)
 
     @property
+    def is_excluded(self) -> bool:
+        """Whether the connection is open, but has not been admitted because of its cluster ID."""
+        return self.identity is not None and self.state is not ConnectivityState.READY
+
+    @property
     def busy(self) -> bool:
         """Whether the subchannel has calls or streams in flight."""
         return bool(self.in_flight or self.registrations)
@@ -156,13 +170,17 @@ class Subchannel:
 class Tally:
     """An endpoint's counters and health, which persist across reconnects."""
 
-    __slots__ = ("calls", "failures", "health")
+    __slots__ = ("calls", "cluster_id", "failures", "health", "is_reachable")
 
     def __init__(self) -> None:
         self.calls = 0
         self.failures = 0
         self.health: Health | None = None
         """The result of the last probe."""
+        self.cluster_id = 0
+        """The cluster ID that the endpoint reported last, or 0."""
+        self.is_reachable = False
+        """Whether that report still counts, because no connection has failed since."""
 
 
 class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
@@ -183,15 +201,18 @@ class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
 class StreamRegistration:
     """A stream's registration for drain notifications; see :meth:`.Channel.register_stream`."""
 
-    __slots__ = ("_end", "on_drain", "subchannel")
+    __slots__ = ("_end", "can_move", "on_drain", "subchannel")
 
     def __init__(
         self,
         subchannel: Subchannel,
         on_drain: Callable[[], None],
         end: Callable[[StreamRegistration], None],
+        can_move: bool = False,
     ) -> None:
         self.subchannel = subchannel
+        self.can_move = can_move
+        """Whether it is a watch or keep-alive stream, which reopens elsewhere after a drain."""
         self.on_drain = on_drain
         """Asks the stream to move, or to end if the client is closed. It is called from any thread,
         with no lock held."""

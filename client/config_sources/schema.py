@@ -85,6 +85,8 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "sync_interval": _optional_duration,
     "balancer": str,
     "balancer_options": _options,
+    "zone": _optional_string,
+    "cluster_id": _optional_string,
     "timeout": _duration,
     "retry": str,
     "retry_policy": _unsupported,

@@ -13,7 +13,7 @@ from ..channel.endpoint_set import EndpointSet
 from ..channel.preissued_token import PreissuedToken
 from ..channel.runtime import Runtime
 from ..channel.state_changes import StateChanges
-from ..config import Config
+from ..config import Config, parse_cluster_id
 from ..error_handler.backoff import Backoff
 from ..error_handler.retry_limiter import RetryLimiter
 from ..interceptors.caller import Caller
@@ -51,6 +51,8 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         idle_clock=clock_that_counts_sleep,
         transport=runtime.transport_name,
         changes=StateChanges(on_ejection=metrics.ejected) if metrics else None,
+        zone=config.zone,
+        cluster_id=parse_cluster_id(config.cluster_id),
     )
     runtime.channel = channel
     channel.credentials = credentials = _credentials(config)

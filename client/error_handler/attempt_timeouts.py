@@ -7,12 +7,14 @@ timeout does not delay failover.
 
 from __future__ import annotations
 
+from math import inf
 from typing import Any, Final
 
 from google.protobuf.message import Message
 
 from ...balancers.budget import Budget
 from ...protos import rpcs
+from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpc import Rpc
 from .decision import IDEMPOTENT_WRITES
 
@@ -25,6 +27,10 @@ LOGIN_SECONDS: Final = 5.0
 clients log in at once, extra attempts would delay all of them."""
 LATENCY_FACTOR: Final = 4.0
 """Every attempt gets at least this multiple of the latest response time."""
+RETRY_TOKENS: Final = 2.0
+"""The number of timeouts in a row that use up the retry budget. A hung member causes only one. A
+larger budget prolongs an overload (docs/benchmarks/fleet.md)."""
+_SMALL_READ: Final = RangeRequest()
 
 
 class AttemptTimeouts(Budget):
@@ -33,16 +39,17 @@ class AttemptTimeouts(Budget):
     When members are merely slow, a retry adds to the load that slowed them down. Therefore:
 
     - From the third attempt onward, the timeout doubles with each attempt that times out.
-    - Reads time out early only while other requests get responses, because each timeout uses up
+    - Reads time out early only while other requests get responses, because each timeout drains
       the retry budget. A member that lost its leader serves reads again once a new one is elected.
     - Logins and potentially large reads time out early only once.
     """
 
-    __slots__ = ("_first_share", "latest")
+    __slots__ = ("_first_share", "_spent_at", "latest")
 
     def __init__(self, first_share: float) -> None:
         """Limit first attempts to ``first_share`` of the timeout. 1 disables all limits."""
-        super().__init__()
+        super().__init__(RETRY_TOKENS)
+        self._spent_at = -inf
         self._first_share = first_share
         self.latest = 0.0
         """The latest response time in seconds."""
@@ -53,6 +60,21 @@ class AttemptTimeouts(Budget):
             self.latest = seconds
         if self.spent:
             self.earn()
+
+    def timed_out(self, sent_at: float, now: float) -> None:
+        """Record a timeout. Attempts that were in flight together count as one."""
+        if sent_at >= self._spent_at:
+            self._spent_at = now
+            self.spend()
+
+    def first_small_read(self, left: float) -> float:
+        """Return what :meth:`seconds` would for the first attempt of a small read, but faster."""
+        if self.spent or self._first_share * left < EARLY_SECONDS:
+            return self.seconds(rpcs.KV_RANGE, _SMALL_READ, left)
+        if self._first_share == 1.0:
+            return left
+        patience = LATENCY_FACTOR * self.latest
+        return EARLY_SECONDS if patience < EARLY_SECONDS else min(left, patience)
 
     def seconds(
         self,

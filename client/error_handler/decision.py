@@ -122,7 +122,7 @@ class ErrorTable:
     """The RPCs that are retried with a new token, or None for all."""
     streams_fail_over: bool = True
     """Whether a broken stream can trigger a failover."""
-    first_attempt_share: float = 1.0
+    first_attempt_share: float = field(default=1.0, compare=False)
     """The default of :attr:`.BalancingPolicy.first_attempt_share` for policies with this table."""
 
     def kind_of(self, rpc: Rpc[Any, Any], of_request: Idempotency | None = None) -> Idempotency:

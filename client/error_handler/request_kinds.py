@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from ...balancers.api import Consistency
+from ...balancers.api import Consistency, PickInfo, RequestKind
 from ...protos import rpcs
 from ...protos.etcdserverpb import TxnRequest
 from ...protos.rpc import Rpc
@@ -18,6 +18,37 @@ _SERVED_LOCALLY: Final = frozenset(
         rpcs.MAINTENANCE_STATUS,
     }
 )
+
+STREAM: Final = PickInfo(RequestKind.STREAM)
+_WRITE: Final = PickInfo(RequestKind.WRITE, is_small=True)
+_ADMINISTRATIVE_WRITE: Final = PickInfo(RequestKind.WRITE)
+_ROUTINE_WRITES: Final = frozenset(
+    {rpcs.KV_PUT, rpcs.KV_DELETE_RANGE, rpcs.LEASE_LEASE_GRANT, rpcs.LEASE_LEASE_REVOKE}
+)
+# Indexed by ``is_small``
+_LINEARIZABLE: Final = [PickInfo(RequestKind.LINEARIZABLE_READ, small) for small in (False, True)]
+_SERIALIZABLE: Final = [PickInfo(RequestKind.SERIALIZABLE_READ, small) for small in (False, True)]
+_QUORUM: Final = Consistency.QUORUM
+
+
+def pick_info_of(rpc: Rpc[Any, Any], request: Any, need: Consistency) -> PickInfo:
+    """Describe a unary request for the balancer. Only reads that are safe to hedge are small."""
+    if rpc is rpcs.KV_RANGE:
+        is_small = not request.range_end
+    elif rpc in _ROUTINE_WRITES:
+        return _WRITE
+    elif rpc is rpcs.KV_TXN:
+        if not reads_only(request):
+            return _WRITE
+        ops = (*request.success, *request.failure)
+        is_small = bool(ops) and all(
+            op.request_range.key and not op.request_range.range_end for op in ops
+        )
+    elif need is _QUORUM and rpc not in READ_ONLY:
+        return _ADMINISTRATIVE_WRITE
+    else:
+        is_small = False
+    return (_LINEARIZABLE if need is _QUORUM else _SERIALIZABLE)[is_small]
 
 
 def idempotency_of(rpc: Rpc[Any, Any], request: Any) -> Idempotency | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, NoReturn
+from typing import Any, Final, NoReturn
 
 from ...protos.errors import LEASE_NOT_FOUND, Code
 from ...protos.rpc import Rpc
@@ -20,6 +20,8 @@ from ..error_handler.decision import READ_ONLY, Idempotency, RetryDecision
 from ..errors import CallError, InvalidArgument, NotSent, OutcomeUnknown, Refused
 from ..runtime import events
 
+_HELD: Final = "nothing was sent: the write was held because no member confirmed a leader"
+
 
 class CallState:
     """The attempts of one call so far."""
@@ -36,6 +38,8 @@ class CallState:
         """The number of attempts that timed out."""
         self.has_waited = False
         """Whether the call had to wait for an available endpoint."""
+        self.is_held = False
+        """Whether its time ran out while the balancer was holding it back."""
         self.tried: list[str] = []
         self.last: AttemptError | None = None
         self.last_endpoint: str | None = None
@@ -80,8 +84,8 @@ class CallState:
             failure = self.ambiguous_failures[-1] if self.ambiguous_failures else failure
         if failure is None or failure.cause is Cause.NOT_SENT:
             error_type: type[CallError] = NotSent
-            text, code = "nothing was sent: no endpoint could be reached", Code.UNAVAILABLE
-            hint = ""
+            text = _HELD if self.is_held else "nothing was sent: no endpoint could be reached"
+            code, hint = Code.UNAVAILABLE, ""
         else:
             error_type, text, code = error_class(failure), failure.text, failure.code
             reasons = {}

@@ -62,6 +62,8 @@ class Call:
     """Created at the first failure or wait, so most calls have none. :meta private:"""
     subchannel: Subchannel
     """:meta private:"""
+    hedge_winner: tuple[int, Subchannel, Any] | None = None
+    """The hedged attempt's number, and the hedge's subchannel and response. :meta private:"""
     attempt_timeout: float | None
     """:meta private:"""
     sent_at: float | None

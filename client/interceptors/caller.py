@@ -23,6 +23,7 @@ from ..endpoints import Endpoint
 from ..error_handler.attempt_timeouts import AttemptTimeouts
 from ..error_handler.classification import TOKEN_REJECTIONS, AttemptError, classify
 from ..error_handler.decision import ErrorTable, Idempotency, RetryDecision
+from ..error_handler.request_kinds import STREAM
 from ..error_handler.retry_limiter import RetryLimiter
 from ..error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
@@ -95,7 +96,9 @@ class Caller:
         if credentials is not None:
             login = Login(credentials, channel, self._authenticate, clock)
             self._auth = AuthInterceptor(self._tracker, credentials, login)
-        self._pick = PickInterceptor(self._tracker, AttemptTimeouts(first_attempt_share))
+        self._pick = PickInterceptor(
+            self._tracker, AttemptTimeouts(first_attempt_share), self.observer
+        )
         self._build_chains()
 
     def _build_chains(self) -> None:
@@ -281,7 +284,7 @@ class Caller:
         """
         call = self._new_call(rpc, None, timeout)
         self._tracker.state_of(call).tried.extend(tried)
-        return (yield from self._pick.wait_for_endpoint(call))
+        return (yield from self._pick.wait_for_endpoint(call, STREAM))
 
     def stream_metadata(self, rpc: Rpc[Any, Any], endpoint: str, own: Metadata) -> Metadata:
         """Run the ``on_stream`` hooks for a stream that is about to open; return its metadata."""

@@ -3,33 +3,37 @@
 from __future__ import annotations
 
 import math
-from typing import Any
+from typing import Any, Final
 
-from ...balancers.api import Failure
+from ...balancers.api import Consistency, DoneInfo, Failure, PickInfo, RequestKind
+from ...http2.delivery import Delivery
+from ...protos.errors import FUTURE_REVISION, Code
+from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..channel.subchannel import Subchannel
 from ..endpoints import find_url
 from ..error_handler.attempt_timeouts import AttemptTimeouts
 from ..error_handler.decision import Idempotency
-from ..error_handler.request_kinds import is_write
+from ..error_handler.hedge_policy import HedgePolicy
+from ..error_handler.request_kinds import STREAM, consistency_of, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import ConfigError, InvalidArgument
 from ..runtime.flow import AttemptFailed, AwaitChange, Flow, Send
+from ..telemetry.observer import Observer
 from .api import Interceptor, Proceed
 from .call import Call
+from .hedge import HedgedAttempt, Hedging
 from .tracker import AttemptTracker, raise_for_write
 
-_new_step = tuple.__new__
-"""A named tuple's own constructor takes twice as long, and every attempt creates a step."""
+_new = tuple.__new__
+"""A named tuple's own constructor takes twice as long, and every attempt creates two."""
+_WRITE: Final = RequestKind.WRITE
+_SERIALIZABLE: Final = RequestKind.SERIALIZABLE_READ
 
 
 def send(call: Call) -> Flow[Any]:
     """Send one attempt. The runtime passes the :class:`.Send` step to the transport."""
-    return (yield _send_step(call))
-
-
-def _send_step(call: Call) -> Send:
-    fields = (call.subchannel, call.rpc, call.request, call.attempt_timeout, call.headers or None)
-    return _new_step(Send, fields)
+    metadata = call.headers or None
+    return (yield Send(call.subchannel, call.rpc, call.request, call.attempt_timeout, metadata))
 
 
 class PickInterceptor(Interceptor):
@@ -37,87 +41,188 @@ class PickInterceptor(Interceptor):
 
     per_attempt = True
 
-    def __init__(self, tracker: AttemptTracker, timeouts: AttemptTimeouts) -> None:
+    def __init__(
+        self, tracker: AttemptTracker, timeouts: AttemptTimeouts, observer: Observer
+    ) -> None:
         self._tracker = tracker
-        self._channel = tracker.channel
+        self._channel = channel = tracker.channel
         self._timeouts = timeouts
+        self._retried_rpcs = tracker.table.repeatable
+        self._hedge_policy = policy = HedgePolicy(channel.safeguards.hedge_ratio)
+        self._hedging = Hedging(channel, policy, observer)
+        self._is_monotonic = channel.safeguards.monotonic_reads != "off"
+        self._monotonic_read = STREAM
+        """The last description that has a ``min_revision``, which is slow to create."""
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         if call.target is not None:
             return (yield from self._send_to_target(call, call.target, proceed))
-        channel, clock, state = self._channel, call.clock, call.state
+        channel, clock, state, rpc = self._channel, call.clock, call.state, call.rpc
+        request, seen = pick_info_of(rpc, call.request, call.consistency), channel.guard.revision
+        kind, is_small = request.kind, request.is_small
+        if kind is _SERIALIZABLE and seen and self._is_monotonic:
+            request = self._with_min_revision(call, request, seen)
         now = clock()
-        subchannel = channel.pick(call.consistency, now, state.tried if state else ())
+        subchannel = channel.pick(request, now, state.tried if state else ())
         if subchannel is None:
-            subchannel = yield from self.wait_for_endpoint(call)
+            subchannel = yield from self.wait_for_endpoint(call, request)
             now = clock()
         call.subchannel, call.endpoint, call.sent_at = subchannel, subchannel.url, now
         call.attempt += 1
+        header = None
         try:
             if state is not None:
                 state.log_move(subchannel)
-            call.attempt_timeout = self._attempt_timeout(call, call.deadline - now)
-            # Most clients have no further link, and skipping its generator saves CPU time
-            response = (yield _send_step(call)) if proceed is send else (yield from proceed(call))
+            timeout = self._attempt_timeout(call, is_small, call.deadline - now)
+            call.attempt_timeout = timeout
+            # Most clients have no further link, and skipping its generator saves CPU time. A hedge
+            # would bypass that link, so only these clients hedge.
+            if proceed is send:
+                hedge, delay = None, self._hedge_policy.delays[kind]
+                if delay and is_small and channel.size > 1:
+                    hedge = _new(HedgedAttempt, (self._hedging, call, request, delay))
+                step = subchannel, rpc, call.request, timeout, call.headers or None, hedge
+                response = yield _new(Send, step)
+            else:
+                response = yield from proceed(call)
+            if channel.reads_headers and call.sent_at is not None:
+                header = getattr(response, "header", None)
+                if header is not None and header.cluster_id != channel.guard.cluster_id:
+                    self._check_cluster(subchannel, header.cluster_id)
         except AttemptFailed as failed:
-            self._report_failure(call, failed)
-            raise
+            response = yield from self._recover(call, proceed, request, failed)
+            if response is None:
+                raise
+            return (yield from self._checked(call, proceed, request, response, seen))
         except BaseException:
             ended = clock()
-            channel.done(subchannel, Failure.CANCELLED, ended - now, ended)
+            channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, ended - now), ended)
             raise
         ended, sent_at = clock(), call.sent_at
         if sent_at is None:  # an interceptor responded, which says nothing about the member
-            channel.done(subchannel, Failure.CANCELLED, 0.0, ended)
+            channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, 0.0), ended)
             return response
-        self._timeouts.answered(call.rpc, call.request, ended - sent_at)
+        seconds, timeouts = ended - sent_at, self._timeouts
+        if is_small:
+            timeouts.latest = seconds
+            self._hedge_policy.succeeded(kind, seconds, ended)
+        if timeouts.spent or not is_small:
+            timeouts.answered(rpc, call.request, seconds)
+        revision = seen if header is None else header.revision
+        if header is not None and revision > seen:
+            channel.saw(header)
         try:
-            channel.done(subchannel, None, ended - sent_at, ended)
+            channel.done(subchannel, _new(DoneInfo, (request, None, seconds, header, False)), ended)
         except Exception as error:  # from a custom balancer
-            if is_write(call.rpc, call.request):
+            if kind is _WRITE:
                 raise_for_write(error, call)
             raise
-        return response
+        if revision >= seen or kind is _WRITE:
+            return response
+        return (yield from self._checked(call, proceed, request, response, seen))
 
-    def wait_for_endpoint(self, call: Call) -> Flow[Subchannel]:
+    def wait_for_endpoint(self, call: Call, request: PickInfo) -> Flow[Subchannel]:
         """Wait until the balancer picks an endpoint, or raise the call's error when time is up."""
         channel, state = self._channel, self._tracker.state_of(call)
         latest = min(call.deadline, call.clock() + call.options.endpoint_timeout)
         while True:
             seen = channel.version
             now = call.clock()
-            subchannel = channel.pick(call.consistency, now, state.tried)
+            subchannel = channel.pick(request, now, state.tried)
             if subchannel is not None:
                 return subchannel
+            if conflict := channel.guard.conflict:
+                raise self._tracker.wrong_cluster(state, conflict, now)
+            until = latest
             if latest - now < MIN_ATTEMPT_SECONDS:
-                raise self._tracker.error(state, now)
+                state.is_held = channel.holds(request)  # then endpoint_timeout does not apply
+                until = call.deadline if state.is_held else latest
+                if until - now < MIN_ATTEMPT_SECONDS:
+                    raise self._tracker.error(state, now)
+                state.is_held = False
             state.has_waited = True
-            yield AwaitChange(seen, channel.seconds_to_wait(latest - now))
+            yield AwaitChange(seen, channel.seconds_to_wait(until - now))
 
-    def _attempt_timeout(self, call: Call, left: float) -> float | None:
+    def _with_min_revision(self, call: Call, request: PickInfo, seen: int) -> PickInfo:
+        """Add the revision that a serializable read of keys needs."""
+        if call.rpc is KV_RANGE:
+            if asked := call.request.revision:  # newer revisions do not affect the result
+                seen = asked if 0 < asked <= seen else 0
+        elif call.rpc is not KV_TXN:
+            return request
+        last = self._monotonic_read
+        if last.min_revision != seen or last.is_small is not request.is_small or not seen:
+            last = self._monotonic_read = PickInfo(_SERIALIZABLE, request.is_small, seen)
+        return last
+
+    def _check_cluster(self, subchannel: Subchannel, cluster_id: int) -> None:
+        if not self._channel.accepts(subchannel, cluster_id):
+            text = f"the response came from another cluster, {cluster_id:x}"
+            raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.UNKNOWN)
+
+    def _recover(
+        self,
+        call: Call,
+        proceed: Proceed,
+        request: PickInfo,
+        failed: AttemptFailed,
+    ) -> Flow[Any]:
+        """Report a failed attempt. Return another member's response if there is one, or None."""
+        now, subchannel = call.clock(), call.subchannel
+        sent_at = now if call.sent_at is None else call.sent_at
+        if (winner := call.hedge_winner) is not None and winner[0] == call.attempt:
+            self._hedge_policy.won()
+            outcome = DoneInfo(request, Failure.CANCELLED, now - sent_at, lost_to_hedge=True)
+            self._channel.done(subchannel, outcome, now)
+            _, call.subchannel, response = winner
+            call.endpoint, call.attempt = call.subchannel.url, call.attempt + 1
+            return response
+        failure = self._tracker.record(call, failed, now).failure
+        if failure is Failure.TIMED_OUT:
+            self._timeouts.timed_out(sent_at, now)
+        self._channel.done(subchannel, DoneInfo(request, failure, now - sent_at), now)
+        if request.min_revision and failed.text == FUTURE_REVISION.text:
+            from .monotonic import NewerData
+
+            return (yield from NewerData(self._channel, call, proceed, request).search(None))
+        return None
+
+    def _checked(
+        self, call: Call, proceed: Proceed, request: PickInfo, response: Any, seen: int
+    ) -> Flow[Any]:
+        """Handle a read whose revision may be below ``seen``, the client's when it was picked."""
+        channel, revision = self._channel, response.header.revision
+        if not revision or not self._is_monotonic or call.rpc not in (KV_RANGE, KV_TXN):
+            return response
+        if revision < min(request.min_revision, channel.guard.revision):
+            from .monotonic import NewerData
+
+            return (yield from NewerData(channel, call, proceed, request).instead_of(response))
+        is_linearizable = consistency_of(call.rpc, call.request) is Consistency.QUORUM
+        if revision < seen and is_linearizable and channel.has_endpoint(call.subchannel.url):
+            channel.rewind(revision, seen)
+        return response
+
+    def _attempt_timeout(self, call: Call, is_small: bool, left: float) -> float | None:
         """Return the timeout of the next attempt in seconds, or None for no limit.
 
         A read that had to wait for an endpoint gets all of its time for the first attempt. Many
         other calls have waited as well, and are sent at the same moment.
         """
         if self._channel.size > 1:
-            state, opted_in = call.state, call.retry != "safe"
-            timeouts = state.timeouts if state else 0
-            may_cut_short = timeouts or not (state and state.has_waited)
-            kind = self._tracker.table.kind_of(call.rpc, call.idempotency)
-            if opted_in or (may_cut_short and kind is Idempotency.IDEMPOTENT):
-                left = self._timeouts.seconds(
-                    call.rpc, call.request, left, timeouts, asked=opted_in
-                )
+            rpc, state, limits = call.rpc, call.state, self._timeouts
+            opted_in, is_retried = call.retry != "safe", rpc in self._retried_rpcs
+            if not limits.latest and call.subchannel.identity is not None:
+                limits.latest = call.subchannel.identity.seconds  # it may start in an overload
+            if rpc is KV_RANGE and is_retried and is_small and state is None and not opted_in:
+                left = limits.first_small_read(left)
+            elif opted_in or is_retried or call.idempotency is not None:
+                timeouts = state.timeouts if state else 0
+                may_cut_short = timeouts or not (state and state.has_waited)
+                kind = self._tracker.table.kind_of(rpc, call.idempotency)
+                if opted_in or (may_cut_short and kind is Idempotency.IDEMPOTENT):
+                    left = limits.seconds(rpc, call.request, left, timeouts, asked=opted_in)
         return None if left == math.inf else left
-
-    def _report_failure(self, call: Call, failed: AttemptFailed) -> None:
-        now = call.clock()
-        failure = self._tracker.record(call, failed, now).failure
-        if failure is Failure.TIMED_OUT:
-            self._timeouts.spend()
-        seconds = 0.0 if call.sent_at is None else now - call.sent_at
-        self._channel.done(call.subchannel, failure, seconds, now)
 
     def _send_to_target(self, call: Call, target: str, proceed: Proceed) -> Flow[Any]:
         """Send an attempt to the endpoint that the application chose, without the balancer."""
@@ -127,12 +232,15 @@ class PickInterceptor(Interceptor):
         call.attempt += 1
         call.attempt_timeout = None if call.deadline == math.inf else call.time_left
         try:
-            return (yield from proceed(call))
+            response = yield from proceed(call)
         except AttemptFailed as failed:
             self._tracker.record(call, failed, call.clock())
             raise
         finally:
             registration.leave()
+        if (header := getattr(response, "header", None)) is not None:
+            self._channel.saw(header)
+        return response
 
     def _connect(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
         try:

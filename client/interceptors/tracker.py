@@ -5,11 +5,12 @@ from __future__ import annotations
 from typing import NoReturn
 
 from ...balancers.api import Failure
+from ...protos.errors import Code
 from ..channel.channel import Channel
 from ..error_handler.classification import AttemptError, classify
 from ..error_handler.decision import IDEMPOTENT_WRITES, ErrorTable, Idempotency
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ..errors import EtcdError, NotSent
+from ..errors import EtcdError, NotSent, WrongCluster
 from ..runtime.flow import AttemptFailed
 from .attempts import CallState, raise_after_write
 from .call import Call
@@ -66,6 +67,17 @@ class AttemptTracker:
         if isinstance(error, NotSent) and self.channel.balancer_error is not None:
             error.__cause__ = self.channel.balancer_error
         return error
+
+    def wrong_cluster(self, state: CallState, conflict: str, now: float) -> EtcdError:
+        """Return the error of a call that no endpoint may serve because of its cluster ID."""
+        return self.channel.closed or WrongCluster(
+            f"nothing was sent: {conflict}",
+            code=Code.FAILED_PRECONDITION,
+            rpc=state.rpc.path,
+            attempts=state.attempts,
+            elapsed_seconds=now - state.started,
+            reasons=self.channel.reasons(),
+        )
 
 
 def raise_for_write(error: Exception, call: Call) -> NoReturn:

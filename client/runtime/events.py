@@ -204,6 +204,27 @@ def endpoints_changed(before: Sequence[str], after: Sequence[str], why: str) -> 
     _report("info", "endpoints_changed", added=added, removed=removed, why=why)
 
 
+def wrong_cluster(endpoint: str, cluster_id: int, expected: int) -> None:
+    """Log that an endpoint is excluded because it belongs to another cluster."""
+    ids = {"cluster_id": f"{cluster_id:x}", "expected": f"{expected:x}"}
+    _report("error", "endpoint_in_wrong_cluster", endpoint=endpoint, **ids)
+
+
+def cluster_changed(before: int, after: int) -> None:
+    """Log that the client now uses another cluster."""
+    _report("warning", "cluster_changed", **{"from": f"{before:x}"}, to=f"{after:x}")
+
+
+def stale_read(endpoint: str, revision: int, seen: int) -> None:
+    """Log that a serializable read returned a revision below one that the client had seen."""
+    _emit("warning", "stale_read", (endpoint,), endpoint=endpoint, revision=revision, seen=seen)
+
+
+def revision_went_back(revision: int, seen: int) -> None:
+    """Log that a linearizable read returned an older revision, as after a restore."""
+    _report("warning", "revision_went_back", revision=revision, seen=seen)
+
+
 def certificates_kept(endpoint: str, reason: str) -> None:
     """Log why a connection uses the previously loaded certificates."""
     _emit("warning", "certificates_kept", (endpoint, reason), endpoint=endpoint, reason=reason)

@@ -33,6 +33,7 @@ REQUIRE_LEADER: Final[Metadata] = (("hasleader", "true"),)
 """Makes a member without a leader reject a call or end a stream, instead of going silent."""
 
 CLOSED_BEFORE_SEND: Final = "the connection was closed before the call was sent"
+LOST_TO_HEDGE: Final = "another member responded first"
 CLOSED_UNDER_STREAM: Final = "the connection was closed under an open stream"
 
 _CHAIN_PACKAGE: Final = f"{__name__.rsplit('.', 2)[0]}.interceptors."
@@ -47,6 +48,23 @@ class Stub(Protocol):
     def callables(self) -> Mapping[Rpc[Any, Any], Callable[..., Any]]: ...
 
 
+class Hedge(Protocol):
+    """A second attempt that the transport starts if the first one is overdue."""
+
+    @property
+    def delay(self) -> float:
+        """The seconds after which the first attempt is overdue."""
+        ...
+
+    def start(self, abort: Callable[[], object]) -> None:
+        """Start the hedge, without blocking or raising.
+
+        ``abort`` makes the first attempt raise AttemptFailed. It may be called from any thread of a
+        blocking client, even after the attempt has ended.
+        """
+        ...
+
+
 class Send(NamedTuple):
     """A step that sends a unary request. It returns the response or raises AttemptFailed.
 
@@ -58,6 +76,7 @@ class Send(NamedTuple):
     request: Message
     timeout_seconds: float | None
     metadata: Metadata | None
+    hedge: Hedge | None = None
 
 
 class Sleep(NamedTuple):

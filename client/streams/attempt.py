@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from ...balancers.api import Failure
+from ...balancers.api import DoneInfo, Failure
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..channel.credentials import Token
 from ..channel.subchannel import StreamRegistration, Subchannel
+from ..error_handler.request_kinds import STREAM
 from ..errors import EtcdError
 from ..interceptors.caller import Caller
 from ..metadata import override
@@ -96,13 +97,23 @@ class StreamAttempt:
         self._subchannel, self._owes_report = subchannel, picked
         self.endpoint = subchannel.url
         self._started = self._clock()
-        self._registration = self._caller.channel.register_stream(subchannel, on_drain)
+        self._registration = self._caller.channel.register_stream(
+            subchannel, on_drain, can_move=self._rpc.client_streaming
+        )
         self._caller.observer.stream_opened(self, self._rpc.name)
 
-    def answered(self) -> None:
-        """Report a successful pick to the balancer, at the first response."""
-        if self._owes_report and self._subchannel is not None:
-            self._report(self._subchannel, None)
+    def answered(self, response: Any = None) -> None:
+        """Note a response's revision, and report a successful pick at the first response."""
+        subchannel, channel = self._subchannel, self._caller.channel
+        if subchannel is None:
+            return
+        if response is not None and channel.reads_headers:
+            header = response.header
+            channel.accepts(subchannel, header.cluster_id)  # or else the stream is drained
+            if header.revision > channel.guard.revision:
+                channel.saw(header)
+        if self._owes_report:
+            self._report(subchannel, None)
 
     def finish(self, failed: AttemptFailed | None) -> EtcdError | None:
         """End the registration, and return the error for the stream's users.
@@ -145,6 +156,8 @@ class StreamAttempt:
         self._owes_report = False
         now = self._clock()
         try:
-            self._caller.channel.done(subchannel, failure, now - self._started, now)
+            self._caller.channel.done(
+                subchannel, DoneInfo(STREAM, failure, now - self._started), now
+            )
         except Exception as error:  # from a custom balancer, which must not end a shared stream
             events.background_error("balancer_failed", error)

@@ -55,10 +55,10 @@ class ServerStreamAttempt(StreamAttempt):
         super().__init__(caller, rpc)
         self._lock = threading.Lock()
 
-    def answered(self) -> None:
+    def answered(self, response: Any = None) -> None:
         with self._lock:
             self.has_begun = True
-        super().answered()
+        super().answered(response)
 
     def cancel_unless_begun(self) -> None:
         """Cancel the stream if no response has arrived yet."""

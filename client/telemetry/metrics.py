@@ -46,6 +46,12 @@ FAILOVERS: Final = Metric(
     ("endpoint",),
     "Number of attempts that failed on this endpoint and were retried on another.",
 )
+HEDGES: Final = Metric(
+    "etcd_client_hedges_total",
+    "counter",
+    ("endpoint",),
+    "Number of reads that were slow on this endpoint and were also sent to another.",
+)
 EJECTIONS: Final = Metric(
     "etcd_client_endpoint_ejections_total",
     "counter",
@@ -88,6 +94,7 @@ METRICS: Final = (
     ATTEMPTS,
     RETRIES,
     FAILOVERS,
+    HEDGES,
     EJECTIONS,
     ENDPOINTS,
     STREAMS,
@@ -181,6 +188,9 @@ class ClientMetrics(Observer):
 
     def ejected(self, endpoint: str) -> None:
         self._count(EJECTIONS, endpoint)
+
+    def hedged(self, endpoint: str) -> None:
+        self._count(HEDGES, endpoint)
 
     def stream_opened(self, stream: object, rpc: str) -> None:
         self._streams[stream] = rpc

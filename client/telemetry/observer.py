@@ -17,6 +17,9 @@ class Observer:
     def ejected(self, endpoint: str) -> None:
         """Handle the balancer's ejection of an endpoint."""
 
+    def hedged(self, endpoint: str) -> None:
+        """Handle a read that was also sent to another member, because ``endpoint`` was slow."""
+
     def stream_opened(self, stream: object, rpc: str) -> None:
         """Handle a stream that was opened on a connection."""
 

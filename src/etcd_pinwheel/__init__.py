@@ -84,6 +84,7 @@ if TYPE_CHECKING:
     from .client.errors import RequestTooLarge as RequestTooLarge
     from .client.errors import SettingsError as SettingsError
     from .client.errors import SnapshotCorrupt as SnapshotCorrupt
+    from .client.errors import StaleRead as StaleRead
     from .client.errors import StreamError as StreamError
     from .client.errors import TimedOut as TimedOut
     from .client.errors import TooManyRequests as TooManyRequests
@@ -92,6 +93,7 @@ if TYPE_CHECKING:
     from .client.errors import WaitTimedOut as WaitTimedOut
     from .client.errors import WatchCanceled as WatchCanceled
     from .client.errors import WatchInterrupted as WatchInterrupted
+    from .client.errors import WrongCluster as WrongCluster
     from .client.errors import WrongEventLoop as WrongEventLoop
     from .client.interceptors.api import Interceptor as Interceptor
     from .client.interceptors.call import Call as Call
@@ -234,6 +236,7 @@ _NAMES = {
         "LearnerCannotServe LeaseExists LeaseLost LeaseNotFound MemberNotFound "
         "MirrorConflict NoLeader "
         "NoInstances NoSpace NoSpaceOutcomeUnknown NoSpaceRefused NotEtcd NotSent OutcomeUnknown "
+        "StaleRead WrongCluster "
         "PermissionDenied Refused ReplyTooLarge "
         "RequestTooLarge SettingsError SnapshotCorrupt StreamError TimedOut TooManyRequests "
         "Unauthenticated Unavailable WaitTimedOut WatchCanceled WatchInterrupted "

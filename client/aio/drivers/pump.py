@@ -131,7 +131,7 @@ class AsyncPump(Pump[Q, R]):
             return
         self._pass_on(attempt, self.machine.opened)
         async for message in attempt.stream:
-            attempt.answered()
+            attempt.answered(message)
             self._pass_on(attempt, partial(self.machine.received, message))
 
     def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:

@@ -102,10 +102,8 @@ class AsyncRuntime:
             while True:
                 try:
                     if type(step) is Send:
-                        subchannel, rpc, request, timeout_seconds, metadata = step
-                        outcome = await subchannel.callables[rpc](
-                            request, timeout_seconds, metadata
-                        )
+                        subchannel, rpc, request, timeout, metadata, hedge = step
+                        outcome = await subchannel.callables[rpc](request, timeout, metadata, hedge)
                     else:
                         outcome = await self._wait(step)
                 except BaseException as error:

@@ -147,7 +147,7 @@ class SyncPump(Pump[Q, R]):
                 return
         self._pass_on(attempt, self.machine.opened)
         for message in stream:
-            attempt.answered()
+            attempt.answered(message)
             self._pass_on(attempt, partial(self.machine.received, message))
 
     def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:

@@ -100,8 +100,8 @@ class SyncRuntime:
             while True:
                 try:
                     if type(step) is Send:
-                        subchannel, rpc, request, timeout_seconds, metadata = step
-                        outcome = subchannel.callables[rpc](request, timeout_seconds, metadata)
+                        subchannel, rpc, request, timeout, metadata, hedge = step
+                        outcome = subchannel.callables[rpc](request, timeout, metadata, hedge)
                     else:
                         outcome = self._wait(step)
                 except BaseException as error:

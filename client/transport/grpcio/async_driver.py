@@ -20,7 +20,14 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
-from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
+from ...runtime.flow import (
+    CLOSED_BEFORE_SEND,
+    CLOSED_UNDER_STREAM,
+    LOST_TO_HEDGE,
+    AttemptFailed,
+    Hedge,
+    Metadata,
+)
 from .channels import (
     DIAGNOSE_SECONDS,
     ChannelSetup,
@@ -29,6 +36,7 @@ from .channels import (
     check_files,
     connect_failure,
     multi_callable,
+    not_connected,
 )
 
 UNWATCHED_SECONDS = 0.5
@@ -36,6 +44,8 @@ UNWATCHED_SECONDS = 0.5
 
 STATUS_SECONDS: Final = 5.0
 """The maximum time that closing waits for gRPC to finish the streams that were canceled."""
+
+_READY: Final = grpc.ChannelConnectivity.READY
 
 UNREADABLE: Final = "the response is not a message of the expected type"
 
@@ -60,7 +70,7 @@ class GrpcioTransport:
             channel = grpc.aio.insecure_channel(setup.target, setup.options)
         else:
             channel = grpc.aio.secure_channel(setup.target, setup.credentials, setup.options)
-        subchannel.handle = GrpcioConnection(channel)
+        subchannel.handle = GrpcioConnection(channel, subchannel)
         subchannel.watcher = self._in_background(
             _watch(subchannel, channel, setup.server_name, changed)
         )
@@ -105,16 +115,32 @@ class GrpcioConnection:
     is_settled = True
     """Always true, because grpcio queues streams until the channel is connected."""
 
-    def __init__(self, channel: grpc.aio.Channel) -> None:
+    def __init__(self, channel: grpc.aio.Channel, subchannel: Subchannel) -> None:
         self.channel: Final = channel
+        self._subchannel = subchannel
+
+    @property
+    def _is_lost(self) -> bool:
+        """Whether the verified connection has ended, which the watcher may not have reported."""
+        return self._subchannel.was_identified and self.channel.get_state() is not _READY
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         call = multi_callable(self.channel, rpc)
 
-        async def send(request: Any, timeout: float | None, metadata: Metadata | None) -> Any:
+        async def send(
+            request: Any,
+            timeout: float | None,
+            metadata: Metadata | None,
+            hedge: Hedge | None = None,
+        ) -> Any:
+            if self._is_lost:
+                await asyncio.sleep(0)  # lets the watcher run before the retry
+                raise not_connected()
             try:
-                reply = await call(request, timeout=timeout, metadata=metadata)
+                pending = call(request, timeout=timeout, metadata=metadata)
+                reply = await (pending if hedge is None else _hedged(pending, hedge))
             except BaseException as error:
+                pending = None  # the traceback must not keep the call alive
                 failed = _translated(error, CLOSED_BEFORE_SEND)
                 if failed is None:
                     raise
@@ -133,7 +159,31 @@ class GrpcioConnection:
         *,
         only: Any = None,
     ) -> GrpcioStream:
+        if self._is_lost:
+            raise not_connected()
         return GrpcioStream(multi_callable(self.channel, rpc), metadata, timeout_seconds, only)
+
+
+async def _hedged(call: Any, hedge: Hedge) -> Any:
+    """Await a unary call, and start its hedge if it is overdue."""
+    is_aborted = False
+
+    def abort() -> None:
+        nonlocal is_aborted
+        is_aborted = call is not None and call.cancel()
+
+    task = asyncio.current_task()
+    cancellations = task.cancelling() if task else 0
+    timer = asyncio.get_running_loop().call_later(hedge.delay, hedge.start, abort)
+    try:
+        return await call
+    except asyncio.CancelledError:
+        if is_aborted and (task is None or task.cancelling() == cancellations):
+            raise AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE) from None
+        raise
+    finally:
+        timer.cancel()
+        call = None
 
 
 class GrpcioStream:

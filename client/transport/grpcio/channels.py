@@ -16,6 +16,7 @@ from typing import Any, Final, TypeAlias
 
 import grpc
 
+from ....http2.delivery import Delivery
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...channel.endpoint_view import ConnectivityState
@@ -23,7 +24,7 @@ from ...channel.failure_reason import name_mismatch
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls
-from ...runtime.flow import AttemptFailed
+from ...runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from ..certificates import read_certificates
 
 Options: TypeAlias = Sequence[tuple[str, ChannelArgument]]
@@ -142,6 +143,11 @@ DIAGNOSE_SECONDS: Final = 0.2
 """The timeout of the call that asks a failing channel for the cause."""
 
 _CODES = {status: Code(status.value[0]) for status in grpc.StatusCode}
+
+
+def not_connected() -> AttemptFailed:
+    """Return the failure of a call that would make grpcio reconnect, perhaps to another cluster."""
+    return AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND, Delivery.NOT_PROCESSED)
 
 
 def call_failed(error: grpc.RpcError) -> AttemptFailed:

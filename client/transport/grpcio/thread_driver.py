@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import threading
 import weakref
@@ -22,7 +23,15 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
-from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
+from ...runtime.clock import monotonic
+from ...runtime.flow import (
+    CLOSED_BEFORE_SEND,
+    CLOSED_UNDER_STREAM,
+    LOST_TO_HEDGE,
+    AttemptFailed,
+    Hedge,
+    Metadata,
+)
 from ...runtime.green_threads import check_threads
 from ...runtime.helper_threads import here
 from ...runtime.interrupts import wait
@@ -34,9 +43,16 @@ from .channels import (
     check_files,
     connect_failure,
     multi_callable,
+    not_connected,
 )
 from .green_threads import check_grpc_yields
 from .watched_channel import WatchedChannel, Watcher
+
+_READY: Final = grpc.ChannelConnectivity.READY.value[0]
+STALL_FACTOR: Final = 3.0
+"""A read that takes this multiple of its hedging delay counts as a stall."""
+HEDGING_SECONDS: Final = 30.0
+"""The period after a stall in which reads on that connection can be hedged."""
 
 
 class GrpcioTransport:
@@ -79,7 +95,7 @@ class GrpcioTransport:
             channel = grpc.secure_channel(setup.target, setup.credentials, setup.options)
         watched = WatchedChannel(channel, _watcher(subchannel, setup.server_name, changed))
         with self._lock:
-            subchannel.handle, subchannel.watcher = GrpcioConnection(channel), watched
+            subchannel.handle, subchannel.watcher = GrpcioConnection(channel, subchannel), watched
             try:
                 watched.watch()
             except BaseException:  # no thread could be started; the subchannel can be reopened
@@ -237,14 +253,38 @@ class GrpcioConnection:
     is_settled = True
     """Always true, because grpcio queues streams until the channel is connected."""
 
-    def __init__(self, channel: grpc.Channel) -> None:
+    def __init__(self, channel: grpc.Channel, subchannel: Subchannel) -> None:
         self.channel: Final = channel
+        self._subchannel = subchannel
+        self._hedges_until = -math.inf
+        # grpcio's only public way to read the state is a callback on another thread
+        core: Any = channel
+        while hasattr(core, "_channel"):  # an instrumented channel wraps the real one
+            core = core._channel
+        self._read_state: Callable[[bool], int] | None = getattr(
+            core, "check_connectivity_state", None
+        )
+
+    def _check_connected(self) -> None:
+        """Raise if the verified connection has ended, which the watcher may not have reported."""
+        read_state = self._read_state
+        if self._subchannel.was_identified and read_state and read_state(False) != _READY:
+            raise not_connected()
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         call: Any = multi_callable(self.channel, rpc)
 
-        def send(request: Any, timeout: float | None, metadata: Metadata | None) -> Any:
+        def send(
+            request: Any,
+            timeout: float | None,
+            metadata: Metadata | None,
+            hedge: Hedge | None = None,
+        ) -> Any:
+            started = 0.0 if hedge is None else monotonic()
             try:
+                self._check_connected()
+                if hedge is not None and started < self._hedges_until:
+                    return _hedged(call.future(request, timeout=timeout, metadata=metadata), hedge)
                 job = here.job
                 if job is not None and (timeout is None or job.cancels_calls):
                     # A future can be interrupted, but is slower than a plain call
@@ -255,8 +295,17 @@ class GrpcioConnection:
                 raise call_failed(error) from error
             except ValueError as error:  # how grpcio reports a closed channel
                 raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
+            finally:
+                if hedge is not None:
+                    self._note_stall(monotonic() - started, hedge)
 
         return send
+
+    def _note_stall(self, seconds: float, hedge: Hedge) -> None:
+        """Hedge for a while after a stall. Only futures allow it, and they cost more CPU time."""
+        now = monotonic()
+        if seconds > hedge.delay * (1 if now < self._hedges_until else STALL_FACTOR):
+            self._hedges_until = now + HEDGING_SECONDS
 
     def stream(
         self,
@@ -266,6 +315,8 @@ class GrpcioConnection:
         *,
         only: Any = None,
     ) -> GrpcioStream:
+        with suppress(ValueError):  # the stream reports a closed channel itself
+            self._check_connected()
         # Instrumentation turns the result of a ``unary_stream`` into a plain generator, which
         # cannot be canceled. A ``stream_stream`` with one request is identical on the wire.
         call: Any = self.channel.stream_stream(
@@ -274,6 +325,20 @@ class GrpcioConnection:
             response_deserializer=rpc.reply.FromString,
         )
         return GrpcioStream(call, metadata, timeout_seconds, only)
+
+
+def _hedged(future: Any, hedge: Hedge) -> Any:
+    """Wait for a unary call, and start its hedge if it is overdue."""
+    try:
+        try:
+            return wait(future.cancel, future.result, hedge.delay)
+        except grpc.FutureTimeoutError:
+            hedge.start(future.cancel)
+        return wait(future.cancel, future.result)
+    except grpc.FutureCancelledError:
+        raise AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE) from None
+    finally:
+        future.cancel()  # after Ctrl-C
 
 
 class GrpcioStream:

@@ -18,11 +18,18 @@ from ...channel.failure_reason import SERVER_CLOSED, cause
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...runtime.clock import monotonic
-from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
+from ...runtime.flow import (
+    CLOSED_BEFORE_SEND,
+    CLOSED_UNDER_STREAM,
+    AttemptFailed,
+    Hedge,
+    Metadata,
+)
 from .async_dialer import connect
 from .async_socket import Wire
 from .awaited_call import AwaitedCall
 from .calls import StreamCall, parsed
+from .hedge_timer import HedgeTimer
 from .setup import ConnectionSetup
 from .subchannels import Http2Subchannels, SubchannelReport
 
@@ -40,11 +47,12 @@ class Http2Transport(Http2Subchannels):
         """``in_background`` runs a coroutine in a separate task."""
         super().__init__(endpoint_set)
         self._in_background = in_background
+        self._hedge_timer = HedgeTimer()
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a subchannel; see :meth:`.Runtime.open`."""
         setup, report = self.prepare(subchannel, changed)
-        connection = Http2Connection(setup, report)
+        connection = Http2Connection(setup, report, self._hedge_timer)
         subchannel.handle = connection
         self._open.add(connection)
         subchannel.watcher = self._in_background(connection.connect())
@@ -61,6 +69,7 @@ class Http2Transport(Http2Subchannels):
         """Close these subchannels. The caller waits for the tasks."""
         for subchannel in subchannels:
             self.close(subchannel)
+        self._hedge_timer.cancel()
         await asyncio.sleep(0)  # lets asyncio close the sockets
 
     async def close_orphans(self, subchannels: list[Subchannel]) -> None:
@@ -79,7 +88,9 @@ class Http2Connection:
         self,
         setup: ConnectionSetup,
         report: SubchannelReport,
+        hedge_timer: HedgeTimer,
     ) -> None:
+        self._hedge_timer = hedge_timer
         self._setup: Final = setup
         self._report = report
         self._wire: Wire | None = None
@@ -107,6 +118,7 @@ class Http2Connection:
             self._report(ConnectivityState.FAILING, LOST_AT_ONCE)
             return
         self._wire = wire
+        self._hedge_timer.wires.add(wire)
         wire.on_lost, wire.on_goaway = self._on_lost, self._on_goaway
         self._settle(None)
         self._report(ConnectivityState.READY, "")
@@ -156,16 +168,27 @@ class Http2Connection:
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         heads, parse = self._setup.heads(rpc), rpc.reply.FromString
-        max_bytes, clock = self._setup.max_receive_bytes, monotonic
+        max_bytes, clock, hedge_timer = self._setup.max_receive_bytes, monotonic, self._hedge_timer
 
-        def send(request: Any, timeout: float | None, metadata: Metadata | None) -> Awaitable[Any]:
+        def send(
+            request: Any,
+            timeout: float | None,
+            metadata: Metadata | None,
+            hedge: Hedge | None = None,
+        ) -> Awaitable[Any]:
             wire = self._wire
             if wire is None:
                 return send_when_connected(request, timeout, metadata)
             block = heads.block(timeout, metadata)
             call = AwaitedCall(wire, block, max_bytes, request.SerializeToString(), parse)
+            now = clock()
+            if hedge is not None:
+                call.hedge = hedge
+                call.hedge_at = hedge_at = now + hedge.delay
+                if hedge_at < hedge_timer.fires_at:
+                    hedge_timer.fire_at(hedge_at)
             if timeout is not None:
-                call.deadline = deadline = clock() + timeout
+                call.deadline = deadline = now + timeout
                 if deadline < wire.expires_at:
                     wire.expire_at(deadline)
             wire.http2.start(call)

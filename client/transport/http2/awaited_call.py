@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable, Generator
 from contextvars import Context
 from typing import Any
 
+from ....protos.errors import Code
+from ...runtime.flow import LOST_TO_HEDGE, AttemptFailed, Hedge
 from .async_socket import Wire
 from .calls import UnaryCall, parsed
 
@@ -23,6 +26,7 @@ class AwaitedCall(UnaryCall):
     _is_cancelled = False
     _callback: Callable[..., Any] | None = None
     _context: Context
+    hedge: Hedge
 
     def __init__(
         self,
@@ -43,6 +47,16 @@ class AwaitedCall(UnaryCall):
         if self.failed is not None:
             raise self.failed
         return parsed(self._parse, self.message)
+
+    def start_hedge(self) -> None:
+        """Start the hedge, because ``hedge_at`` has passed."""
+        self.hedge_at = math.inf
+        if not self.ended:
+            self.hedge.start(self._give_way)
+
+    def _give_way(self) -> None:
+        self.abort(AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE))
+        self._wire.flush_soon()
 
     def on_end(self) -> None:
         self._wire.resume_soon(self)

@@ -28,6 +28,8 @@ class GrpcCall(ClientStream[ResponseHead]):
 
     deadline = math.inf
     """The deadline on the monotonic clock."""
+    hedge_at = math.inf
+    """When an asyncio client starts the call's hedge, if it has one."""
     ended = False
     failed: AttemptFailed | None = None
     _head: ResponseHead | None = None

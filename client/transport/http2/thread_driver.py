@@ -18,7 +18,14 @@ from ...channel.failure_reason import cause
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...runtime.clock import monotonic
-from ...runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
+from ...runtime.flow import (
+    CLOSED_BEFORE_SEND,
+    CLOSED_UNDER_STREAM,
+    LOST_TO_HEDGE,
+    AttemptFailed,
+    Hedge,
+    Metadata,
+)
 from ...runtime.green_threads import check_threads
 from ...runtime.waiting import Event
 from .calls import StreamCall, UnaryCall, parsed
@@ -207,7 +214,12 @@ class Http2Connection:
         heads, parse = self._setup.heads(rpc), rpc.reply.FromString
         max_bytes = self._setup.max_receive_bytes
 
-        def send(request: Any, timeout: float | None, metadata: Metadata | None) -> Any:
+        def send(
+            request: Any,
+            timeout: float | None,
+            metadata: Metadata | None,
+            hedge: Hedge | None = None,
+        ) -> Any:
             deadline = math.inf if timeout is None else monotonic() + timeout
             shared = self._socket
             if shared is None:
@@ -217,7 +229,11 @@ class Http2Connection:
             call = _Unary(shared.http2, block, max_bytes, request.SerializeToString())
             shared.start(call)
             try:
-                if not shared.await_settled(call, deadline):
+                hedge_at = math.inf if hedge is None else monotonic() + hedge.delay
+                if hedge and hedge_at < deadline and not shared.await_settled(call, hedge_at):
+                    failed = AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE)
+                    hedge.start(partial(shared.end, call, partial(call.abort, failed)))
+                if not call.ended and not shared.await_settled(call, deadline):
                     shared.send(call.expire)
             except BaseException:
                 shared.send(partial(shared.http2.cancel, call))

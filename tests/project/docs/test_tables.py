@@ -48,6 +48,7 @@ TYPES = {
     "float": "seconds",
     "float | None": "seconds or None",
     "int": "integer",
+    "int | str | None": "integer or string",
     "PathLike | bytes | None": "PEM file or bytes",
     "SrvResolver | None": "callable",
     "Mapping[str, Any]": "table",
@@ -95,7 +96,7 @@ def test_verdicts() -> None:
 
 def test_events() -> None:
     source = (ROOT / "client" / "runtime" / "events.py").read_text()
-    emitted = set(re.findall(r'"(info|warning)",\s*"(\w+)"', source))
+    emitted = set(re.findall(r'"(info|warning|error)",\s*"(\w+)"', source))
     for path in (ROOT / "client").rglob("*.py"):
         names = re.findall(r'background_error\(\s*"(\w+)"', path.read_text())
         emitted |= {("error", name) for name in names}

@@ -8,6 +8,7 @@ from copy import copy
 from random import Random
 from typing import Any
 
+from etcd_pinwheel.balancers.api import PickInfo, RequestKind
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
@@ -16,9 +17,33 @@ from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.error_handler.retry_policy import to_retry_policy
 from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.interceptors.caller import Caller
-from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Sleep, Step
+from etcd_pinwheel.client.runtime.flow import (
+    REQUIRE_LEADER,
+    AttemptFailed,
+    AwaitChange,
+    Flow,
+    Send,
+    Sleep,
+    Step,
+)
+from etcd_pinwheel.protos.rpcs import KV_RANGE, KV_TXN
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
+READ = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True)
+
+
+def answer_checks(flow: Flow[Any], then: Callable[[Any], None]) -> bool:
+    """Pass a cluster ID check or a quorum check at once. Drop any other flow, and return False."""
+    step = next(flow)
+    is_quorum_check = step.rpc is KV_RANGE and REQUIRE_LEADER[0] not in (step.metadata or ())
+    if step.rpc is not KV_TXN and not is_quorum_check:
+        flow.close()
+        return False
+    try:
+        flow.send(step.rpc.reply())
+    except StopIteration as stop:
+        then(stop.value)
+    return True
 
 
 class IdleWorld:
@@ -38,7 +63,7 @@ class IdleWorld:
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
 
     def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        flow.close()
+        answer_checks(flow, then)
 
 
 class Scene:

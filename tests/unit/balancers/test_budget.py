@@ -68,7 +68,7 @@ def test_members_recover_without_a_budget(make_stage: Callable[..., Any]) -> Non
     """Each is probed in turn, even without calls, and so recovers."""
     for seed in range(5):
         stage = make_stage(*FIVE, options=HealthAwareOptions(), seed=seed)
-        overload(stage, 100.0)
+        overload(stage, 200.0)
         assert all(stage.reason(each) for each in FIVE)
         stage.health = dict.fromkeys(FIVE, Health(serving=True))
         stage.run(150.0)

@@ -67,7 +67,7 @@ def test_members_that_differ_little_share_evenly(
     make_stage: Stage, endpoints: tuple[str, ...]
 ) -> None:
     stage = make_stage(*endpoints)
-    usual = {A: 0.004, B: 0.006, C: 0.005}
+    usual = {A: 0.004, B: 0.005, C: 0.0045}
     shares: Counter[str] = Counter()
     for _ in range(1500):
         picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
@@ -92,7 +92,7 @@ def test_a_member_that_is_much_slower_gets_less_and_is_tried_again(stage: Any) -
 
     shares(0.05)
     assert shares(0.05)[A] < 10
-    stage.now += 10.0  # its latency is forgotten
+    stage.run(10.0)  # its latency expires, and a probe shows that it is not far away
     assert shares(0.002)[A] > 60
 
 
@@ -105,7 +105,7 @@ def test_busy_members_get_fewer_calls(stage: Any) -> None:
     for endpoint in (A, A, A, B, B, B, *picks):
         assert endpoint is not None
         stage.balancer.done(endpoint, None, 0.002, stage.now)
-    assert all(each.in_flight == 0 for each in stage.balancer._records.values())
+    assert all(each.in_flight == 0 for each in stage.balancer._tracker.records.values())
 
 
 def test_a_retry_avoids_endpoints_that_have_failed(make_stage: Stage, stage: Any) -> None:
@@ -250,7 +250,7 @@ def test_only_a_false_alarm_skips_the_slow_start(stage: Any, probe_error: str | 
         stage.send(Probed(A, Health(serving=False, reason=probe_error, answered=False)))
         stage.execute(stage.balancer.done(A, None, 0.3, stage.now))
     assert stage.reason(A) == ""
-    record = stage.balancer._records[A]
+    record = stage.balancer._tracker.records[A]
     in_slow_start = record.warm_at > stage.now
     assert (record.leniency, in_slow_start) == ((1.0, True) if probe_error else (2.0, False))
 

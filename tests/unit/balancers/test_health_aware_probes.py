@@ -42,7 +42,7 @@ CORRUPT = Health(serving=True, corrupt=True)
     ("health", "reason", "serves_any"),
     [
         (NO_RESPONSE, "Deadline Exceeded", False),
-        (NO_LEADER, "no leader", True),
+        (NO_LEADER, "no leader", False),
         (LEARNER, "a learner", True),
         (CORRUPT, "corrupt", False),
         (Health(serving=True, corrupt=True, learner=True), "corrupt", False),
@@ -442,16 +442,17 @@ def test_removed_endpoints_are_forgotten(make_stage: Stage) -> None:
         stage.send(EndpointsChanged((A, endpoint)))
         stage.send(Connected(endpoint))
         stage.balancer.pick(Consistency.QUORUM, stage.now)
-    assert len(stage.balancer._records) == 2
-    lists = stage.balancer._rotation, stage.balancer._any, stage.balancer._fallback
+    assert len(stage.balancer._tracker.records) == 2
+    tracker = stage.balancer._tracker
+    lists = tracker.rotation, tracker.readable, tracker.fallback
     assert all(len(each) <= 2 for each in lists)
 
 
 def test_done_may_come_after_the_endpoint_was_removed(stage: Any) -> None:
     stage.hang(A)
     stage.send(EndpointsChanged((B,)))
-    assert stage.balancer.done(A, None, 0.1, stage.now) == ()
+    assert not stage.balancer.done(A, None, 0.1, stage.now)
     stage.send(EndpointsChanged((A, B)))
     stage.send(Connected(A))
     stage.balancer.done(A, None, 0.1, stage.now)
-    assert stage.balancer._records[A].in_flight == 0
+    assert stage.balancer._tracker.records[A].in_flight == 0

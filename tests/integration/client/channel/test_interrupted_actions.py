@@ -18,7 +18,6 @@ import pytest
 from etcd_pinwheel import AsyncClient, Client, ClientClosed, Config
 from etcd_pinwheel.balancers.api import (
     Connect,
-    Consistency,
     Disconnect,
     Disconnected,
     Drain,
@@ -32,6 +31,7 @@ from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.client.scene import READ
 from tests.support.client.scripted import A, B, Runtime, Scripted
 from tests.support.waiting import sockets, wait_until
 
@@ -94,7 +94,7 @@ def test_a_call_without_an_endpoint_continues_interrupted_actions() -> None:
         channel.failed_over(channel.subchannel(B), Failure.BROKEN)
     assert runtime.did[2:] == []
     balancer.next = None
-    assert channel.pick(Consistency.QUORUM, 50.0) is None
+    assert channel.pick(READ, 50.0) is None
     assert runtime.did[2:] == [("probe", B), ("close", B), ("open", B)]
     assert channel.view()[B].streams == 0, "the interrupted probe has ended its registration"
 

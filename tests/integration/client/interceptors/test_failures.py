@@ -243,7 +243,8 @@ def test_a_write_whose_member_is_killed_under_it_is_sent_once(
 def test_a_read_whose_member_is_killed_under_it_goes_to_another(
     own_server: LocalMember, server: LocalMember, connect: Connect, paused: Any
 ) -> None:
-    client = connect([own_server.endpoint, server.endpoint])
+    # The servers are separate clusters, which health_aware would not mix
+    client = connect([own_server.endpoint, server.endpoint], balancer="round_robin")
     url = f"http://{own_server.endpoint}"
     while not client.endpoints or client.endpoints[url].calls == 0:
         client.get("k")

@@ -146,7 +146,8 @@ def test_no_leader_and_one_again(policy: str, cluster: LocalCluster, connect: Co
         lambda: cluster.statuses().get(left.name) and not cluster.statuses()[left.name].leader_id,
         "the one that is left knows of no leader",
     )
-    with pytest.raises((OutcomeUnknown, NoLeader)):
+    held = (NotSent,) if policy == "health_aware" else ()
+    with pytest.raises((OutcomeUnknown, NoLeader, *held)):
         client.put("quorum", "lost", timeout=1.0)
     # That put the pin on the unhealthy list, for the hold time, and there is no other endpoint
     refused = (NotSent,) if policy == "pinned_single" else ()

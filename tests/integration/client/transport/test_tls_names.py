@@ -52,7 +52,8 @@ def endpoints(pair: list[LocalMember], authority: Signed, *names: str) -> list[E
     ]
 
 
-@pytest.mark.parametrize("policy", BUILT_IN)
+# The pair are separate clusters, which health_aware would not mix
+@pytest.mark.parametrize("policy", [name for name in BUILT_IN if name != "health_aware"])
 def test_a_failover_uses_the_other_members_name(
     policy: str, pair: list[LocalMember], authority: Signed, connect: Connect
 ) -> None:
@@ -72,7 +73,9 @@ def test_a_name_is_changed_at_run_time(
     pair: list[LocalMember], authority: Signed, connect: Connect
 ) -> None:
     """A member rejects another member's name, so clientv3's single name for all would fail."""
-    client = connect(endpoints(pair, authority, NAMES[1], NAMES[0]), timeout=1.0)
+    client = connect(
+        endpoints(pair, authority, NAMES[1], NAMES[0]), timeout=1.0, balancer="round_robin"
+    )
     with pytest.raises(NotSent):
         client.put("k", "v")
     client.set_endpoints(endpoints(pair, authority, *NAMES))

@@ -12,9 +12,9 @@ import pytest
 from etcd_pinwheel import ClientClosed
 from etcd_pinwheel.balancers.api import (
     Connect,
-    Consistency,
     Disconnect,
     Disconnected,
+    DoneInfo,
     Drain,
     EndpointsChanged,
     FailedOver,
@@ -26,6 +26,7 @@ from etcd_pinwheel.client.channel.channel import Channel, StreamRegistration, Su
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from etcd_pinwheel.client.runtime.flow import Flow
+from tests.support.client.scene import READ, answer_checks
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 C = "http://c:2379"
@@ -56,7 +57,7 @@ def channel(balancer: Scripted, runtime: Runtime) -> Channel:
 
 
 def pick(channel: Channel) -> Subchannel:
-    subchannel = channel.pick(Consistency.QUORUM, NOW)
+    subchannel = channel.pick(READ, NOW)
     assert subchannel is not None
     return subchannel
 
@@ -73,7 +74,7 @@ def test_calls_on_an_endpoint_that_is_gone_end_as_they_would_have(
         EndpointsChanged((B, C)),
         Disconnected(A, "the endpoints have changed"),
     ]
-    channel.done(in_flight, Failure.TIMED_OUT, 0.1, NOW)
+    channel.done(in_flight, DoneInfo(READ, Failure.TIMED_OUT, 0.1), NOW)
     assert balancer.paid == [(A, Failure.TIMED_OUT)]
     assert runtime.did == [("open", C), ("close", A)]
     with pytest.raises(KeyError):
@@ -152,7 +153,7 @@ def test_the_same_endpoint_with_other_tls_settings_is_connected_anew(
         Disconnected(url, "the endpoints have changed"),
     ]
     assert pick(channel).endpoint is other
-    channel.done(in_flight, None, 0.1, NOW)
+    channel.done(in_flight, DoneInfo(READ, None, 0.1), NOW)
     assert runtime.did[2:] == [("close", url)]
 
 
@@ -229,7 +230,7 @@ class Crowd:
         pass
 
     def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        flow.close()
+        answer_checks(flow, then)
 
     def raise_all(self, channel: Channel) -> None:
         for subchannel in list(self.open_now):
@@ -256,7 +257,7 @@ def test_a_thousand_changes_leave_nothing_behind(policy: str) -> None:
         in_flight.append(subchannel)
         told = list[int]()
         registration = channel.register_stream(pick(channel), lambda told=told: told.append(1))  # type: ignore[misc]
-        channel.done(registration.subchannel, None, 0.01, NOW)
+        channel.done(registration.subchannel, DoneInfo(READ, None, 0.01), NOW)
         registrations.append(registration)
         channel.set_endpoints(everybody[-2:])
         runtime.raise_all(channel)
@@ -267,11 +268,11 @@ def test_a_thousand_changes_leave_nothing_behind(policy: str) -> None:
         for _ in range(len(registrations) - 3):
             registrations.pop(0).leave()
         for _ in range(len(in_flight) - 3):
-            channel.done(in_flight.pop(0), None, 0.01, NOW)
+            channel.done(in_flight.pop(0), DoneInfo(READ, None, 0.01), NOW)
     for registration in registrations:
         registration.leave()
     for subchannel in in_flight:
-        channel.done(subchannel, None, 0.01, NOW)
+        channel.done(subchannel, DoneInfo(READ, None, 0.01), NOW)
     assert {subchannel.endpoint for subchannel in runtime.open_now} <= set(everybody[-2:])
     assert len(runtime.open_now) <= 2
     assert runtime.most <= 5 + 2 + 3 + 3

@@ -12,9 +12,9 @@ from etcd_pinwheel import ClientClosed
 from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
-    Consistency,
     Disconnect,
     Disconnected,
+    DoneInfo,
     Drain,
     EndpointsChanged,
     FailedOver,
@@ -30,6 +30,7 @@ from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos.rpcs import KV_RANGE
+from tests.support.client.scene import READ
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 
@@ -104,7 +105,7 @@ def test_disconnect_closes_and_tells_streams_and_balancer(
 def test_a_graceful_disconnect_lets_calls_and_streams_end_first(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    first, second = (channel.pick(Consistency.QUORUM, 50.0) for _ in range(2))
+    first, second = (channel.pick(READ, 50.0) for _ in range(2))
     assert first is not None
     assert second is first
     moved: list[str] = []
@@ -113,14 +114,14 @@ def test_a_graceful_disconnect_lets_calls_and_streams_end_first(
     channel.failed_over(first, Failure.TIMED_OUT)
     assert runtime.did[2:] == [("open", A)]  # beside the old connection
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
-    later = channel.pick(Consistency.QUORUM, 50.0)
+    later = channel.pick(READ, 50.0)
     assert later is not first
     channel.subchannel_changed(first, ConnectivityState.READY, "")  # its state no longer matters
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
-    channel.done(first, None, 0.1, 50.0)
+    channel.done(first, DoneInfo(READ, None, 0.1), 50.0)
     registration.leave()
     assert ("close", A) not in runtime.did
-    channel.done(first, None, 0.1, 50.0)
+    channel.done(first, DoneInfo(READ, None, 0.1), 50.0)
     assert runtime.did[3:] == [("close", A)]
     assert moved == []
 
@@ -149,9 +150,9 @@ def test_a_graceful_disconnect_of_an_idle_connection_closes_it_at_once(
 
 
 def test_counts_outlive_a_connection(balancer: Scripted, channel: Channel) -> None:
-    subchannel = channel.pick(Consistency.QUORUM, 50.0)
+    subchannel = channel.pick(READ, 50.0)
     assert subchannel is not None
-    channel.done(subchannel, Failure.BROKEN, 0.1, 50.0)
+    channel.done(subchannel, DoneInfo(READ, Failure.BROKEN, 0.1), 50.0)
     balancer.actions[FailedOver] = [Disconnect(A)]
     channel.failed_over(subchannel, Failure.BROKEN)
     view = channel.view()[A]
@@ -227,7 +228,7 @@ def test_drain_tells_the_streams_of_that_link_only(balancer: Scripted, channel: 
     registration = channel.register_stream(channel.subchannel(A), lambda: moved.append(A))
     channel.register_stream(channel.subchannel(B), lambda: moved.append(B))
     balancer.actions_when_done = [Drain(A)]
-    channel.done(channel.subchannel(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
     assert moved == [A]
     registration.leave()
     assert channel.view()[A].streams == 0
@@ -236,7 +237,7 @@ def test_drain_tells_the_streams_of_that_link_only(balancer: Scripted, channel: 
 
 def test_probes_are_answered(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0)]
-    channel.done(channel.subchannel(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
     assert ("probe", B) in runtime.did
     health = Health(serving=True, has_leader=False, learner=True, raft_term=4, leads=False)
     assert balancer.told[-1] == Probed(B, health)
@@ -246,7 +247,7 @@ def test_a_brief_probe_asks_one_question(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0, linearizable=True, brief=True)]
-    channel.done(channel.subchannel(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
     assert ("brief probe", B) in runtime.did
     assert balancer.told[-1] == Probed(B, Health(serving=True))
 
@@ -255,14 +256,14 @@ def test_a_probe_over_a_connection_of_its_own(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0, fresh_connection=True)]
-    channel.done(channel.subchannel(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
     assert runtime.did[2:] == [("open", B), ("probe", B), ("close", B)]
     assert isinstance(balancer.told[-1], Probed)
 
 
 def test_the_balancer_is_woken(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
     balancer.actions_when_done = [SetBalancerTimer(60.0)]
-    channel.done(channel.subchannel(A), None, 0.1, 50.0)
+    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
     assert runtime.did[-1] == ("wake_at", "60.0")
     assert runtime.wake is not None
     runtime.wake()
@@ -279,9 +280,9 @@ def test_wishes_are_carried_out_in_order_even_when_they_make_new_ones(
 
 
 def test_picks_are_counted_when_paid_back(balancer: Scripted, channel: Channel) -> None:
-    subchannel = channel.pick(Consistency.QUORUM, 50.0)
+    subchannel = channel.pick(READ, 50.0)
     assert subchannel is not None
-    channel.done(subchannel, Failure.BROKEN, 0.5, 50.0)
+    channel.done(subchannel, DoneInfo(READ, Failure.BROKEN, 0.5), 50.0)
     assert balancer.paid == [(A, Failure.BROKEN)]
     view = channel.view()[A]
     assert (view.calls, view.failures) == (1, 1)
@@ -295,7 +296,7 @@ def test_closing_ends_streams_refuses_calls_and_wakes_waiters(channel: Channel) 
     assert ended == ["stream", "waiter"]
     assert channel.close() == []
     with pytest.raises(ClientClosed):
-        channel.pick(Consistency.QUORUM, 0.0)
+        channel.pick(READ, 0.0)
     with pytest.raises(ClientClosed):
         channel.subchannel(A)
 
@@ -306,22 +307,22 @@ def test_a_fork_leaves_a_used_client_useless_even_if_its_lock_was_held(
     channel._lock.acquire()
     channel.forked()
     with pytest.raises(ClientClosed, match="forked"):
-        channel.pick(Consistency.QUORUM, 0.0)
+        channel.pick(READ, 0.0)
 
 
 def test_a_fork_leaves_an_unused_client_alone(balancer: Scripted, runtime: Runtime) -> None:
     unused = Channel(balancer, runtime)
     unused.forked()
     unused.set_endpoints([Endpoint("a")])
-    assert unused.pick(Consistency.QUORUM, 0.0) is not None
+    assert unused.pick(READ, 0.0) is not None
 
 
 def test_many_threads_may_pick_and_pay(balancer: Scripted, channel: Channel) -> None:
     def work() -> None:
         for _ in range(500):
-            subchannel = channel.pick(Consistency.QUORUM, 0.0)
+            subchannel = channel.pick(READ, 0.0)
             assert subchannel is not None
-            channel.done(subchannel, None, 0.0, 0.0)
+            channel.done(subchannel, DoneInfo(READ, None, 0.0), 0.0)
 
     threads = [threading.Thread(target=work) for _ in range(8)]
     for thread in threads:

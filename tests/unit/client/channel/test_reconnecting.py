@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.balancers.api import Consistency, Failure
+from etcd_pinwheel.balancers.api import DoneInfo, Failure
 from etcd_pinwheel.balancers.round_robin import RoundRobin
 from etcd_pinwheel.client.channel.channel import CONNECTION_LOST, LOOK_SECONDS, Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
@@ -24,6 +24,7 @@ from etcd_pinwheel.client.channel.reconnect_backoff import (
 from etcd_pinwheel.client.channel.subchannel import MAX_IDLE_SECONDS, Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from etcd_pinwheel.client.runtime.flow import AwaitChange, Flow
+from tests.support.client.scene import READ
 from tests.support.client.scripted import A, B
 
 LONGEST, PATIENCE = 2.0, 4.0
@@ -98,7 +99,7 @@ class Attempted:
         return len(self.attempts) - before
 
     def pick(self) -> Subchannel | None:
-        return self.channel.pick(Consistency.QUORUM, self.now)
+        return self.channel.pick(READ, self.now)
 
 
 @pytest.fixture
@@ -209,7 +210,7 @@ def test_calls_on_a_connection_that_took_its_leave_end_as_they_would_have(
     assert in_flight in runtime.open_links
     runtime.say(A, READY)
     assert runtime.pick() is not in_flight
-    runtime.channel.done(in_flight, None, 0.1, runtime.now)
+    runtime.channel.done(in_flight, DoneInfo(READ, None, 0.1), runtime.now)
     assert in_flight not in runtime.open_links
     assert runtime.channel.view()[A].calls == 1
 
@@ -350,13 +351,13 @@ def test_a_connection_in_use_is_kept(runtime: Attempted) -> None:
     for _ in range(10):
         runtime.pass_time(MAX_IDLE_SECONDS - 2)
         assert runtime.pick() is subchannel
-        runtime.channel.done(subchannel, None, 0.01, runtime.now)
+        runtime.channel.done(subchannel, DoneInfo(READ, None, 0.01), runtime.now)
     registration = runtime.channel.register_stream(
         subchannel, lambda: None
     )  # a stream, on which grpc pings
     runtime.pass_time(MAX_IDLE_SECONDS * 10)
     assert runtime.pick() is subchannel
-    runtime.channel.done(subchannel, None, 0.01, runtime.now)
+    runtime.channel.done(subchannel, DoneInfo(READ, None, 0.01), runtime.now)
     registration.leave()
     assert runtime.pick() is subchannel
     runtime.pass_time(MAX_IDLE_SECONDS * 2)
@@ -397,4 +398,4 @@ def test_a_call_to_one_endpoint_gets_a_new_connection_too(runtime: Attempted) ->
     registration = runtime.channel.register_stream(subchannel, lambda: None)
     assert runtime.pick() is None, "that it is used by one is no sign that it is up"
     registration.leave()
-    runtime.channel.done(subchannel, Failure.NOT_SENT, 0.0, runtime.now)
+    runtime.channel.done(subchannel, DoneInfo(READ, Failure.NOT_SENT, 0.0), runtime.now)

@@ -14,8 +14,8 @@ from etcd_pinwheel import Endpoint
 from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
-    Consistency,
     Disconnected,
+    DoneInfo,
     EndpointsChanged,
     EndpointStatus,
     FailedOver,
@@ -32,6 +32,7 @@ from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, h
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.runtime.events import MAX_CHANGES, THROTTLE_SECONDS, Changes
 from etcd_pinwheel.client.runtime.flow import Flow
+from tests.support.client.scene import READ, answer_checks
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 NOW = 50.0
@@ -180,7 +181,7 @@ class Deaf(Runtime):
     """Probes are not answered here."""
 
     def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        flow.close()
+        answer_checks(flow, then)
 
 
 def begun(policy: str) -> Channel:
@@ -226,9 +227,9 @@ def test_calls_that_fail_eject(logged: list[dict[str, Any]]) -> None:
     channel = begun("health_aware")
     news(logged)
     for _ in range(2):
-        link = channel.pick(Consistency.QUORUM, NOW, [B])
+        link = channel.pick(READ, NOW, [B])
         assert link is channel.subchannel(A)
-        channel.done(link, Failure.UNAVAILABLE, 0.001, NOW)
+        channel.done(link, DoneInfo(READ, Failure.UNAVAILABLE, 0.001), NOW)
     (told,) = [each for each in news(logged) if each["event"] == "endpoint_ejected"]
     assert told["endpoint"] == A
     assert told["why"].endswith(f": a call on {A} ended: unavailable")

@@ -151,7 +151,7 @@ CALLS: dict[str, tuple[Callable[[Caller], Flow[Any]], list[float]]] = {
     "a lease": (lambda call: lease.grant(call, 60), [1.0, 1.0, 2.0, 1.0]),
     "safe": (lambda call: kv.put(call, "k", "v", retry="safe"), [5.0]),
     "a lease with an id of its own": (lambda call: lease.grant(call, 60, id=7), [5.0]),
-    "a key": (lambda call: kv.get(call, "k"), [1.0, 4.0]),
+    "a key": (lambda call: kv.get(call, "k"), [1.0, 1.0, 3.0]),
     "a range": (lambda call: kv.get_prefix(call, "k"), [2.0, 3.0]),
     "a transaction that reads": (
         lambda call: txn.commit(call, Txn().then(get_op("k"))),
@@ -192,9 +192,27 @@ def test_without_another_endpoint_or_under_a_model_there_are_no_limits(urls: Any
 def test_reads_are_not_repeated_while_nothing_is_answered() -> None:
     """A second attempt of what is only late would add to what made it late."""
     scene = Scene("health_aware", A, B, C)
-    assert attempts_of(scene, kv.get(scene.call, "k")) == [1.0, 4.0]
+    assert attempts_of(scene, kv.get(scene.call, "k")) == [1.0, 1.0, 3.0]
     assert attempts_of(scene, kv.get(scene.call, "k")) == [5.0]
     scene.attempt_seconds = 0.001
     for _ in range(11):
         scene.play(kv.get(scene.call, "k"), lambda _: RangeResponse())
     assert attempts_of(scene, kv.get(scene.call, "k")) == [1.0, 4.0]
+
+
+def test_one_unanswered_attempt_leaves_the_next_read_its_early_timeout():
+    scene = Scene("health_aware", A, B, C)
+    hang = hanging(scene)
+    scene.play(
+        kv.get(scene.call, "k"),
+        lambda send: hang(send) if len(scene.sent) == 1 else RangeResponse(),
+    )
+    scene.play(kv.get(scene.call, "k"), lambda _: RangeResponse())
+    assert [send.timeout_seconds for send in scene.sent] == [1.0, 1.0, 1.0]
+
+
+def test_attempts_that_time_out_together_count_as_one():
+    timeouts = AttemptTimeouts(0.4)
+    for number in range(100):
+        timeouts.timed_out(sent_at=number / 1000, now=1 + number / 1000)
+    assert timeouts.spent == 1

@@ -45,6 +45,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     StatusResponse,
 )
 from etcd_pinwheel.protos.rpc import Rpc
+from tests.support.client.scene import answer_checks
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 ALL = tuple(BUILT_IN)
@@ -75,7 +76,8 @@ class NoWorld:
 
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
 
-    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None: ...
+    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
+        answer_checks(flow, then)
 
 
 class Stage:

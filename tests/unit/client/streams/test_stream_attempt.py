@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.balancers.api import Consistency, Failure, Health
+from etcd_pinwheel.balancers.api import Failure, Health
 from etcd_pinwheel.balancers.health_aware import HealthAware
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
@@ -20,6 +20,7 @@ from etcd_pinwheel.client.streams.attempt import StreamAttempt
 from etcd_pinwheel.client.streams.stream import CancelStream
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.rpcs import WATCH_WATCH
+from tests.support.client.scene import READ, answer_checks
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 
@@ -33,7 +34,7 @@ class Attempt(StreamAttempt):
             channel=channel, classify_stream_end=self._judge, observer=Observer()
         )
         super().__init__(call, WATCH_WATCH, lambda: self.now)
-        subchannel = channel.pick(Consistency.QUORUM, 0.0)
+        subchannel = channel.pick(READ, 0.0)
         assert subchannel is not None
         self.subchannel: Subchannel = subchannel
         self.attach(subchannel, self.move)
@@ -51,7 +52,8 @@ class Probing(Runtime):
     probed: Callable[[Any], None]
 
     def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        self.probed = then
+        if not answer_checks(flow, then):
+            self.probed = then
 
 
 def connected_to(balancer: Any, runtime: Runtime | None = None) -> Channel:

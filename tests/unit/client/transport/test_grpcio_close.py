@@ -5,6 +5,8 @@ from contextlib import asynccontextmanager
 
 import grpc.aio
 
+from etcd_pinwheel import Endpoint
+from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.transport.grpcio import async_driver
 from etcd_pinwheel.client.transport.grpcio.async_driver import GrpcioConnection, GrpcioTransport
 from etcd_pinwheel.protos.etcdserverpb import WatchCreateRequest, WatchRequest
@@ -16,7 +18,7 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 async def open_stream():
     with LocalCluster(size=1) as cluster:
         async with grpc.aio.insecure_channel(cluster[0].endpoint) as channel:
-            stream = GrpcioConnection(channel).stream(WATCH_WATCH, ())
+            stream = GrpcioConnection(channel, Subchannel(Endpoint("a"))).stream(WATCH_WATCH, ())
             stream.send(WatchRequest(create_request=WatchCreateRequest(key=b"k")))
             assert (await anext(stream)).created
             yield stream

@@ -1,0 +1,133 @@
+"""Checks of the members that serve a client's streams, for the ``health_aware`` policy.
+
+A watch on a hung, partitioned or lagging member looks like a watch without events. A linearizable
+read tells them apart, because a member serves it only after it has caught up with the leader.
+
+Rule 1: cost. A client checks one member (the *host*) per interval. A successful request that needs
+a quorum replaces the check.
+
+Rule 2: moving. If the host is silent, a second member (the *witness*) gets a check. The streams
+move only if the witness responds and the host still does not. During an election or an overload,
+both are slow, and nothing moves.
+
+Rule 3: backoff. Slow checks lengthen the interval, up to ``probe_interval``, and fast checks
+gradually shorten it again.
+"""
+
+from __future__ import annotations
+
+from math import inf
+from random import Random
+from typing import Final
+
+from .api import Drain, RequestAwareAction
+from .health_record import LATENCY_MULTIPLE, HealthAwareOptions, Record
+from .health_tracker import HealthTracker
+
+JITTER: Final = 0.2
+"""The maximum fraction by which an interval is randomly lengthened."""
+GRACE_SECONDS: Final = 0.1
+"""The time that the host has to respond after the witness. An election releases both checks."""
+MIN_SLOW_SECONDS: Final = 0.1
+"""A check counts as slow after this long, or after several times as long as the fastest check."""
+RECOVERY_STEP: Final = 0.5
+"""The fraction of a doubling that a fast check undoes."""
+
+
+class StreamChecks:
+    """The schedule of checks, and the decision to move streams."""
+
+    def __init__(self, random: Random, options: HealthAwareOptions, tracker: HealthTracker) -> None:
+        self._random = random
+        self._options = options
+        self._tracker = tracker
+        self.due_at = inf
+        """When :meth:`advance` must run next, unless an event comes first."""
+        self._host: Record | None = None
+        """The member that is being checked."""
+        self._started_at = -inf
+        self._has_witness = False
+        self._move_at = inf
+        self._slowness = 0.0
+        """The number of recent slow checks. Each but the first doubles the interval."""
+        self._fastest = inf
+
+    def advance(self, now: float) -> list[RequestAwareAction]:
+        """Take the next step after a timer or any other event."""
+        host = self._host
+        if host is None:
+            return self._start_when_due(now)
+        if host.confirmed_at >= self._started_at:
+            self._finish(now - self._started_at, now)
+        elif not (host.streams and host in self._tracker.fallback):
+            self._finish(None, now)
+        else:
+            return self._await_host(host, now)
+        return []
+
+    def _start_when_due(self, now: float) -> list[RequestAwareAction]:
+        pool = self._tracker.fallback
+        hosts = [record for record in pool if record.streams]
+        if not hosts or len(pool) < 2 or not self._options.stream_check_interval:
+            self.due_at = inf
+            return []
+        if self.due_at == inf:
+            self.due_at = now + self._interval()
+        if now < self.due_at:
+            return []
+        host = min(hosts, key=lambda record: max(record.confirmed_at, record.check_sent_at))
+        if now - host.confirmed_at < self._options.stream_check_interval:
+            self.due_at = host.confirmed_at + self._interval()
+            return []
+        actions = self._tracker.check_quorum(host, now)
+        self._host, self._started_at = host, host.check_sent_at
+        self._has_witness, self._move_at = False, inf
+        return [*actions, *self._await_host(host, now)]
+
+    def _await_host(self, host: Record, now: float) -> list[RequestAwareAction]:
+        """Wait for the host's response, then involve a witness, and finally move the streams."""
+        usual = self._fastest if self._fastest < inf else 0.0
+        suspect_at = self._started_at + max(
+            self._tracker.tolerated_silence(), LATENCY_MULTIPLE * usual
+        )
+        if now < suspect_at:
+            self.due_at = suspect_at
+            return []
+        others = [record for record in self._tracker.fallback if record is not host]
+        if any(record.confirmed_at >= suspect_at and record.in_rotation for record in others):
+            self.due_at = self._move_at = min(self._move_at, now + GRACE_SECONDS)
+            return self._move(host, now) if now >= self._move_at else []
+        self.due_at = suspect_at + self._tracker.check_timeout
+        if now >= self.due_at or not others:
+            self._finish(inf, now)
+        elif not self._has_witness:
+            self._has_witness = True
+            self._random.shuffle(others)
+            witness = min(others, key=lambda each: (not each.in_rotation, each.is_late(now)))
+            return self._tracker.check_quorum(witness, now)
+        return []
+
+    def _move(self, host: Record, now: float) -> list[RequestAwareAction]:
+        self._host, self.due_at = None, now + 2 * self._interval()  # the round had two checks
+        actions = self._tracker.remove(host, "no response to a stream check")
+        return [*(actions or [Drain(host.endpoint)]), *self._tracker.probe(host, now)]
+
+    def _finish(self, seconds: float | None, now: float) -> None:
+        """End a round and schedule the next. ``seconds`` is the host's latency, if it matters."""
+        if seconds is not None:
+            self._fastest = min(self._fastest, seconds)
+            if seconds >= max(MIN_SLOW_SECONDS, LATENCY_MULTIPLE * self._fastest):
+                is_at_limit = self._backed_off() >= self._options.probe_interval
+                self._slowness += 0.0 if is_at_limit else 1.0
+            else:
+                self._slowness = max(self._slowness - RECOVERY_STEP, 0.0)
+        checks = 2 if self._has_witness else 1
+        self._host, self.due_at = None, max(self._started_at + checks * self._interval(), now)
+
+    def _backed_off(self) -> float:
+        base = self._options.stream_check_interval
+        longer: float = base * 2.0 ** max(self._slowness - 1.0, 0.0)
+        return max(base, min(longer, self._options.probe_interval))
+
+    def _interval(self) -> float:
+        return self._backed_off() * self._random.uniform(1.0, 1.0 + JITTER)

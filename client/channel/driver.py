@@ -1,0 +1,557 @@
+"""The driver's side of the contract in balancers/api.py: events, actions and connections.
+
+The :class:`.Runtime` does the slow and background work: connecting, closing and timers.
+
+- The balancer is called under one lock, which is never held across a wait.
+- Actions are executed in order, one at a time (actions.py). If one raises (Ctrl-C, no thread
+  available), the next caller executes it again, so every action must be idempotent.
+
+A subchannel connects once. If that fails or the connection is lost, a new subchannel replaces it
+after a backoff (reconnect_backoff.py), resolving the name and reading the certificates again. A
+connection to another cluster (cluster_guard.py) counts as a failed attempt.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+import weakref
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import partial
+from typing import Final, cast
+
+from ...balancers.api import (
+    Balancer,
+    CheckQuorum,
+    Connect,
+    Connected,
+    Disconnect,
+    Disconnected,
+    Drain,
+    Event,
+    FindLeader,
+    Health,
+    Identity,
+    LeaderFound,
+    Probe,
+    Probed,
+    QuorumChecked,
+    RequestAwareBalancer,
+    RequestAwareEvent,
+    Safeguards,
+    SetBalancerTimer,
+    StreamsChanged,
+    TimerFired,
+    WakeCalls,
+)
+from ..endpoints import Endpoint
+from ..errors import ClientClosed, ClientForked
+from ..runtime import events, forks
+from ..runtime.clock import monotonic
+from ..runtime.flow import Flow, Metadata, T, with_metadata
+from . import probe
+from .actions import ActionQueue, NoTimer, Pending
+from .cluster_guard import CHECK_TIMEOUT_SECONDS, CHECKING, ClusterGuard
+from .credentials import Tokens
+from .endpoint_view import ConnectivityState
+from .failure_reason import cause
+from .reconnect_backoff import ReconnectBackoff
+from .runtime import Runtime
+from .scheduler import ElectCluster, Reconnect, Scheduler, ScheduleTimer, Task, waking
+from .state_changes import StateChanges, cause_of, has_changed
+from .subchannel import StreamRegistration, Subchannel
+
+
+class BalancerDriver:
+    """Reports events to a balancer, and executes its actions on the subchannels."""
+
+    def __init__(
+        self,
+        balancer: Balancer,
+        runtime: Runtime,
+        clock: Callable[[], float] = monotonic,
+        *,
+        max_backoff_seconds: float = 2.0,
+        attempt_timeout_seconds: float = math.inf,
+        idle_clock: Callable[[], float] | None = None,
+        transport: str = "",
+        changes: StateChanges | None = None,
+        zone: str | None = None,
+        cluster_id: int | None = None,
+    ) -> None:
+        """Create a channel without endpoints.
+
+        ``attempt_timeout_seconds`` is how long the runtime may take to report a connection attempt.
+        ``idle_clock`` measures idle time, in case ``clock`` stops while the machine sleeps.
+        ``cluster_id`` is the ID that every endpoint must report.
+        """
+        self._balancer = balancer
+        # Looked up on the class, so that a wrapper's __getattr__ cannot bypass its own pick
+        is_aware = hasattr(type(balancer), "pick_for")
+        self._aware = cast("RequestAwareBalancer", balancer) if is_aware else None
+        """The balancer, if it is request-aware."""
+        self.safeguards: Safeguards = getattr(self._aware, "safeguards", Safeguards())
+        self.reads_headers = is_aware or cluster_id is not None
+        """Whether anything needs the headers of responses."""
+        self._zone = zone
+        self._runtime = runtime
+        self._clock = clock
+        self._idle_clock = idle_clock or clock
+        self._transport = transport
+        self._attempts = partial(
+            ReconnectBackoff, max_backoff_seconds, attempt_timeout_seconds=attempt_timeout_seconds
+        )
+        self._lock = threading.Lock()
+        self._subchannels: dict[str, Subchannel] = {}
+        self._retired: set[Subchannel] = set()
+        """Subchannels that close after their last call or stream. All have ``retired`` set."""
+        self._pending = ActionQueue()
+        self._scheduler = Scheduler()
+        self._waiting: list[Callable[[], None]] = []
+        self._changes = changes or StateChanges(clock)
+        self.guard = ClusterGuard(self.safeguards.verify_cluster, cluster_id, self._changes.add)
+        self._closed: ClientClosed | None = None
+        self._left: list[Subchannel] = []
+        """The subchannels that an interrupted ``close`` has not returned yet."""
+        self.credentials: Tokens | None = None
+        """The source of the token for probes, if the client has credentials."""
+        self.metadata: Metadata = ()
+        """The client's ``metadata`` setting, which probes carry, too."""
+        self.balancer_error: Exception | None = None
+        """The last exception that the balancer raised for an event."""
+        self.missing = ""
+        """The reason why discovery has not found any endpoints yet."""
+        self.size = 0
+        """The number of endpoints."""
+        self.version = 0
+        """Counts the changes after which a waiting call may find an endpoint."""
+        _channels.add(self)
+
+    def has_endpoint(self, url: str) -> bool:
+        """Return whether a URL is among the current endpoints."""
+        return url in self._subchannels
+
+    def subchannel(self, url: str) -> Subchannel:
+        """Return an endpoint's subchannel. Raises KeyError for an unknown endpoint."""
+        with self._lock:
+            self.check_open()
+            return self._subchannels[url]
+
+    @property
+    def in_use(self) -> bool:
+        """Whether there are connections that have to be closed."""
+        return bool(self._subchannels or self.missing) and self._closed is None
+
+    @property
+    def closed(self) -> ClientClosed | None:
+        """A new ClientClosed error if the client is closed, or else None."""
+        closed = self._closed
+        return None if closed is None else type(closed)(*closed.args)
+
+    def check_open(self) -> None:
+        """Raise ClientClosed after the client was closed."""
+        if closed := self.closed:
+            raise closed
+
+    # Streams and extra connections
+
+    def register_stream(
+        self, subchannel: Subchannel, on_drain: Callable[[], None], *, can_move: bool = False
+    ) -> StreamRegistration:
+        """Register a stream on a subchannel. ``on_drain`` is called when the stream must move."""
+        registration = StreamRegistration(subchannel, on_drain, self._unregister_stream, can_move)
+        with self._lock:
+            self.check_open()
+            subchannel.registrations.add(registration)
+            too_late = subchannel.gone
+        if too_late:
+            on_drain()
+        self._count_streams(registration)
+        return registration
+
+    def _unregister_stream(self, registration: StreamRegistration) -> None:
+        with self._lock:
+            registration.subchannel.registrations.discard(registration)
+            if registration.subchannel.idle_since != -math.inf:  # or it is not ready for calls yet
+                registration.subchannel.idle_since = self._idle_clock()
+        if registration.subchannel.retired:
+            self._close_if_idle(registration.subchannel)
+        self._count_streams(registration)
+
+    def _count_streams(self, changed: StreamRegistration) -> None:
+        """Tell a request-aware balancer how many movable streams an endpoint has now."""
+        if not changed.can_move or self._aware is None:
+            return
+        with self._lock:
+            registrations = streams_on(self._subchannels_of(changed.endpoint))
+            count = sum(each.can_move for each in registrations)
+            self._report(StreamsChanged(changed.endpoint, count))
+        self._changes.publish()
+        self._execute_pending()
+
+    def _subchannels_of(self, url: str) -> list[Subchannel]:
+        """Return an endpoint's current and retired subchannels. The lock is held."""
+        return [each for each in (*self._retired, *self._subchannels.values()) if each.url == url]
+
+    def _open_extra(self, endpoint: Endpoint) -> Subchannel:
+        """Open an extra connection that the balancer does not know about."""
+        extra = Subchannel(endpoint)
+        extra.retired = True
+        with self._lock:
+            self.check_open()
+            self._retired.add(extra)
+        try:
+            self._open(extra)
+        except BaseException:
+            self._close_if_idle(extra)
+            raise
+        return extra
+
+    def _close_if_idle(self, subchannel: Subchannel) -> None:
+        with self._lock:
+            if subchannel.busy or subchannel not in self._retired:
+                return
+            self._retired.discard(subchannel)
+        if subchannel.handle is not None:
+            self._runtime.close(subchannel)
+
+    # Connection states
+
+    def subchannel_changed(
+        self,
+        subchannel: Subchannel,
+        state: ConnectivityState,
+        reason: str,
+        *,
+        is_draining: bool = False,
+    ) -> None:
+        """Handle a connection's new state; see :meth:`.Runtime.open`."""
+        with self._lock:
+            if self._subchannels.get(subchannel.url) is not subchannel:
+                return
+            if not is_draining and not subchannel.has_begun:
+                return
+            must_identify = state is ConnectivityState.READY and self.guard.checks(self.size)
+            if is_draining:
+                subchannel.is_identifying = must_identify = False
+                subchannel.attempts.renew(self._clock())
+            elif must_identify:
+                subchannel.is_identifying, subchannel.attempts.deadline = True, math.inf
+                if subchannel.state is ConnectivityState.CONNECTING:
+                    subchannel.reason = CHECKING
+            else:
+                self._change_state(subchannel, state, reason)
+        if must_identify:
+            self._identify(subchannel)
+        self._publish()
+
+    def _identify(self, subchannel: Subchannel) -> None:
+        """Start the cluster ID check of a subchannel that has ``is_identifying`` set."""
+        flow = probe.identify(subchannel, CHECK_TIMEOUT_SECONDS, self._token, self._clock)
+        self._in_background(flow, partial(self._identified, subchannel), str)
+
+    def _identified(self, subchannel: Subchannel, result: Identity | str) -> None:
+        """Handle the result of a cluster ID check, which is an identity or a failure's reason."""
+        with self._lock:
+            if self._subchannels.get(subchannel.url) is not subchannel:
+                return
+            if not subchannel.is_identifying:  # the connection was lost meanwhile
+                return
+            if isinstance(result, str):
+                self._change_state(subchannel, ConnectivityState.FAILING, result)
+            else:
+                self.guard.identified(subchannel, result)
+                self._admit()
+        self._publish()
+
+    def _change_state(self, subchannel: Subchannel, state: ConnectivityState, reason: str) -> None:
+        """Handle a state that does not depend on the cluster ID. The lock is held."""
+        subchannel.is_identifying, subchannel.identity = False, None
+        subchannel.tally.is_reachable = False
+        self._enter(subchannel, state, reason)
+        self._admit()
+
+    def _admit(self, *, has_waited: bool = False) -> None:
+        """Admit or exclude the connections whose cluster ID is known. The lock is held."""
+        subchannels, now = list(self._subchannels.values()), self._clock()
+        for subchannel, problem in self.guard.verdicts(subchannels, now, has_waited=has_waited):
+            if not problem:
+                self._enter(subchannel, ConnectivityState.READY, "")
+                continue
+            if subchannel.registrations:
+                self._pending.append(Drain(subchannel.url))
+            self._enter(subchannel, ConnectivityState.FAILING, problem)
+        self._scheduler.elects_at = self.guard.elects_at
+
+    def _enter(self, subchannel: Subchannel, state: ConnectivityState, reason: str) -> None:
+        """Record a state, and report it to the balancer if it is new. The lock is held."""
+        url, before, ready = subchannel.url, subchannel.state, ConnectivityState.READY
+        if not subchannel.enter(state, reason, self._clock(), self._idle_clock()):
+            return
+        state, reason = subchannel.state, subchannel.reason
+        self._changes.add(
+            partial(self._changes.changes.link, url, before.value, state.value, reason)
+        )
+        if state is ready and before is not ready:
+            self._report(Connected(url, subchannel.identity))
+        elif before is ready or state is ConnectivityState.FAILING:
+            self._report(Disconnected(url, reason))
+
+    # Driving the balancer
+
+    def _handle(self, event: RequestAwareEvent) -> None:
+        with self._lock:
+            self._report(event)
+        self._publish()
+
+    def _publish(self) -> None:
+        """Wake the waiting calls, log the changes and execute the actions. The lock is not held."""
+        try:
+            self.announce()
+        finally:  # even if one of the application's log handlers raised
+            self._execute_pending()
+
+    def _report(self, event: RequestAwareEvent) -> None:
+        """Like :meth:`_update`, for background work, where no caller would see an exception."""
+        if self._closed is not None:
+            return
+        try:
+            self._update(event)
+        except Exception as error:
+            self.balancer_error = error
+            self._changes.add(partial(events.background_error, "balancer_failed", error))
+
+    def _update(self, event: RequestAwareEvent) -> None:
+        """Pass an event to the balancer, and queue the actions it returns. The lock is held."""
+        if self._aware is not None:
+            self._pending.extend(self._aware.update_for(event, self._clock()))
+        elif isinstance(event, Event):
+            self._pending.extend(self._balancer.update(event, self._clock()))
+        self._compare(cause_of(event))
+
+    def _compare(self, cause: str) -> None:
+        """Collect the state changes to log. The lock is held."""
+        if self._changes.wanted:
+            self._changes.compare(self._balancer.standings(self._clock()), cause)
+
+    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
+        """Run a flow in the background, and call ``then`` with its result."""
+        self._runtime.spawn(flow, then)
+
+    def announce(self) -> None:
+        """Wake all calls that wait for a change."""
+        with self._lock:
+            self.version += 1
+            waiting, self._waiting = self._waiting, []
+        for wake in waiting:
+            wake()
+        self._changes.publish()
+
+    def _execute_pending(self) -> None:
+        with suppress(NoTimer):
+            self._pending.execute_all(self._lock, self._execute, self._due)
+
+    def _due(self) -> Iterable[Task]:
+        return self._scheduler.tasks(self._subchannels.values(), self._clock())
+
+    def _execute(self, action: Pending) -> None:
+        match action:
+            case Connect(url):
+                self._connect(url)
+            case Disconnect(url, graceful):
+                self._disconnect(url, graceful=graceful)
+            case Drain(url):
+                self._drain(url)
+            case Probe():
+                self._probe(action)
+            case CheckQuorum(url, seconds, require_leader):
+                self._check_quorum(url, seconds, require_leader)
+            case FindLeader(url, seconds):
+                self._find_leader(url, seconds)
+            case WakeCalls():
+                self.announce()
+            case ElectCluster():
+                with self._lock:
+                    self._admit(has_waited=True)
+                self.announce()
+            case SetBalancerTimer(moment):
+                self._scheduler.balancer_wakes_at = moment
+            case Reconnect(url):
+                self._reconnect(url)
+            case ScheduleTimer(moment):
+                try:
+                    self._runtime.wake_at(moment, waking(weakref.WeakMethod(self._woken), moment))
+                except Exception as error:
+                    raise NoTimer from error
+
+    def _woken(self, moment: float) -> None:
+        """Handle the timer that was set to that moment."""
+        with self._lock:
+            is_for_balancer = self._scheduler.wake(moment)
+        if is_for_balancer:
+            self._handle(TimerFired())
+        else:
+            self._execute_pending()
+
+    def _connect(self, url: str) -> None:
+        if (subchannel := self._subchannels.get(url)) is None:
+            return
+        subchannel.wanted = True
+        if subchannel.handle is None:
+            if subchannel.state is ConnectivityState.CLOSED:
+                subchannel.state = ConnectivityState.CONNECTING
+            subchannel.attempts.begin(self._clock())
+            self._open(subchannel)
+
+    def _reconnect(self, url: str) -> None:
+        """Begin the next attempt to connect to an endpoint, if it is still wanted."""
+        with self._lock:
+            subchannel = self._subchannels.get(url)
+            if subchannel is None or not subchannel.wanted:
+                return
+            if left := subchannel.attempts.due is not None:
+                subchannel.attempts.begin(self._clock())
+                self._subchannels[url] = fresh = subchannel.successor()
+                fresh.state, fresh.reason, fresh.wanted = subchannel.state, subchannel.reason, True
+                if subchannel.state is ConnectivityState.READY:
+                    fresh.idle_since = -math.inf
+                subchannel.retired = True
+                self._retired.add(subchannel)
+        if left:
+            self._close_if_idle(subchannel)
+        self._connect(url)
+
+    def _open(self, subchannel: Subchannel) -> None:
+        """Start connecting a subchannel. A failure to start counts as a failed attempt."""
+        subchannel.unopened = ""
+        try:
+            self._runtime.open(subchannel, weakref.WeakMethod(self.subchannel_changed))
+        except Exception as error:  # out of threads or memory, which may be temporary
+            subchannel.unopened = cause(error)
+            self.subchannel_changed(subchannel, ConnectivityState.FAILING, subchannel.unopened)
+        with self._lock:  # it may have been removed before it had a connection to close
+            too_late = subchannel.gone and subchannel not in self._retired
+        if too_late or self._closed is not None:
+            self._runtime.close(subchannel)
+
+    def _drain(self, url: str) -> None:
+        with self._lock:
+            registrations = streams_on(self._subchannels_of(url))
+        for registration in registrations:
+            registration.on_drain()
+
+    @property
+    def _token(self) -> Metadata:
+        return self.credentials.metadata if self.credentials else ()
+
+    def _in_background(
+        self, flow: Flow[T], then: Callable[[T], None], failed: Callable[[str], T]
+    ) -> None:
+        """Run the client's own requests. ``failed`` builds the result if they cannot start."""
+        try:
+            self._runtime.spawn(with_metadata(flow, self.metadata), then)
+        except Exception as error:  # out of threads or memory
+            then(failed(cause(error)))
+
+    def _query(
+        self,
+        url: str,
+        flow: Callable[[Subchannel], Flow[T]],
+        then: Callable[[T], None],
+        failed: Callable[[str], T],
+        *,
+        fresh_connection: bool = False,
+    ) -> None:
+        """Query an endpoint in the background, keeping its connection open meanwhile."""
+        try:
+            subchannel = self.subchannel(url)
+            if fresh_connection:
+                subchannel = self._open_extra(subchannel.endpoint)
+            registration = self.register_stream(subchannel, lambda: None)
+        except (ClientClosed, KeyError):  # the client closed, or the endpoint was removed
+            return
+
+        def finish(result: T) -> None:
+            registration.leave()
+            then(result)
+
+        try:
+            self._in_background(flow(subchannel), finish, failed)
+        except BaseException:
+            registration.leave()
+            raise
+
+    def _probe(self, action: Probe) -> None:
+        flow = partial(
+            probe.check_health,
+            timeout_seconds=action.timeout_seconds,
+            linearizable=action.linearizable,
+            brief=action.brief,
+            token=self._token,
+        )
+        then = partial(self._probed, action.endpoint)
+        self._query(
+            action.endpoint, flow, then, _unanswered, fresh_connection=action.fresh_connection
+        )
+
+    def _check_quorum(self, url: str, seconds: float, require_leader: bool) -> None:
+        flow = partial(probe.check_quorum, timeout_seconds=seconds, require_leader=require_leader)
+        self._query(url, flow, lambda found: self._handle(QuorumChecked(url, found)), _unanswered)
+
+    def _find_leader(self, url: str, seconds: float) -> None:
+        flow = partial(probe.find_leader, timeout_seconds=seconds, token=self._token)
+        self._query(url, flow, self._handle, lambda _: LeaderFound())
+
+    def _probed(self, url: str, health: Health) -> None:
+        with self._lock:
+            is_change = False
+            if subchannel := self._subchannels.get(url):
+                is_change = has_changed(subchannel.tally.health, health)
+                subchannel.tally.health = health
+        if is_change:
+            self._changes.changes.health(url, health)
+        self._handle(Probed(url, health))
+
+    def _disconnect(self, url: str, *, graceful: bool) -> None:
+        """Close a subchannel, and put a new one in its place in case the balancer reconnects."""
+        with self._lock:
+            if (subchannel := self._subchannels.get(url)) is None or not subchannel.wanted:
+                return
+            self._subchannels[url] = subchannel.successor()
+            subchannel.attempts.end()
+            lives_on = graceful and subchannel.busy
+            if lives_on:
+                subchannel.retired = True
+                self._retired.add(subchannel)
+            registrations = () if lives_on else tuple(subchannel.registrations)
+        try:
+            for registration in registrations:
+                registration.on_drain()
+        finally:  # the action cannot be executed again at this point
+            self._handle(Disconnected(url, "closed by the balancer"))
+            if not lives_on and subchannel.handle is not None:
+                self._runtime.close(subchannel)
+
+    def forked(self) -> None:
+        """Reject all calls in a forked child, where the parent's connections are unusable.
+
+        It takes no lock, because the holder may not exist in the child. It closes nothing, because
+        the sockets belong to the parent.
+        """
+        if self.in_use:
+            self._lock = threading.Lock()
+            text = "this belongs to the parent of a forked process; create one in the child"
+            self._closed = ClientForked(text)
+
+
+def streams_on(subchannels: Iterable[Subchannel]) -> list[StreamRegistration]:
+    """Return the registrations on these subchannels."""
+    return [registration for each in subchannels for registration in each.registrations]
+
+
+def _unanswered(reason: str) -> Health:
+    return Health(serving=False, reason=reason, answered=False)
+
+
+_channels: Final = forks.reset_in_child(BalancerDriver.forked)

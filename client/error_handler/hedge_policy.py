@@ -1,0 +1,65 @@
+"""When to hedge a read, and how often. No I/O."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from ...balancers.api import RequestKind
+
+MIN_DELAY_SECONDS: Final = 0.01
+"""Shorter delays are within the scheduling noise of a busy machine."""
+LATENCY_MULTIPLE: Final = 3.0
+"""A read is hedged after this multiple of the recent latency of its kind."""
+LATENCY_WEIGHT: Final = 0.1
+SAMPLE_SECONDS: Final = 0.01
+"""The minimum interval between latency samples, which saves a busy client CPU time."""
+MAX_TOKENS: Final = 10.0
+"""The number of extra requests that a client can save up."""
+_WRITE: Final = RequestKind.WRITE
+
+
+class HedgePolicy:
+    """The hedging delays and the budget of one client.
+
+    The budget starts empty, so extra requests never exceed ``ratio`` of the successful ones. An
+    update of a latency or of the earnings that is lost between threads is harmless.
+    """
+
+    __slots__ = ("_latencies", "_sample_at", "delays", "ratio", "tokens")
+
+    def __init__(self, ratio: float) -> None:
+        self.ratio = ratio
+        self.tokens = 0.0
+        self.delays = [0.0] * len(RequestKind)
+        """The seconds after which to hedge, by request kind. 0 means not to hedge."""
+        self._latencies = [0.0] * len(RequestKind)
+        self._sample_at = [0.0] * len(RequestKind)
+
+    def succeeded(self, kind: RequestKind, seconds: float, now: float) -> None:
+        """Record the response to a small request."""
+        if self.tokens < MAX_TOKENS:
+            self.tokens += self.ratio
+        # By send time, because slow requests are more likely to end after any given moment
+        if now - seconds < self._sample_at[kind] or kind is _WRITE:
+            return
+        self._sample_at[kind] = now + SAMPLE_SECONDS
+        usual = self._latencies[kind] or seconds
+        sample = min(seconds, LATENCY_MULTIPLE * usual)  # a stall must not postpone the next hedge
+        self._latencies[kind] = usual = usual + LATENCY_WEIGHT * (sample - usual)
+        delay = max(MIN_DELAY_SECONDS, LATENCY_MULTIPLE * usual)
+        self.delays[kind] = delay if self.tokens >= 1.0 else 0.0
+
+    def spend(self) -> bool:
+        """Pay for a hedge. Return False if the budget is exhausted."""
+        if self.tokens < 1.0:
+            return False
+        self.tokens -= 1.0
+        return True
+
+    def refund(self) -> None:
+        """Undo :meth:`spend` for a hedge that was not sent."""
+        self.tokens += 1.0
+
+    def won(self) -> None:
+        """Pay for the check of the member that a hedge overtook."""
+        self.tokens -= 1.0

@@ -1,0 +1,104 @@
+"""What the client tells balancers of the original and of the request-aware interface."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcd_pinwheel import Txn
+from etcd_pinwheel.balancers import (
+    Connected,
+    Disconnected,
+    EndpointsChanged,
+    HealthAware,
+    RequestKind,
+)
+from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.client.operations import kv, lease, members, txn
+from etcd_pinwheel.client.operations.txn import get as get_op
+from etcd_pinwheel.client.operations.txn import put as put_op
+from etcd_pinwheel.protos.rpcs import WATCH_WATCH
+from tests.support.client.world import OURS, A, Member, World
+
+
+def world_with(make):
+    return World(policy=replace(BUILT_IN["health_aware"], balancer=lambda random, _: make(random)))
+
+
+class Recording(HealthAware):
+    def pick_for(self, request, now, tried=()):
+        self.request = request
+        return super().pick_for(request, now, tried)
+
+    def done_for(self, endpoint, outcome, now):
+        self.outcome = outcome
+        return super().done_for(endpoint, outcome, now)
+
+
+@pytest.mark.parametrize(
+    ("operation", "kind", "is_small"),
+    [
+        ((kv.put, "k", "v"), RequestKind.WRITE, True),
+        ((lease.grant, 5), RequestKind.WRITE, True),
+        ((txn.commit, Txn().then(put_op("k", "v"))), RequestKind.WRITE, True),
+        ((kv.compact, 1), RequestKind.WRITE, False),
+        ((kv.get, "k"), RequestKind.LINEARIZABLE_READ, True),
+        ((kv.get_prefix, "k"), RequestKind.LINEARIZABLE_READ, False),
+        ((txn.commit, Txn().then(get_op("k"))), RequestKind.LINEARIZABLE_READ, True),
+        ((members.list_,), RequestKind.LINEARIZABLE_READ, False),
+        ((kv.get, "k", 0, True), RequestKind.SERIALIZABLE_READ, True),
+    ],
+)
+def test_a_balancer_sees_the_kind_of_request_and_the_header(operation, kind, is_small):
+    world = world_with(Recording)
+    world.run(*operation)
+    request, outcome = world.balancer.request, world.balancer.outcome
+    assert (request.kind, request.is_small) == (kind, is_small)
+    assert (outcome.request, outcome.failure, outcome.header.cluster_id) == (request, None, OURS)
+
+
+def test_a_stream_is_described_as_one():
+    world = world_with(Recording)
+    world.run(lambda caller: caller.place(WATCH_WATCH))
+    assert world.balancer.request.kind is RequestKind.STREAM
+
+
+class Wrapper:
+    """A balancer of the original interface that delegates whatever it does not define."""
+
+    def __init__(self, random):
+        self.inner, self.picks, self.events = HealthAware(random), 0, set()
+
+    def __getattr__(self, name):
+        return getattr(self.inner, name)
+
+    def update(self, event, now):
+        self.events.add(type(event))
+        return self.inner.update(event, now)
+
+    def pick(self, need, now, tried=()):
+        self.picks += 1
+        return self.inner.pick(need, now, tried)
+
+
+def test_a_wrapper_keeps_its_own_pick_and_gets_only_the_original_events():
+    world = world_with(Wrapper)
+    world.restart(A, Member(is_up=False))
+    world.run(kv.put, "k", "v")
+    subchannel = world.run(lambda caller: caller.place(WATCH_WATCH))
+    world.channel.register_stream(subchannel, lambda: None, can_move=True).leave()
+    assert world.balancer.picks == 2
+    assert world.balancer.events == {EndpointsChanged, Connected, Disconnected}
+
+
+def test_a_pick_that_is_replaced_on_the_instance_is_called():
+    picked = []
+
+    def make(random):
+        balancer = HealthAware(random)
+        pick = balancer.pick
+        balancer.pick = lambda *arguments: picked.append(pick(*arguments)) or picked[-1]
+        return balancer
+
+    world = world_with(make)
+    world.run(kv.get, "k")
+    assert picked == [world.served[0][0]]

@@ -1,0 +1,131 @@
+"""Hedged reads: what is hedged, when, and within which budget."""
+
+from random import Random
+
+import pytest
+
+from etcd_pinwheel import Interceptor, NotSent, Txn
+from etcd_pinwheel.balancers import RequestKind
+from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
+from etcd_pinwheel.client.operations import kv, lease, txn
+from etcd_pinwheel.client.operations.txn import get as get_op
+from etcd_pinwheel.client.operations.txn import put as put_op
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
+from etcd_pinwheel.protos.errors import Code
+from tests.support.client.world import A, B, C, Member, World
+
+READ = RequestKind.LINEARIZABLE_READ
+
+
+def warm(**arguments):
+    world = World(**arguments)
+    for _ in range(100):
+        world.run(kv.get, "k")
+        world.run(kv.get, "k", serializable=True)
+    world.background.clear()
+    return world
+
+
+def slowest(world, *operation, **arguments):
+    """Return the longest duration of several calls, one of whose members stalls for 0.15 s."""
+    world.members[A].seconds = 0.15
+    durations = []
+    for _ in range(20):
+        began = world.now
+        world.run(*operation, **arguments)
+        durations.append(world.now - began)
+    assert A in dict(world.served[-20:])
+    return max(durations)
+
+
+@pytest.mark.parametrize(
+    ("operation", "is_hedged"),
+    [
+        ((kv.get, "k"), True),
+        ((kv.get, "k", 0, True), True),
+        ((txn.commit, Txn().then(get_op("k"), get_op("l"))), True),
+        ((kv.get_prefix, "k"), False),
+        ((txn.commit, Txn().then(get_op("k", prefix=True))), False),
+        ((txn.commit, Txn().then(get_op("k")).otherwise(put_op("k", "v"))), False),
+        ((kv.put, "k", "v"), False),
+        ((lease.grant, 60), False),
+    ],
+)
+def test_only_small_reads_are_hedged(operation, is_hedged):
+    assert (slowest(warm(), *operation) < 0.05) is is_hedged
+
+
+class PerAttempt(Interceptor):
+    per_attempt = True
+
+
+@pytest.mark.parametrize(
+    "arguments", [{"hedge_ratio": 0}, {"policy": "round_robin"}, {"interceptors": [PerAttempt()]}]
+)
+def test_some_clients_never_hedge(arguments):
+    assert slowest(warm(**arguments), kv.get, "k") == pytest.approx(0.15)
+
+
+def test_a_hedge_that_wins_leaves_no_call_in_flight_and_counts_as_no_failure():
+    world = warm()
+    slowest(world, kv.get, "k")
+    assert world.channel.is_idle
+    assert [view.failures for view in world.channel.view().values()] == [0, 0, 0]
+
+
+def test_a_failed_hedge_does_not_fail_the_call():
+    world = warm()
+    world.members[B].has_quorum = world.members[C].has_quorum = False
+    world.members[A].seconds = 0.15
+    assert [world.run(kv.range_, "k").header.member_id for _ in range(10)] == [1] * 10
+
+
+def test_a_hedge_that_outlives_its_attempt_is_not_taken_for_the_retry():
+    world, finished = warm(), []
+    world.spawn = lambda flow, then: finished.append((world._play(flow, []), then))
+    for member in world.members.values():
+        member.seconds = 0.02
+    flow = kv.get(world.caller, "k")
+    next(flow).hedge.start(lambda: None)
+    retry = flow.throw(AttemptFailed(Code.UNKNOWN, "failed"))
+    response, finish = finished[0]
+    finish(response)
+    assert flow.throw(AttemptFailed(Code.UNKNOWN, "failed")).subchannel is not retry.subchannel
+    flow.close()
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_hedges_and_their_checks_add_at_most_five_percent(seed):
+    world, random = World(), Random(seed)
+    world.background.clear()
+    for number in range(1, 1001):
+        for member in world.members.values():
+            member.seconds = 0.02 if random.random() < 0.3 else 0.001
+        world.run(kv.get, "k")
+        assert len(world.background) <= 0.05 * number + 1
+    assert len(world.background) > 25
+
+
+@pytest.mark.parametrize(("latency", "delay"), [(0.0005, 0.01), (0.1, 0.3)])
+def test_the_delay_follows_the_latency_but_not_one_stall(latency, delay):
+    policy = HedgePolicy(0.05)
+    assert not policy.delays[READ]
+    for now in range(30):
+        policy.succeeded(READ, latency, now + 1)
+    assert policy.delays[READ] == pytest.approx(delay)
+    policy.succeeded(READ, 10.0, 40)
+    assert policy.delays[READ] <= 1.21 * delay
+    assert not policy.delays[RequestKind.SERIALIZABLE_READ]
+
+
+@pytest.mark.parametrize("endpoint_timeout", [0.01, 60])
+def test_a_held_write_waits_for_its_whole_timeout_and_is_not_sent(endpoint_timeout):
+    world = World()
+    world.members[B].has_quorum = False
+    for url in (A, C):
+        world.restart(url, Member(is_up=False))
+    world.caller.options = world.caller.options._replace(endpoint_timeout=endpoint_timeout)
+    with pytest.raises(NotSent, match="held because no member confirmed a leader") as caught:
+        world.run(kv.put, "k", "v")
+    assert caught.value.elapsed_seconds == pytest.approx(5, abs=0.1)
+    assert world.served == []
