@@ -14,6 +14,7 @@ from benchmarks import pages, report
 from benchmarks.fleet import timelines
 from benchmarks.fleet.run import FAULTS, Fleet, Outcome, Run
 from benchmarks.fleet.tables import blocks, callers_table, members_table, title
+from benchmarks.fleet.watchers import watchers_table, watching_fleets
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.client.balancing import BUILT_IN
 
@@ -69,6 +70,10 @@ def main(argv: Sequence[str] | None = None) -> int:
         if not options.fault or fault.name in options.fault
         for policy in options.policy
     ]
+    compared = len(runs)
+    if "health_aware" in options.policy and not options.fault:
+        partition = [fault.name for fault in FAULTS].index("partition from peers")
+        runs += [("health_aware", partition, each) for each in watching_fleets(fleet)]
     with (
         Progress(console=console, transient=True) as progress,
         ProcessPoolExecutor(options.jobs) as pool,
@@ -76,15 +81,20 @@ def main(argv: Sequence[str] | None = None) -> int:
         futures = [pool.submit(simulate, *run) for run in runs]
         for _ in progress.track(as_completed(futures), len(futures), description="runs"):
             pass
-    outcomes = [each.result() for each in futures]
-    report.show(console, [callers_table(outcomes), members_table(outcomes)])
+    outcomes = [each.result() for each in futures[:compared]]
+    watchers = [watchers_table([each.result() for each in futures[compared:]])]
+    watchers = [table for table in watchers if table.rows]
+    report.show(console, [callers_table(outcomes), members_table(outcomes), *watchers])
     results = {title(each): asdict(each) for each in outcomes}
     saved = report.save_json("fleet", {"machine": facts, "seed": fleet.seed, **results})
     console.print(f"results: {saved}")
     folder = report.RESULTS
     if options.write_docs:
         folder = pages.PAGES
-        console.print(f"page: {pages.write_blocks('fleet', blocks(outcomes, facts['date']))}")
+        texts = blocks(outcomes, facts["date"])
+        if watchers:
+            texts["fleet-watchers"] = watchers[0].markdown()
+        console.print(f"page: {pages.write_blocks('fleet', texts)}")
     for chart in timelines.draw(folder, outcomes):
         console.print(f"chart: {chart}")
     return 0

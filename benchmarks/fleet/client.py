@@ -1,34 +1,57 @@
-"""A simulated client: a real balancer, error table and retry rule, and real pauses.
+"""A simulated client with the real balancer, error table, retry rule and hedging policy.
 
-It drives the balancer (balancers/api.py) like client/channel/channel.py, and a call like
-client/interceptors/caller.py: with the policy's deadlines, verdicts and backoff.
+It drives the balancer like client/channel/driver.py, and each call like the retry and pick
+interceptors.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from random import Random
+from typing import NamedTuple, cast
 
-from benchmarks.fleet.members import HANDSHAKE_SECONDS, SERVICE_SECONDS, Clock, Member
+from benchmarks.fleet.members import (
+    HANDSHAKE_SECONDS,
+    LOCAL_SECONDS,
+    SERVICE_SECONDS,
+    Clock,
+    Cluster,
+    Member,
+)
 from etcd_pinwheel.balancers.api import (
-    Action,
     Balancer,
+    CallWaiting,
+    CheckQuorum,
     Connect,
     Connected,
-    Consistency,
     Disconnect,
     Disconnected,
+    DoneInfo,
+    Drain,
     EndpointsChanged,
     Event,
     FailedOver,
     Failure,
+    FindLeader,
     Health,
+    Identity,
+    LeaderFound,
+    PickInfo,
     Probe,
     Probed,
+    QuorumChecked,
+    RequestAwareAction,
+    RequestAwareBalancer,
+    RequestAwareEvent,
+    RequestKind,
+    Safeguards,
     SetBalancerTimer,
+    StreamsChanged,
     TimerFired,
+    WakeCalls,
 )
 from etcd_pinwheel.client.balancing import BalancingPolicy, RetryRule
 from etcd_pinwheel.client.channel.reconnect_backoff import ReconnectBackoff
@@ -36,6 +59,7 @@ from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts
 from etcd_pinwheel.client.error_handler.classification import Cause
 from etcd_pinwheel.client.error_handler.decision import Idempotency, RetryDecision
+from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 from etcd_pinwheel.protos.rpcs import KV_RANGE
 
@@ -43,16 +67,30 @@ DEADLINE_SECONDS = 3.0
 SLOW_SECONDS = 0.25
 CONNECT_TIMEOUT_SECONDS = 3.0
 MAX_RECONNECT_SECONDS = Config().reconnect_backoff_max
+WATCH_AFTER_SECONDS = 1.0
 TIMER_SECONDS = 0.001
 """The delay with which timers fire."""
 READ = RangeRequest(key=b"k")
 """The request of an idempotent call."""
+SMALL_READ = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True)
+HEDGE = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True, is_extra=True)
+WRITE = PickInfo(RequestKind.WRITE, is_small=True)
+STREAM = PickInfo(RequestKind.STREAM)
 FAILURES = {
     Cause.BROKEN: Failure.BROKEN,
     Cause.DEADLINE_EXCEEDED: Failure.TIMED_OUT,
     Cause.SERVER_CANCELLED: Failure.TIMED_OUT,
     Cause.NO_LEADER: Failure.UNAVAILABLE,
 }
+
+
+class Header(NamedTuple):
+    """The header of a simulated response."""
+
+    cluster_id: int
+    member_id: int
+    revision: int
+    raft_term: int
 
 
 @dataclass
@@ -63,7 +101,9 @@ class Tally:
     failed: int = 0
     slow: int = 0
     retries: Counter[int] = field(default_factory=Counter)
-    """By second."""
+    """By second, including hedges."""
+    moves: list[tuple[float, Member]] = field(default_factory=list)
+    """When a watch was drained, and from which member."""
 
 
 @dataclass(slots=True, eq=False)
@@ -83,7 +123,7 @@ class Line:
 class Call:
     """A request in flight."""
 
-    kind: Idempotency
+    request: PickInfo
     started: float
     sent: float = 0.0
     attempts: int = 0
@@ -100,15 +140,24 @@ class SimulatedClient:
         self,
         clock: Clock,
         random: Random,
-        members: Sequence[Member],
+        cluster: Cluster,
         policy: BalancingPolicy,
         retry_rule: RetryRule,
         tally: Tally,
         calls_per_second: float,
+        watches: bool = False,
     ) -> None:
         self._clock = clock
         self._random = random
         self._balancer: Balancer = policy.balancer(random, {})
+        is_aware = hasattr(self._balancer, "pick_for")
+        self._aware = cast("RequestAwareBalancer", self._balancer) if is_aware else None
+        self._safeguards = self._aware.safeguards if self._aware else Safeguards()
+        self._hedges = HedgePolicy(self._safeguards.hedge_ratio)
+        self._cluster = cluster
+        self._watches = watches
+        self.watch: Line | None = None
+        """The connection of the client's idle watch."""
         self._table = policy.table
         self._limits = AttemptTimeouts(policy.first_attempt_share)
         self._retry_rule = retry_rule
@@ -116,7 +165,7 @@ class SimulatedClient:
         self._rate = calls_per_second
         self._lines = {
             member.name: Line(member, ReconnectBackoff(MAX_RECONNECT_SECONDS, random))
-            for member in members
+            for member in cluster.members
         }
         self._waiting: list[Call] = []
         self._alarm = 0
@@ -124,17 +173,26 @@ class SimulatedClient:
     def start(self) -> None:
         """Connect, and start calling."""
         self._report(EndpointsChanged(tuple(self._lines)))
-        self._clock.at(self._next_call(), self._call)
+        if self._rate:
+            self._clock.at(self._next_call(), self._call)
+        if self._watches:
+            self._clock.at(self._clock.now + WATCH_AFTER_SECONDS, self._move_watch)
 
     # The balancer
 
-    def _report(self, event: Event) -> None:
-        self._execute(self._balancer.update(event, self._clock.now))
+    def _report(self, event: RequestAwareEvent) -> None:
+        if self._aware is not None:
+            self._execute(self._aware.update_for(event, self._clock.now))
+        else:
+            self._execute(self._balancer.update(cast("Event", event), self._clock.now))
+        self._wake_calls()
+
+    def _wake_calls(self) -> None:
         waiting, self._waiting = self._waiting, []
         for call in waiting:
             self._attempt(call)
 
-    def _execute(self, actions: Sequence[Action]) -> None:
+    def _execute(self, actions: Sequence[RequestAwareAction]) -> None:
         for action in actions:
             match action:
                 case Connect(endpoint):
@@ -151,6 +209,15 @@ class SimulatedClient:
                     self._report(Disconnected(endpoint, "closed on request"))
                 case Probe():
                     self._probe(action)
+                case CheckQuorum(endpoint, seconds):
+                    self._check_quorum(self._lines[endpoint].member, seconds)
+                case FindLeader(endpoint, seconds):
+                    self._find_leader(self._lines[endpoint].member, seconds)
+                case WakeCalls():
+                    self._clock.at(self._clock.now, self._wake_calls)
+                case Drain(endpoint) if self.watch is self._lines[endpoint]:
+                    self._tally.moves.append((self._clock.now, self._lines[endpoint].member))
+                    self._clock.at(self._clock.now, self._move_watch)
                 case SetBalancerTimer(time):
                     self._alarm += 1
                     late = max(time, self._clock.now) + TIMER_SECONDS
@@ -171,7 +238,8 @@ class SimulatedClient:
         """Return how long a probe takes, and its result. An unanswered question is the last one."""
         now, timeout = self._clock.now, probe.timeout_seconds
         unanswered = timeout, Health(serving=False, reason="no answer", answered=False)
-        if not member.answers or member.seconds_to_answer(now, SERVICE_SECONDS) > timeout:
+        first = SERVICE_SECONDS if probe.brief else LOCAL_SECONDS
+        if not member.answers or member.seconds_to_answer(now, first) > timeout:
             return unanswered
         health = Health(serving=True, has_leader=member.knows_a_leader(now))
         if probe.linearizable and member.cut_off_at is not None and health.has_leader:
@@ -179,8 +247,41 @@ class SimulatedClient:
             return unanswered if probe.brief else (timeout, leaderless)
         if probe.brief:  # it was the first question, and is queued already
             return member.seconds_to_answer(now, 0.0), health
-        questions = 2 if probe.linearizable and health.has_leader else 1
-        return member.seconds_to_answer(now, questions * SERVICE_SECONDS), health
+        read = SERVICE_SECONDS if probe.linearizable and health.has_leader else 0.0
+        return member.seconds_to_answer(now, LOCAL_SECONDS + read), health
+
+    def _check_quorum(self, member: Member, timeout: float) -> None:
+        def ended(is_answered: bool) -> None:
+            health = Health(serving=is_answered, has_leader=is_answered, answered=is_answered)
+            self._report(QuorumChecked(member.name, health))
+
+        member.checks[int(self._clock.now)] += 1
+        self._send(member, True, self._clock.now + timeout, ended)
+
+    def _find_leader(self, member: Member, timeout: float) -> None:
+        now, cluster = self._clock.now, self._cluster
+        member.checks[int(now)] += 1
+        taken = member.seconds_to_answer(now, LOCAL_SECONDS) if member.answers else timeout
+        found = LeaderFound(cluster.id_of(cluster.leader), cluster.term)
+        is_known = taken < timeout and now >= cluster.elected_at
+        self._clock.at(
+            now + min(taken, timeout), self._report, found if is_known else LeaderFound()
+        )
+
+    # The watch
+
+    def _move_watch(self) -> None:
+        """Open the watch, on another member if it was open before. Only the balancer notices."""
+        left, now = self.watch, self._clock.now
+        if left is not None:
+            self._report(StreamsChanged(left.member.name, 0))
+        self.watch = line = self._pick(STREAM, [left.member.name] if left else [])
+        if line is None:
+            self._clock.at(now + WATCH_AFTER_SECONDS, self._move_watch)
+            return
+        self._report(StreamsChanged(line.member.name, 1))
+        taken = line.member.seconds_to_answer(now, SERVICE_SECONDS)
+        self._clock.at(now + taken, self._done, line, STREAM, None, now)
 
     # Connections
 
@@ -197,14 +298,20 @@ class SimulatedClient:
         taken += self._random.uniform(0.0, 0.004)
         self._clock.at(now + taken, self._dialled, line, line.dial)
 
-    def _dialled(self, line: Line, dial: int) -> None:
+    def _dialled(self, line: Line, dial: int, identity: Identity | None = None) -> None:
         if dial != line.dial or not line.wanted:
             return
-        if line.member.answers:
+        now, member = self._clock.now, line.member
+        if member.answers and self._safeguards.verify_cluster and identity is None:
+            taken = member.seconds_to_answer(now, LOCAL_SECONDS)
+            identity = Identity(1, self._cluster.id_of(member), seconds=taken)
+            self._clock.at(now + taken, self._dialled, line, dial, identity)
+        elif member.answers:
             line.up = True
+            self._limits.latest = self._limits.latest or (identity.seconds if identity else 0.0)
             line.attempts.succeed(self._clock.now)
             line.member.connections += 1
-            self._report(Connected(line.member.name))
+            self._report(Connected(line.member.name, identity))
         else:
             self._dial_again(line)
             self._report(Disconnected(line.member.name, "refused"))
@@ -237,6 +344,8 @@ class SimulatedClient:
             self._lose(line)
             self._dial_again(line)
             self._report(Disconnected(name, "lost"))
+            if self.watch is line:
+                self._move_watch()
 
     # Calls
 
@@ -246,8 +355,31 @@ class SimulatedClient:
     def _call(self) -> None:
         self._clock.at(self._next_call(), self._call)
         self._tally.calls += 1
-        kind = Idempotency.IDEMPOTENT if self._random.random() < 0.5 else Idempotency.NON_IDEMPOTENT
-        self._attempt(Call(kind, self._clock.now))
+        self._attempt(Call(SMALL_READ if self._random.random() < 0.5 else WRITE, self._clock.now))
+
+    def _pick(self, request: PickInfo, tried: Sequence[str]) -> Line | None:
+        if self._aware is None:
+            name = self._balancer.pick(request.consistency, self._clock.now, tried)
+        else:
+            name = self._aware.pick_for(request, self._clock.now, tried)
+        return None if name is None else self._lines[name]
+
+    def _done(
+        self,
+        line: Line,
+        request: PickInfo,
+        failure: Failure | None,
+        sent: float,
+        *,
+        lost: bool = False,
+    ) -> None:
+        now, member, cluster = self._clock.now, line.member, self._cluster
+        if self._aware is None:
+            self._execute(self._balancer.done(member.name, failure, now - sent, now))
+            return
+        header = None if failure else Header(1, cluster.id_of(member), 1, cluster.term)
+        outcome = DoneInfo(request, failure, now - sent, header, lost)
+        self._execute(self._aware.done_for(member.name, outcome, now))
 
     def _attempt(self, call: Call) -> None:
         now = self._clock.now
@@ -255,46 +387,97 @@ class SimulatedClient:
         if left <= 0:
             self._tally.failed += 1
             return
-        name = self._balancer.pick(Consistency.QUORUM, now, call.tried)
-        if name is None:
-            call.has_waited = True
-            self._waiting.append(call)
-            for line in self._lines.values():
-                due = line.attempts.due
-                line.attempts.bring_forward(now)
-                if line.attempts.due != due:
-                    self._redial_when_due(line)
+        line = self._pick(call.request, call.tried)
+        if line is None:
+            self._wait(call)
             return
-        line = self._lines[name]
-        member = line.member
         call.line, call.sent = line, now
         line.calls[call] = None
-        member.picks[int(now)] += 1
-        is_early = call.unanswered or not call.has_waited
-        if is_early and call.kind is Idempotency.IDEMPOTENT and len(self._lines) > 1:
+        line.member.picks[int(now)] += 1
+        is_read = call.request is SMALL_READ
+        if is_read and (call.unanswered or not call.has_waited) and len(self._lines) > 1:
             left = self._limits.seconds(KV_RANGE, READ, left, call.unanswered)
-        taken = left
-        if member.answers and member.cut_off_at is None:
-            taken = min(left, member.seconds_to_answer(now, SERVICE_SECONDS))
-        self._clock.at(now + taken, self._due, call, call.attempts, now + left)
+        if is_read and (delay := self._hedges.delays[call.request.kind]):
+            self._clock.at(now + delay, self._hedge, call, call.attempts, now + left)
+        self._send(line.member, is_read, now + left, partial(self._ended, call, call.attempts))
 
-    def _due(self, call: Call, attempt: int, until: float) -> None:
+    def _wait(self, call: Call) -> None:
+        """Park a call until the next event. If its deadline passes first, it fails then."""
+        now = self._clock.now
+        if not call.has_waited:
+            self._clock.at(call.started + DEADLINE_SECONDS, self._give_up, call)
+        call.has_waited = True
+        self._waiting.append(call)
+        for line in self._lines.values():
+            due = line.attempts.due
+            line.attempts.bring_forward(now)
+            if line.attempts.due != due:
+                self._redial_when_due(line)
+        if self._aware is not None:
+            self._execute(self._aware.update_for(CallWaiting(call.request), now))
+
+    def _give_up(self, call: Call) -> None:
+        if call in self._waiting:
+            self._waiting.remove(call)
+            self._tally.failed += 1
+
+    def _send(
+        self, member: Member, is_read: bool, until: float, then: Callable[[bool], None]
+    ) -> None:
+        """Send a request that needs a quorum. ``then`` learns whether it was answered in time."""
+        now, elected_at = self._clock.now, self._cluster.elected_at
+        if is_read and now < elected_at < until:
+            self._clock.at(elected_at, self._send, member, is_read, until, then)
+        elif now < elected_at or not member.answers or member.cut_off_at is not None:
+            self._clock.at(until, then, False)
+        else:
+            answered_at = now + member.seconds_to_answer(now, SERVICE_SECONDS)
+            self._clock.at(min(answered_at, until), self._arrive, member, until, then)
+
+    def _arrive(self, member: Member, until: float, then: Callable[[bool], None]) -> None:
+        if self._clock.now < until and member.answers and member.cut_off_at is None:
+            then(True)
+        else:
+            self._clock.at(until, then, False)
+
+    def _ended(self, call: Call, attempt: int, is_answered: bool) -> None:
         """Handle the response, or the timeout if there is none."""
-        line = call.line
+        line, now = call.line, self._clock.now
         if line is None or call.attempts != attempt:
             return  # it has ended already
-        now = self._clock.now
-        if now < until and line.member.answers and line.member.cut_off_at is None:
-            line.calls.pop(call, None)
-            call.line = None
+        if is_answered:
             self._limits.answered(KV_RANGE, READ, now - call.sent)
-            self._execute(self._balancer.done(line.member.name, None, now - call.sent, now))
-            self._tally.slow += now - call.started > SLOW_SECONDS
-        elif now < until:
-            self._clock.at(until, self._due, call, attempt, until)
+            self._hedges.succeeded(call.request.kind, now - call.sent, now)
+            self._succeeded(call, line)
+            self._done(line, call.request, None, call.sent)
         else:
-            out_of_time = until >= call.started + DEADLINE_SECONDS
+            out_of_time = now >= call.started + DEADLINE_SECONDS - 1e-9
             self._failed(call, Cause.DEADLINE_EXCEEDED if out_of_time else Cause.SERVER_CANCELLED)
+
+    def _succeeded(self, call: Call, line: Line) -> None:
+        line.calls.pop(call, None)
+        call.line = None
+        self._tally.slow += self._clock.now - call.started > SLOW_SECONDS
+
+    def _hedge(self, call: Call, attempt: int, until: float) -> None:
+        first, sent = call.line, self._clock.now
+        if first is None or call.attempts != attempt or not self._hedges.spend():
+            return
+        line = self._pick(HEDGE, [*call.tried, first.member.name])
+        if line is None:
+            self._hedges.refund()
+            return
+
+        def ended(is_answered: bool) -> None:
+            self._done(line, HEDGE, None if is_answered else Failure.TIMED_OUT, sent)
+            if is_answered and call.line is first and call.attempts == attempt:
+                self._hedges.won()
+                self._succeeded(call, first)
+                self._done(first, call.request, Failure.CANCELLED, call.sent, lost=True)
+
+        self._tally.retries[int(sent)] += 1
+        line.member.picks[int(sent)] += 1
+        self._send(line.member, True, until, ended)
 
     def _failed(self, call: Call, cause: Cause) -> None:
         now, line = self._clock.now, call.line
@@ -304,11 +487,12 @@ class SimulatedClient:
         call.attempts += 1
         name = line.member.name
         call.tried.append(name)
-        self._execute(self._balancer.done(name, FAILURES[cause], now - call.sent, now))
+        self._done(line, call.request, FAILURES[cause], call.sent)
         if FAILURES[cause] is Failure.TIMED_OUT:
-            self._limits.spend()
+            self._limits.timed_out(call.sent, now)
             call.unanswered += 1
-        verdict = self._table.verdict(cause, call.kind)
+        kind = Idempotency.IDEMPOTENT if call.request is SMALL_READ else Idempotency.NON_IDEMPOTENT
+        verdict = self._table.verdict(cause, kind)
         if verdict in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
             self._report(FailedOver(name, FAILURES[cause]))
         pause = self._retry_rule.seconds_before_retry(call.attempts, len(self._lines))

@@ -11,11 +11,14 @@ from typing import Any
 
 SERVICE_SECONDS = 0.0003
 """The time that a member needs for a call. It serves one at a time, 3,300 a second at most."""
+LOCAL_SECONDS = 0.0001
+"""The time for a request that involves neither the disk nor its peers, such as Status."""
 HANDSHAKE_SECONDS = 0.0005
 """The time that it needs for a new connection, mostly for TLS."""
 ROUND_TRIP_SECONDS = 0.001
 UNNOTICED_SECONDS = 1.5
 """Time until a member notices that it is partitioned from its peers."""
+ELECTION_SECONDS = 1.5
 
 
 class Clock:
@@ -55,6 +58,8 @@ class Member:
     picks: Counter[int] = field(default_factory=Counter)
     dials: Counter[int] = field(default_factory=Counter)
     probes: Counter[int] = field(default_factory=Counter)
+    checks: Counter[int] = field(default_factory=Counter)
+    """Quorum checks and leader lookups."""
     held: dict[int, int] = field(default_factory=dict)
     """How many connections there were at the end of each second."""
     _busy_until: float = 0.0
@@ -70,3 +75,21 @@ class Member:
 
     def knows_a_leader(self, now: float) -> bool:
         return self.cut_off_at is None or now - self.cut_off_at < UNNOTICED_SECONDS
+
+
+@dataclass
+class Cluster:
+    """The members and their leadership."""
+
+    members: list[Member]
+    leader: Member
+    """The leader, or the member that will win the election in progress."""
+    term: int = 1
+    elected_at: float = 0.0
+
+    def id_of(self, member: Member) -> int:
+        return self.members.index(member) + 1
+
+    def elect(self, winner: Member, now: float) -> None:
+        """Start an election. Until it ends, reads wait and writes are dropped."""
+        self.leader, self.term, self.elected_at = winner, self.term + 1, now + ELECTION_SECONDS

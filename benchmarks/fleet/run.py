@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from random import Random
 
 from benchmarks.fleet.client import SimulatedClient, Tally
-from benchmarks.fleet.members import Clock, Member
+from benchmarks.fleet.members import Clock, Cluster, Member
 from etcd_pinwheel.client.balancing import policy_of
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 
@@ -18,7 +18,7 @@ START_SECONDS = 12.0
 """All clients start within this time."""
 EVEN_WITHIN = 0.1
 EVEN_SECONDS = 3
-"""The load is even when every member has its share of picks within 10 %, for so long."""
+"""The load is even when all followers stay within 10% of their mean for this many seconds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +29,8 @@ class Fault:
     strike: Callable[[Run], None]
     undo: Callable[[Run], None]
     lasts_seconds: float
+    hits_leader: bool = False
+    """Whether the first member leads until the fault. Otherwise the last one leads throughout."""
 
 
 @dataclass(frozen=True)
@@ -46,6 +48,8 @@ class Fleet:
     seconds_after: float = 25.0
     """Simulated time after the fault ends."""
     seed: int = 1
+    watches: bool = False
+    """Whether each client holds an idle watch. It requires a request-aware balancer."""
 
     @property
     def even_picks(self) -> float:
@@ -62,6 +66,7 @@ class Run:
         self.clock = Clock()
         names = [f"http://m{number}:2379" for number in range(fleet.members)]
         self.members = [Member(name, fleet.slowness) for name in names]
+        self.cluster = Cluster(self.members, self.members[0 if fault.hits_leader else -1])
         self.tally = Tally()
         chosen = policy_of(policy)
         retry_rule = chosen.retry_rule(Backoff(self.random))
@@ -69,11 +74,12 @@ class Run:
             SimulatedClient(
                 self.clock,
                 self.random,
-                self.members,
+                self.cluster,
                 chosen,
                 retry_rule,
                 self.tally,
                 fleet.calls_per_second,
+                fleet.watches,
             )
             for _ in range(fleet.clients)
         ]
@@ -116,14 +122,22 @@ class Outcome:
     dials: list[list[int]]
     held: list[list[int]]
     probes: list[list[int]]
+    checks: list[list[int]]
     retries: list[int]
     calls: int
     failed: int
     slow: int
+    moved_after: list[float]
+    """The seconds from the fault until each watch was drained from the faulted member."""
+    moved_needlessly: int
+    """The number of watches that were drained from a healthy member."""
 
     @classmethod
     def of(cls, run: Run) -> Outcome:
-        seconds = range(run.seconds)
+        seconds, began = range(run.seconds), run.fleet.struck_at
+        moved = [
+            at - began for at, member in run.tally.moves if member is run.faulted and at > began
+        ]
         return cls(
             policy=run.policy,
             fault=run.fault.name,
@@ -134,10 +148,13 @@ class Outcome:
             dials=[[member.dials[second] for second in seconds] for member in run.members],
             held=[[member.held[second] for second in seconds] for member in run.members],
             probes=[[member.probes[second] for second in seconds] for member in run.members],
+            checks=[[member.checks[second] for second in seconds] for member in run.members],
             retries=[run.tally.retries[second] for second in seconds],
             calls=run.tally.calls,
             failed=run.tally.failed,
             slow=run.tally.slow,
+            moved_after=moved,
+            moved_needlessly=len(run.tally.moves) - len(moved),
         )
 
     @property
@@ -177,6 +194,12 @@ class Outcome:
         return sum(probes[second] for probes in self.probes for second in quiet) / len(quiet)
 
     @property
+    def checks_before(self) -> float:
+        """Quorum checks and leader lookups per second, in the last 5 s before the fault."""
+        quiet = range(int(self.struck_at) - 5, int(self.struck_at))
+        return sum(checks[second] for checks in self.checks for second in quiet) / len(quiet)
+
+    @property
     def seconds_until_even(self) -> float | None:
         """After how long the load is even again; None: not in this run."""
         first = int(self.undone_at)
@@ -186,16 +209,21 @@ class Outcome:
         return None
 
     def _is_even(self, second: int) -> bool:
-        picks = [each[second] for each in self.picks]
+        picks = [each[second] for each in self.picks[:-1]]  # the last member leads by now
         even = sum(picks) / len(picks)
         allowed = max(EVEN_WITHIN * even, 4.0 * math.sqrt(even))  # the latter: random variation
-        return all(abs(each - even) <= allowed for each in picks)
+        return picks[0] > 0 and all(abs(each - even) <= allowed for each in picks)
 
 
 def _stop(run: Run) -> None:
     run.faulted.running = False
     for client in run.clients:
         client.broken(run.faulted.name)
+
+
+def _stop_leader(run: Run) -> None:
+    run.cluster.elect(run.members[-1], run.clock.now)
+    _stop(run)
 
 
 def _start(run: Run) -> None:
@@ -231,4 +259,5 @@ FAULTS = (
     Fault("restart", _stop, _start, 5.0),
     Fault("partition from clients", _hide, _show, 25.0),
     Fault("partition from peers", _cut_off, _rejoin, 15.0),
+    Fault("leader restart", _stop_leader, _start, 5.0, hits_leader=True),
 )

@@ -59,8 +59,8 @@ def members_table(outcomes: Sequence[Outcome]) -> Table:
         "Open connections are the cluster's total before the fault. Peak load is the busiest "
         "member's request rate relative to an even share. Connection attempts and probes are "
         "counted at the faulted member once it is back; attempts at any other member count from "
-        "the start of the fault. The load is rebalanced once every member stays within "
-        f"{EVEN_WITHIN:.0%} of an even share for {EVEN_SECONDS} s after the fault ends; "
+        "the start of the fault. The load is rebalanced once every follower stays within "
+        f"{EVEN_WITHIN:.0%} of their mean for {EVEN_SECONDS} s after the fault ends; "
         '"never" means not within the run.',
     )
 

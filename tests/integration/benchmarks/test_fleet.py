@@ -7,13 +7,20 @@ from pathlib import Path
 import pytest
 
 from benchmarks.fleet import timelines
-from benchmarks.fleet.members import ROUND_TRIP_SECONDS, Clock, Member
+from benchmarks.fleet.members import (
+    ELECTION_SECONDS,
+    ROUND_TRIP_SECONDS,
+    SERVICE_SECONDS,
+    Clock,
+    Member,
+)
 from benchmarks.fleet.run import FAULTS, Fault, Fleet, Outcome, Run
 from benchmarks.fleet.tables import callers_table, members_table
+from benchmarks.fleet.watchers import watchers_table, watching_fleets
 from etcd_pinwheel.client.balancing import BUILT_IN
 
 SMALL = Fleet(clients=300, seed=7)
-RESTART, FROM_CLIENTS, FROM_PEERS = FAULTS
+RESTART, FROM_CLIENTS, FROM_PEERS, LEADER_RESTART = FAULTS
 _simulated: dict[tuple[str, str], Outcome] = {}
 
 
@@ -140,15 +147,37 @@ def test_a_member_that_is_back_gets_few_probes(fault: Fault) -> None:
 
 
 @pytest.mark.parametrize("seed", [7, 8, 9])
-def test_an_overload_ends_when_its_cause_does_and_costs_no_more_calls(seed: int) -> None:
-    """Stands for 20,000 clients whose calls take 60 % of the members' capacity. Probes and retries
-    once kept them overloaded after the storm of connections at the start."""
+def test_an_overload_ends_when_its_cause_does(seed: int) -> None:
+    """Stands for 20,000 clients whose calls take 60 % of the members' capacity. Their connections
+    and cluster ID checks overload the members at the start."""
     fleet = Fleet(clients=500, slowness=40.0, seed=seed)
-    found = Run("health_aware", RESTART, fleet).simulate()
-    assert found.failed <= Run("round_robin", RESTART, fleet).simulate().failed
+    run = Run("health_aware", RESTART, fleet)
+    failed_before = []
+    run.clock.at(run.undone_at + 5, lambda: failed_before.append(run.tally.failed))
+    found = run.simulate()
+    assert found.failed < 0.2 * found.calls
+    assert found.failed - failed_before[0] < 0.002 * found.calls
     assert sum(found.retries[-5:]) < 0.02 * 5 * 5 * fleet.even_picks
     probes = sum(sum(each[-5:]) for each in found.probes)
     assert probes < 0.3 * 5 * 5 * fleet.even_picks
+
+
+def test_held_writes_do_not_all_go_to_the_new_leader():
+    fleet = Fleet(clients=1000, slowness=10.0, seed=7)
+    found = Run("health_aware", LEADER_RESTART, fleet).simulate()
+    elected = int(found.struck_at + ELECTION_SECONDS)
+    released = [picks[elected] for picks in found.picks]
+    assert released[-1] < 0.3 * sum(released)
+    assert max(found.picks[-1]) < 1 / (SERVICE_SECONDS * fleet.slowness)
+    assert found.failed < 0.05 * Run("round_robin", LEADER_RESTART, fleet).simulate().failed
+
+
+def test_stream_checks_stay_within_their_rate_and_back_off_under_overload():
+    fleets = watching_fleets(Fleet(clients=200, slowness=50.0, seed=7))
+    idle, _, slow = [Run("health_aware", FROM_PEERS, each).simulate() for each in fleets]
+    assert 0.5 * 200 < idle.checks_before <= 200
+    assert slow.checks_before < 5 / (SERVICE_SECONDS * slow.fleet.slowness)
+    assert len(watchers_table([idle, slow]).rows) == 2
 
 
 def test_tables_have_a_row_for_each_run() -> None:
