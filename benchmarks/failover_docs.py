@@ -7,6 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks import pages
+from benchmarks.failover_targets import CLIENTS as TARGET_CLIENTS
+from benchmarks.failover_targets import targets_table
 from benchmarks.other_clients.comparison import OWN
 from etcd_pinwheel.benchmarks.failover import claim_tables, observations
 from etcd_pinwheel.benchmarks.failover.benchmark import CHART_FILE, Benchmark
@@ -24,7 +26,7 @@ MODELS: Final = {
     "pinned_multi": "clientv3-grpc1.0 (etcd 3.1): pinned, a connection to every member",
     "pinned_single": "clientv3-grpc1.7 (etcd 3.2–3.3): pinned, one connection with pings",
     "round_robin": "clientv3-grpc1.23 (etcd 3.4+): round robin with retries",
-    "health_aware": "No etcd client. The default; avoids unhealthy members",
+    "health_aware": "No etcd client. The default; leader-aware, avoids unhealthy members",
 }
 
 
@@ -34,6 +36,8 @@ def write_docs(benchmark: Benchmark, folder: Path = pages.PAGES) -> Path:
     server = "bundled" if plan.binary is None else "etcd"
     if plan.checks_claims:
         texts = {"claims": _claims(plan, results)}
+    elif plan.clients == TARGET_CLIENTS:
+        texts = {f"targets-{server}": targets_table(results).markdown()}
     elif not plan.clients[0].reads:
         texts = {"clients": _clients(plan, results), "clients-summary": _sentence(plan, results)}
     else:

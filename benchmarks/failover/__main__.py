@@ -15,6 +15,7 @@ from math import inf
 from pathlib import Path
 
 from benchmarks.failover_docs import write_docs
+from benchmarks.failover_targets import FAULT_NAMES, targets_plan, targets_table
 from benchmarks.other_clients.comparison import comparison_plan
 from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel import ConfigError
@@ -37,6 +38,7 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     add("--output", type=Path, metavar="DIR", help="default: a new directory in results/")
     add("--claims", action="store_true", help="check the full set of claims")
     add("--quick", action="store_true", help="check the claims under four faults only")
+    add("--targets", action="store_true", help="measure the routing targets of health_aware")
     add("--peers", action="store_true", help="compare with other projects' clients, on etcd")
     add("--only", choices=("claims", "numbers"), help="--claims, or --peers without other clients")
     add("--every-ms", type=float, default=EVERY_MS, help="interval between puts, and between gets")
@@ -48,13 +50,15 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
 def plan_of(options: argparse.Namespace) -> Plan:
     """Return the plan that the options describe. Raises ConfigError and FileNotFoundError."""
     compares_clients = options.only == "numbers" or (options.peers and not options.only)
-    is_watch_only = any(name.endswith("-idle") for name in options.fault)
+    idle = {fault.name for fault in faults.WITH_CLAIMS if not fault.has_requests}
+    is_watch_only = not options.targets and not idle.isdisjoint(options.fault)
+    preset = FAULT_NAMES if options.targets else QUICK_FAULTS if options.quick else ()
     claims = options.claims or options.quick or options.only == "claims" or is_watch_only
     etcd = options.etcd
     if etcd == "" or (etcd is None and compares_clients):
         etcd = etcd_binary()
     plan = make_plan(
-        faults=options.fault or (QUICK_FAULTS if options.quick else ()),
+        faults=options.fault or preset,
         balancers=options.balancer,
         config=options.config,
         etcd=etcd,
@@ -62,6 +66,8 @@ def plan_of(options: argparse.Namespace) -> Plan:
         claims=claims and not compares_clients,
         every_ms=options.every_ms,
     )
+    if options.targets:
+        return targets_plan(plan)
     return comparison_plan(plan, with_peers=options.peers) if compares_clients else plan
 
 
@@ -77,6 +83,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         return 128 + signal.SIGINT
     # Scripts that were written for this command read the raw results under this name.
     shutil.copyfile(benchmark.output / RESULTS_FILE, benchmark.output / "calls.json")
+    if options.targets:
+        print(f"\n{targets_table(benchmark.results).markdown()}")
     if options.write_docs and not exit_code:
         print(f"Updated:     {write_docs(benchmark)}")
     return exit_code

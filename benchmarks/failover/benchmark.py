@@ -19,6 +19,7 @@ from . import claim_tables, observations
 from .chart import draw_chart
 from .comparison import comparison_table, label, measured
 from .export import as_json
+from .focus import focus_tables
 from .plan import Plan
 from .progress import Progress, rough_time
 from .results import Results
@@ -80,11 +81,16 @@ class Benchmark:
         """Print and save the results so far, and return the exit code."""
         found = findings(self.plan, self.results) if self.plan.checks_claims else []
         if self.results.outcomes:
-            self._console.print()
             if self.plan.checks_claims:
+                self._console.print()
                 self._show_claims(found)
             else:
-                self._show_comparison()
+                if any(fault.has_requests for fault in self.plan.faults):
+                    self._console.print()
+                    self._show_comparison()
+                for table in focus_tables(self.plan, self.results):
+                    self._console.print()
+                    self._console.print(table)
             self._print(f"\n{observations.audit_summary(self.results.outcomes)}")
             if late := observations.overload(self.results.outcomes):
                 self._print(f"Warning: {late}. The machine was overloaded, which adds latency.")
@@ -142,6 +148,8 @@ class Benchmark:
             notes.append("* marks the policy that your configuration selects.")
         self._print(f"\n{' '.join(notes)}", style="dim")
         for fault, by_client in measured(plan, self.results):
+            if not fault.has_requests:
+                continue
             election = observations.election([run for each in by_client.values() for run in each])
             self._print(f"\n{fault.title}" + (f" ({election})" if election else ""), style="bold")
             for client, outcomes in by_client.items():

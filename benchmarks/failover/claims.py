@@ -71,6 +71,7 @@ class Claim:
 
 NEVER: Final = Expectation("0", 0, 0, every_run=True)
 ONE_PERCENT: Final = Expectation("at most 1%", high=1.0)
+IN_FLIGHT: Final = Expectation("at most the one in flight", high=1.0)
 A_THIRD: Final = Expectation("25–45%", 25.0, 45.0)
 NEARLY_ALL: Final = Expectation("at least 90%", low=90.0)
 BEFORE_RECOVERY: Final = Expectation("at most 11 s of a 12 s fault", high=11.0)
@@ -79,7 +80,7 @@ HEALTH_CHECKING: Final = (HEALTH_AWARE, EXACTLY_ONCE)
 ROTATING: Final = (ROUND_ROBIN, *HEALTH_CHECKING)
 """The clients that use all members at once."""
 UNRESPONSIVE: Final = (faults.PARTITION, faults.HANG, faults.BLACK_HOLE)
-WITH_STREAMS: Final = tuple(fault for fault in faults.FAULTS if fault.has_streams)
+WITH_STREAMS: Final = tuple(fault for fault in faults.WITH_CLAIMS if fault.has_streams)
 WITH_REQUESTS: Final = tuple(fault for fault in WITH_STREAMS if fault.has_requests)
 ALL_FAULTS: Final = "All faults"
 
@@ -256,6 +257,7 @@ CLAIMS: Final = (
                 ROTATING,
                 Expectation("at most 1 s", high=1000.0),
             ),
+            _check(faults.KILL_LEADER, measures.FAILED_PUTS, [HEALTH_AWARE], IN_FLIGHT),
             _check(faults.KILL_LEADER, measures.FAILED_PUTS, [EXACTLY_ONCE], NEVER),
             _check(faults.KILL_LEADER, measures.STALE_READS, PRESETS, NEVER),
         ),

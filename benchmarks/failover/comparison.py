@@ -41,6 +41,8 @@ def comparison_table(plan: Plan, results: Results) -> Table:
     for measure in MEASURES:
         table.add_column(measure.name.replace(" ", "\n"), justify="right", no_wrap=True)
     for fault, by_client in measured(plan, results):
+        if not fault.has_requests:
+            continue
         for index, (client, outcomes) in enumerate(by_client.items()):
             cells = (measure.median(measure.values(outcomes)) for measure in MEASURES)
             table.add_row("" if index else fault.title, Text(label(client)), *cells)

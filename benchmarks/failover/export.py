@@ -9,6 +9,7 @@ from typing import Any, Final
 from ...loadgen.stats import figures, percentile_ms
 from .audit import audit_events, audit_writes
 from .comparison import measured
+from .focus import FOCUS
 from .measures import FAILURE_RATE, OUTAGE, P99, responses_by_member
 from .plan import Plan
 from .recording import GET, PUT
@@ -39,6 +40,18 @@ def as_json(
             for fault, by_client in measured(plan, results)
             for client, outcomes in by_client.items()
             if fault.has_requests
+        ],
+        "focus": [
+            {
+                "fault": fault.name,
+                "policy": client.name,
+                "measure": measure.name,
+                "unit": measure.unit,
+                "values": measure.values(outcomes),
+            }
+            for fault, by_client in measured(plan, results)
+            for client, outcomes in by_client.items()
+            for measure in FOCUS.get(fault.name, ())
         ],
         "claims": [_finding(each) for each in found],
         "missing": [

@@ -34,6 +34,12 @@ class Fault:
     needs_client_proxies: bool = False
     needs_peer_proxies: bool = False
     prefill_mb: int = 0
+    prepare: Action | None = None
+    """A condition that exists before the clients connect."""
+    reads_serializably: bool = False
+    """Whether the clients send serializable gets, too."""
+    compares_members: bool = False
+    """Whether each worker also measures every member directly, as a reference for its latency."""
 
     @property
     def has_streams(self) -> bool:
@@ -110,6 +116,37 @@ ROLLING_DEFRAG: Final = replace(
     inject=Testbed.defragment_each,
     prefill_mb=48,
 )
+PAUSE_LEADER: Final = replace(HANG, name="pause-leader", title="Paused leader", role=LEADER)
+STALL: Final = replace(
+    HANG,
+    name="stall",
+    title="Stalling follower",
+    inject=Testbed.start_stalling,
+    recover=Testbed.stop_stalling,
+)
+STALE_PARTITION: Final = replace(
+    PARTITION,
+    name="partition-serializable",
+    title="Partition, serializable reads",
+    reads_serializably=True,
+)
+ZONES: Final = Fault(
+    "zones",
+    "Three zones, near leader",
+    seconds=20.0,
+    recover_at=20.0,
+    needs_client_proxies=True,
+    needs_peer_proxies=True,
+    prepare=lambda testbed: testbed.spread_over_zones(leader_is_near=True),
+    reads_serializably=True,
+    compares_members=True,
+)
+ZONES_FAR_LEADER: Final = replace(
+    ZONES,
+    name="zones-far-leader",
+    title="Three zones, far leader",
+    prepare=lambda testbed: testbed.spread_over_zones(leader_is_near=False),
+)
 
 
 def _idle(fault: Fault, *, recover_at: float, seconds: float) -> Fault:
@@ -127,9 +164,16 @@ def _idle(fault: Fault, *, recover_at: float, seconds: float) -> Fault:
 IDLE_HANG: Final = _idle(HANG, recover_at=13.5, seconds=15.0)
 IDLE_BLACK_HOLE: Final = _idle(BLACK_HOLE, recover_at=13.5, seconds=15.0)
 IDLE_PARTITION: Final = _idle(PARTITION, recover_at=9.5, seconds=11.5)
+IDLE_LAG: Final = replace(
+    IDLE_PARTITION,
+    name="lag-idle",
+    title="Lagging follower, watch only",
+    inject=Testbed.lag,
+    recover=lambda testbed: testbed.lag(0.0),
+)
 
 DEFAULT: Final = (HANG, PARTITION, KILL_LEADER)
-FAULTS: Final = (
+WITH_CLAIMS: Final = (
     *DEFAULT,
     KILL_FOLLOWER,
     BLACK_HOLE,
@@ -140,5 +184,14 @@ FAULTS: Final = (
     IDLE_HANG,
     IDLE_BLACK_HOLE,
     IDLE_PARTITION,
+)
+FAULTS: Final = (
+    *WITH_CLAIMS,
+    PAUSE_LEADER,
+    STALL,
+    STALE_PARTITION,
+    ZONES,
+    ZONES_FAR_LEADER,
+    IDLE_LAG,
 )
 BY_NAME: Final = {fault.name: fault for fault in FAULTS}

@@ -37,8 +37,13 @@ class Job:
     import_path: Sequence[str] = ()
     """The parent's ``sys.path``, where a custom policy was found."""
     pin: str = ""
-    """The endpoint that the client must pin, if any."""
+    """The endpoint that the client must pin, or open its streams on, if any."""
     reads: bool = True
+    reads_serializably: bool = False
+    compares_members: bool = False
+    """Whether a second client sends the same requests to each member in turn."""
+    phase: float = 0.0
+    """The fraction of the time between two requests by which all requests are delayed."""
     watch_prefix: str = ""
     """The prefix that it watches, if any."""
     require_leader: bool = False

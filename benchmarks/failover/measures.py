@@ -6,11 +6,12 @@ import statistics
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from ...loadgen.stats import SLOW_SECONDS, Call, figures, longest_gap, percentile_ms
 from .audit import audit_events, audit_writes
-from .recording import GET, PUT
+from .recording import GET, PUT, SERIALIZABLE_GET
 from .results import BEFORE, Outcome
 
 DETECTION_SECONDS: Final = 2.0
@@ -38,7 +39,7 @@ def _seconds(value: float) -> str:
     return f"{value:.1f} s"
 
 
-_FORMATS: Final = {"%": percent, "ms": duration, "s": _seconds, "": _number}
+_FORMATS: Final = {"%": percent, "ms": duration, "s": _seconds, "x": "{:.2f}".format, "": _number}
 
 
 @dataclass(frozen=True)
@@ -220,6 +221,39 @@ def _watch_silence_seconds(outcome: Outcome) -> float | None:
     return longest_gap([outcome.injected_at, *moments, outcome.seconds])
 
 
+def _failure_rate(kind: str) -> Callable[[Outcome], float | None]:
+    return lambda run: _share([call for call in run.exposed if call.kind == kind], _has_failed)
+
+
+def _relative_latency(kind: str, outcome: Outcome) -> float | None:
+    """Divide the mean latency of a kind of request by that of the best member."""
+
+    def counts(call: Call) -> bool:
+        return call.kind == kind and call.due >= outcome.injected_at and not call.error
+
+    by_member: dict[str, list[float]] = {}
+    for call in filter(counts, outcome.recording.reference_calls):
+        by_member.setdefault(call.member, []).append(call.seconds)
+    own = [call.seconds for call in filter(counts, outcome.calls())]
+    if not own or not by_member:
+        return None
+    return statistics.fmean(own) / min(map(statistics.fmean, by_member.values()))
+
+
+def _backward_reads(outcome: Outcome) -> float | None:
+    start = outcome.injected_at
+    reads = sum(call.due >= start for call in outcome.calls(SERIALIZABLE_GET))
+    backward = sum(at >= start for at in outcome.recording.backward_reads)
+    return 100 * backward / reads if reads else None
+
+
+def _worst_event_delay(outcome: Outcome) -> float | None:
+    """Return the longest time from a put's acknowledgment to its event, in seconds."""
+    arrivals = {event.number: event.at for event in outcome.recording.watched or ()}
+    puts = (put for put in outcome.watched_puts if not put.error and put.number in arrivals)
+    return max((arrivals[put.number] - put.ended for put in puts), default=None)
+
+
 def _wrong_events(outcome: Outcome) -> float | None:
     return None if outcome.recording.watched is None else audit_events(outcome.recording).wrong
 
@@ -236,6 +270,16 @@ P99: Final = Measure(
     "p99 latency", "ms", lambda run: percentile_ms([call.seconds for call in run.exposed], 99)
 )
 OUTAGE: Final = Measure("Longest outage", "ms", _outage_ms)
+
+# Particular faults
+FAILED_PUT_RATE: Final = Measure("failed puts", "%", _failure_rate(PUT))
+FAILED_GET_RATE: Final = Measure("failed gets", "%", _failure_rate(GET))
+RELATIVE_LATENCIES: Final = tuple(
+    Measure(f"mean {kind} latency ÷ best member's", "x", partial(_relative_latency, kind))
+    for kind in (PUT, GET, SERIALIZABLE_GET)
+)
+BACKWARD_READS: Final = Measure("reads that go backward", "%", _backward_reads)
+WORST_EVENT_DELAY: Final = Measure("worst event delay", "s", _worst_event_delay)
 
 # The claims
 FAILED: Final = Measure("failed requests", "", _failed(""))

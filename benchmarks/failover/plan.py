@@ -98,13 +98,13 @@ def make_plan(
 def _faults(names: Sequence[str], *, claims: bool) -> list[Fault]:
     for name in names:
         if name not in catalog.BY_NAME:
-            known = (fault.name for fault in catalog.FAULTS if claims or fault.has_requests)
+            known = catalog.BY_NAME
             raise ConfigError("--fault", f"must be one of {', '.join(known)}; got {name!r}")
-        if not claims and not catalog.BY_NAME[name].has_requests:
-            raise ConfigError("--fault", f"{name} sends no requests to compare; add --claims")
+        if claims and catalog.BY_NAME[name] not in catalog.WITH_CLAIMS:
+            raise ConfigError("--fault", f"there are no claims about {name}; remove --claims")
     chosen = [catalog.BY_NAME[name] for name in dict.fromkeys(names)]
     if claims:
-        return chosen or list(catalog.FAULTS)
+        return chosen or list(catalog.WITH_CLAIMS)
     return [fault.sustained() for fault in chosen or catalog.DEFAULT]
 
 

@@ -17,7 +17,7 @@ from ...loadgen.stats import Call
 if TYPE_CHECKING:
     from ...client.results import KeyValue
 
-PUT, GET = "put", "get"
+PUT, GET, SERIALIZABLE_GET = "put", "get", "serializable get"
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +106,10 @@ class Recording:
     endpoint_states: Sequence[EndpointState] = ()
     stale_reads: int = 0
     """Gets that missed a put which was acknowledged before they began."""
+    backward_reads: Sequence[float] = ()
+    """When each serializable get began that returned a revision below one seen before."""
+    reference_calls: Sequence[Call] = ()
+    """The requests that went to each member in turn."""
     latest_start: float = 0.0
     """The longest delay in starting a request. It is high if the worker was short of CPU."""
 
@@ -128,6 +132,8 @@ class Recording:
             client_events=[ClientEvent(**event) for event in fields["client_events"]],
             endpoint_states=[EndpointState(**state) for state in fields["endpoint_states"]],
             stale_reads=fields["stale_reads"],
+            backward_reads=fields["backward_reads"],
+            reference_calls=[Call(**call) for call in fields["reference_calls"]],
             latest_start=fields["latest_start"],
         )
 

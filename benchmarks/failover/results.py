@@ -33,6 +33,8 @@ class Outcome:
     recording: Recording
     election_seconds: float | None = None
     """How long it took to elect a new leader, if the faulted member was the leader."""
+    watched_puts: Sequence[Call] = ()
+    """The puts of another client that a watch-only client watched."""
 
     def calls(self, kind: str = "") -> list[Call]:
         """Return the requests of one kind, or all of them."""

@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from ...loadgen.stats import Call
 from ...server_stub.local import FaultProxy, LocalCluster
 from .clients import ROUND_ROBIN, ClientSpec
 from .faults import Fault
@@ -89,6 +90,9 @@ def _testbed(fault: Fault, binary: Path | None) -> Iterator[Testbed]:
         if fault.prefill_mb:
             testbed.fill(fault.prefill_mb)
         testbed.faulted = testbed.member_with(fault.role)
+        if fault.prepare is not None:
+            fault.prepare(testbed)
+        stack.callback(testbed.stop_stalling)
         yield testbed
 
 
@@ -117,18 +121,22 @@ class _Run:
                 own = Path(tempfile.mkdtemp(dir=directory))
                 return stack.enter_context(closing(WorkerProcess(client, job, own)))
 
-            workers = [start(each, self._job(each, number)) for number, each in enumerate(clients)]
+            workers = [
+                start(each, self._job(each, number, len(clients)))
+                for number, each in enumerate(clients)
+            ]
             writers = [] if self._fault.has_requests else [start(ROUND_ROBIN, self._writer_job())]
             timeline = self._inject_under_load([*workers, *writers])
+            puts: list[Call] = []
             for writer in writers:
                 writer.audit()
-                writer.recording()  # without the writer there was nothing to watch
+                puts += writer.recording().calls
             for worker in workers:
                 worker.audit()
             results = Results()
             for worker in workers:
                 try:
-                    results.outcomes.append(self._outcome(worker, timeline))
+                    results.outcomes.append(self._outcome(worker, timeline, puts))
                 except WorkerFailed as error:
                     results.add(
                         not_measured(self._fault, [worker.client], self._repeat, str(error))
@@ -169,7 +177,7 @@ class _Run:
         testbed.wait_until_healthy()
         return _Timeline(injected_at, recovered_at, seconds, election)
 
-    def _outcome(self, worker: WorkerProcess, timeline: _Timeline) -> Outcome:
+    def _outcome(self, worker: WorkerProcess, timeline: _Timeline, puts: Sequence[Call]) -> Outcome:
         recording = worker.recording()
         if worker.client.command:  # other projects' workers do not read their keys back
             recording = replace(recording, stored=self._testbed.stored(worker.job.prefix))
@@ -184,24 +192,30 @@ class _Run:
             members=[member.name for member in self._testbed.cluster],
             recording=recording.renamed(lambda alias: self._names.get(alias, alias)),
             election_seconds=timeline.election_seconds,
+            watched_puts=puts,
         )
         baseline = [call for call in recording.calls if call.due < timeline.injected_at]
         if self._fault.inject is not None and baseline and all(call.error for call in baseline):
             raise WorkerFailed(f"every request failed even before the fault ({baseline[0].error})")
         return outcome
 
-    def _job(self, client: ClientSpec, number: int) -> Job:
+    def _job(self, client: ClientSpec, number: int, clients: int) -> Job:
         fault, endpoints = self._fault, self._testbed.endpoints
         prefix = f"{KEY_PREFIX}{number}/"
+        # With a reference client, the two together send the usual rate
+        every_ms = self._every_ms * (2 if fault.compares_members else 1)
         job = Job(
             endpoints,
             prefix,
             fault.seconds,
-            self._every_ms if fault.has_requests else 0.0,
+            every_ms if fault.has_requests else 0.0,
             settings=client.settings,
             import_path=sys.path,
-            pin=endpoints[0] if client.pins else "",
+            pin=endpoints[0] if client.pins or not fault.has_requests else "",
             reads=client.reads,
+            reads_serializably=fault.reads_serializably,
+            compares_members=fault.compares_members,
+            phase=number / clients if fault.compares_members else 0.0,
         )
         if not fault.has_streams or client.command:
             return job

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+import threading
 import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import combinations
 from typing import Final
 from urllib.request import ProxyHandler, build_opener
 
@@ -22,6 +24,11 @@ BETWEEN_MEMBERS_SECONDS: Final = 0.7
 REQUEST_SECONDS: Final = 60.0
 """The timeout of the testbed's own requests, which include defragmentation."""
 FILL_VALUE: Final = b"f" * (512 * 1024)
+STALL_SECONDS: Final = 0.15
+STALL_EVERY_SECONDS: Final = 1.0
+LAG_SECONDS: Final = 3.0
+ZONE_ROUND_TRIPS: Final = (0.0, 0.002, 0.03)
+"""The extra round trip from the clients to each zone, in seconds."""
 
 
 @dataclass
@@ -32,6 +39,8 @@ class Testbed:
     faulted: AnyMember
     proxies: Mapping[str, FaultProxy] = field(default_factory=dict)
     """The proxy in front of each member, by name, if the fault needs proxies."""
+    _stalling: threading.Thread | None = field(default=None, init=False)
+    _stop_stalling: threading.Event = field(default_factory=threading.Event, init=False)
 
     def endpoint(self, member: AnyMember) -> str:
         """Return the endpoint at which clients reach a member."""
@@ -85,6 +94,40 @@ class Testbed:
     def crash_and_start(self) -> None:
         self.faulted.kill()
         self.faulted.start()
+
+    def start_stalling(self) -> None:
+        """Pause the faulted member briefly and repeatedly, until :meth:`stop_stalling`."""
+
+        def stall() -> None:
+            while not self._stop_stalling.is_set():
+                self.faulted.pause()
+                time.sleep(STALL_SECONDS)
+                self.faulted.resume()
+                self._stop_stalling.wait(STALL_EVERY_SECONDS - STALL_SECONDS)
+
+        self._stalling = threading.Thread(target=stall, name="stall", daemon=True)
+        self._stalling.start()
+
+    def stop_stalling(self) -> None:
+        self._stop_stalling.set()
+        if self._stalling is not None:
+            self._stalling.join()
+
+    def lag(self, seconds: float = LAG_SECONDS) -> None:
+        """Delay the traffic between the faulted member and its peers."""
+        for member in self.cluster:
+            if member is not self.faulted:
+                self.cluster.delay(self.faulted, member, seconds)
+
+    def spread_over_zones(self, *, leader_is_near: bool) -> None:
+        """Put each member into its own zone, with the leader in the nearest or the farthest."""
+        leader = self.cluster.wait_for_leader()
+        members = sorted(self.cluster, key=lambda each: (each is leader) != leader_is_near)
+        zones = list(zip(members, ZONE_ROUND_TRIPS, strict=True))
+        for member, round_trip in zones:
+            self.proxies[member.name].delay(round_trip / 2)
+        for (near, _), (far, round_trip) in combinations(zones, 2):
+            self.cluster.delay(near, far, round_trip / 2)
 
     def restart_each(self) -> None:
         for member in self.cluster:

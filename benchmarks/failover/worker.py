@@ -14,7 +14,6 @@ import threading
 import time
 import traceback
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -23,13 +22,26 @@ from ...client.aio.lease import AsyncLease
 from ...client.aio.watch import AsyncWatch
 from ...client.config import Config
 from ...client.errors import EtcdError
+from ...client.results import Header
 from ...loadgen.open_loop import OpenLoop
 from .job import AUDIT, BEGIN, DONE, READY, STOP, VALUE, Job
 from .observe import EndpointStates, Sockets, collect_events
-from .recording import GET, PUT, LeaseRecord, Recording, Stored, WatchEvent, stored_keys
+from .recording import (
+    GET,
+    PUT,
+    SERIALIZABLE_GET,
+    LeaseRecord,
+    Recording,
+    Stored,
+    WatchEvent,
+    stored_keys,
+)
 
 WARM_UP_SECONDS: Final = 1.0
 """Between the first request and the load, so that every connection is up."""
+DRIFT: Final = 0.91
+"""The interval of serializable gets relative to the other requests. With equal intervals, a
+rotation over three members would send each kind of request to one member."""
 CONNECT_SECONDS: Final = 10.0
 OPEN_SECONDS: Final = 10.0
 """The timeout for creating the watch and the lease."""
@@ -42,25 +54,39 @@ CATCH_UP_SECONDS: Final = 15.0
 class Load:
     """The requests and streams of one client, and what they have recorded so far."""
 
-    def __init__(self, etcd: AsyncClient, job: Job) -> None:
-        self.loops = self._loops(job.every_ms / 1000, reads=job.reads) if job.every_ms else []
+    def __init__(self, etcd: AsyncClient, job: Job, *, is_reference: bool = False) -> None:
+        self.loops = self._loops(job, is_reference) if job.every_ms else []
         self.watched: list[WatchEvent] = []
         self.watch_error = ""
         self.lease = LeaseRecord()
         self.stale_reads = 0
+        self.backward_reads: list[float] = []
         self.began = time.monotonic()
         self._etcd = etcd
         self._job = job
         self._acknowledged = -1
         """The number of the newest acknowledged put."""
+        self._revision = 0
+        """The highest revision that a response has had."""
 
-    def _loops(self, every_seconds: float, *, reads: bool) -> list[OpenLoop]:
-        """Return the puts and, offset by half an interval, the gets."""
-        loop = partial(OpenLoop, every_seconds=every_seconds, failures=EtcdError)
-        loops = [loop(self._put, kind=PUT)]
-        if reads:
-            loops.append(loop(self._get, kind=GET, first_seconds=every_seconds / 2))
-        return loops
+    def _loops(self, job: Job, is_reference: bool) -> list[OpenLoop]:
+        """Return a loop for each kind of request, evenly spaced within the interval."""
+        requests = {PUT: self._put}
+        if job.reads:
+            requests[GET] = self._get
+        if job.reads_serializably:
+            requests[SERIALIZABLE_GET] = self._get_serializably
+        every_seconds, offset = job.every_ms / 1000, (job.phase + is_reference) / 2
+        return [
+            OpenLoop(
+                call,
+                every_seconds=every_seconds * (DRIFT if kind == SERIALIZABLE_GET else 1),
+                first_seconds=every_seconds * (index + offset) / len(requests),
+                kind=kind,
+                failures=EtcdError,
+            )
+            for index, (kind, call) in enumerate(requests.items())
+        ]
 
     def now(self) -> float:
         return time.monotonic() - self.began
@@ -71,13 +97,25 @@ class Load:
     async def _put(self, number: int) -> str:
         result = await self._etcd.put(self._key(number), VALUE)
         self._acknowledged = max(self._acknowledged, number)
-        return f"{result.header.member_id:x}"
+        return self._served(result.header)
 
-    async def _get(self, _number: int) -> str:
+    async def _get(self, number: int) -> str:
         newest = self._acknowledged
         result = await self._etcd.range(self._key(max(newest, 0)))
         self.stale_reads += newest >= 0 and not result.kvs
-        return f"{result.header.member_id:x}"
+        return self._served(result.header)
+
+    async def _get_serializably(self, number: int) -> str:
+        seen, began = self._revision, self.now()
+        result = await self._etcd.range(self._key(max(self._acknowledged, 0)), serializable=True)
+        if result.header.revision < seen:
+            self.backward_reads.append(began)
+        return self._served(result.header)
+
+    def _served(self, header: Header) -> str:
+        """Record a response's revision, and return the member that sent it."""
+        self._revision = max(self._revision, header.revision)
+        return f"{header.member_id:x}"
 
     async def open_streams(self) -> list[asyncio.Task[None]]:
         """Open the watch and the lease, and return the tasks that record them until cancelled."""
@@ -152,13 +190,18 @@ class Parent:
 
 
 async def connect(job: Job) -> AsyncClient:
-    """Return a connected client. To make it pin an endpoint, it first gets only that one."""
+    """Return a connected client. To make it pin an endpoint, it gets only that one for now."""
     etcd = AsyncClient(job.pin or job.endpoints, config=Config(**job.settings))
     await etcd.get(job.prefix, serializable=True, timeout=CONNECT_SECONDS)
-    if job.pin:
-        etcd.set_endpoints(job.endpoints)
-    await asyncio.sleep(WARM_UP_SECONDS)
     return etcd
+
+
+async def connect_reference(job: Job) -> tuple[AsyncClient, Load]:
+    """Return a client that sends the same requests to each member in turn, and its load."""
+    prefix = f"{job.prefix.rstrip('/')}-reference/"
+    job = replace(job, prefix=prefix, pin="", settings={"balancer": "round_robin"})
+    etcd = await connect(job)
+    return etcd, Load(etcd, job, is_reference=True)
 
 
 async def read_back(job: Job, prefix: str) -> dict[int, Stored]:
@@ -179,7 +222,13 @@ async def work(job: Job) -> None:
     events = collect_events()
     etcd = await connect(job)
     load = Load(etcd, job)
-    tasks = await load.open_streams()
+    direct, reference = await connect_reference(job) if job.compares_members else (None, None)
+    reference_loops = reference.loops if reference else []
+    tasks = await load.open_streams() if job.pin else []
+    if job.pin:
+        etcd.set_endpoints(job.endpoints)
+    await asyncio.sleep(WARM_UP_SECONDS)
+    tasks = tasks or await load.open_streams()
     parent.send(READY)
     load.began = await parent.begins_at
     sockets, states = Sockets(job.endpoints, load.now), EndpointStates(etcd, load.now)
@@ -187,7 +236,10 @@ async def work(job: Job) -> None:
     await asyncio.sleep(load.began - time.monotonic())
     if load.loops:
         await asyncio.gather(
-            *(each.run(load.began, job.seconds, parent.stopped) for each in load.loops)
+            *(
+                each.run(load.began, job.seconds, parent.stopped)
+                for each in [*load.loops, *reference_loops]
+            )
         )
     else:
         await asyncio.sleep(job.seconds)
@@ -210,9 +262,12 @@ async def work(job: Job) -> None:
         client_events=[replace(each, at=each.at - load.began) for each in events],
         endpoint_states=states.changes,
         stale_reads=load.stale_reads,
+        backward_reads=load.backward_reads,
+        reference_calls=[call for loop in reference_loops for call in loop.calls],
         latest_start=max((loop.late_seconds for loop in load.loops), default=0.0),
     ).save(Path(job.recording))
-    await etcd.close()
+    for client in filter(None, (etcd, direct)):
+        await client.close()
 
 
 def main() -> None:

@@ -16,7 +16,8 @@ from ..signals import ended_by_signals
 
 FAULTS: Final = (
     "hang, partition, kill-leader, kill-follower, black-hole, restart, learner, rolling-restart, "
-    "rolling-defrag"
+    "rolling-defrag, hang-idle, black-hole-idle, partition-idle, pause-leader, stall, "
+    "partition-serializable, zones, zones-far-leader, lag-idle"
 )
 """For ``--help``, which must work without the ``bench`` extra. A test compares it with the code."""
 

@@ -97,7 +97,7 @@ def test_a_compared_fault_outlasts_the_load_and_a_claims_fault_does_not():
 
 
 def test_the_help_lists_the_faults():
-    assert FAULTS.split(", ") == [fault.name for fault in faults.FAULTS if fault.has_requests]
+    assert FAULTS.split(", ") == [fault.name for fault in faults.FAULTS]
 
 
 @pytest.mark.parametrize("preset", PRESETS, ids=lambda preset: preset.name)
@@ -126,7 +126,7 @@ def test_every_policy_gets_the_users_settings_but_not_their_cluster(tmp_path, mo
     ("options", "message"),
     [
         (["--fault=flood"], "--fault: must be one of hang, partition,"),
-        (["--fault=hang-idle"], "add --claims"),
+        (["--fault=stall", "--claims"], "no claims about stall"),
         (["--balancer=roundrobin"], "must be one of health_aware,"),
         (["--balancer=nowhere:policy"], "No module named 'nowhere'"),
         (["--repeats=0"], "--repeats: must be between 1 and 100; got 0"),

@@ -54,7 +54,7 @@ def test_the_fourteen_claims_cover_every_client_and_fault():
     assert [claim.number for claim in CLAIMS] == list(range(1, 15))
     assert all(check.expected for check in checks)
     assert {client for check in checks for client in check.expected} == set(PRESETS)
-    assert {fault for check in checks for fault in check.faults} == set(faults.FAULTS)
+    assert {fault for check in checks for fault in check.faults} == set(faults.WITH_CLAIMS)
 
 
 @pytest.mark.parametrize(

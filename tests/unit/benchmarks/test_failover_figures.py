@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ from etcd_pinwheel.benchmarks.failover import measures
 from etcd_pinwheel.benchmarks.failover.audit import audit_events, audit_writes
 from etcd_pinwheel.benchmarks.failover.measures import Measure, responses_by_member
 from etcd_pinwheel.benchmarks.failover.recording import (
+    SERIALIZABLE_GET,
     ClientEvent,
     EndpointState,
     LeaseRecord,
@@ -113,6 +115,8 @@ def test_a_recording_survives_its_file(tmp_path: Path) -> None:
         [ClientEvent(0.2, "call_retried", "m1")],
         [EndpointState(0.3, "m1", True, False, "unhealthy")],
         1,
+        [2.5],
+        [get(0, 0.0)],
         0.25,
     )
     recording.save(tmp_path / "recording.json")
@@ -246,3 +250,26 @@ def test_values_are_written_in_their_unit(measure: Measure, value: float, text: 
 )
 def test_a_range_is_shown_if_the_repeats_differ(values: list[float], text: str) -> None:
     assert measures.P99.median_and_range(values) == text
+
+
+def test_latency_is_relative_to_the_best_member_during_the_measurement():
+    reference = [put(0, 3.0, 0.004), put(1, 3.1, 0.03, member="m2"), put(2, 0.1, 0.001)]
+    run = outcome(
+        [put(0, 1.0, 9.0), put(1, 3.0, 0.004), put(2, 4.0, 0.008)], reference_calls=reference
+    )
+    assert [each.of(run) for each in measures.RELATIVE_LATENCIES] == [
+        pytest.approx(1.5),
+        None,
+        None,
+    ]
+
+
+def test_backward_reads_are_a_share_of_the_serializable_gets_since_the_fault():
+    reads = [replace(get(n, 1.0 + n), kind=SERIALIZABLE_GET) for n in range(5)]
+    assert measures.BACKWARD_READS.of(outcome(reads, backward_reads=[1.0, 3.0])) == 25
+
+
+def test_an_event_is_late_from_the_acknowledgment_of_its_put():
+    run = outcome(watched=[WatchEvent(2.1, 0, 2), WatchEvent(4.5, 1, 3)])
+    run = replace(run, watched_puts=[put(0, 2.0), put(1, 2.9, 0.1)])
+    assert measures.WORST_EVENT_DELAY.of(run) == pytest.approx(1.5)
