@@ -1,7 +1,7 @@
 """Compare the client's CPU time and startup time with those of an earlier release.
 
-Both versions run in their own interpreters, with the same libraries, against one etcd. They take
-turns, and each ratio compares two measurements from the same round.
+Both versions run in their own interpreters, with the same libraries, against one three-member
+etcd cluster. They take turns, and each ratio compares two measurements from the same round.
 """
 
 from __future__ import annotations
@@ -19,11 +19,14 @@ from typing import Final
 from benchmarks import earlier, pages, real_etcd, report
 from benchmarks.throughput.turn import rotated
 from etcd_pinwheel.benchmarks.reporting.tables import Table
-from etcd_pinwheel.server_stub.local import LocalMember
+from etcd_pinwheel.server_stub.local import LocalCluster
 
 RELEASE: Final = "68782b6"
 ROUNDS: Final = 60
 CALLS: Final = 300
+TASKS: Final = 64
+STEADY_MALLOC: Final = {"MALLOC_MMAP_THRESHOLD_": "1048576", "MALLOC_TRIM_THRESHOLD_": "16777216"}
+"""Otherwise chance decides whether glibc calls mmap for each of asyncio's receive buffers."""
 WORKER: Final = Path(__file__).with_name("release_worker.py")
 CLIENTS: Final = ("Client", "AsyncClient")
 OLD, CONTROL, NEW = "old", "control", "new"
@@ -37,7 +40,7 @@ class Versions:
 
     def __init__(self, old_source: Path, cache: str, endpoint: str, calls: int) -> None:
         self._sources = {OLD: old_source, CONTROL: old_source, NEW: report.ROOT / "src"}
-        self._environment = report.compiling_to(cache)
+        self._environment = {**report.compiling_to(cache), **STEADY_MALLOC}
         self._arguments = [endpoint, str(calls)]
 
     @contextmanager
@@ -111,15 +114,18 @@ def main(argv: Sequence[str] | None = None) -> None:
     with (
         tempfile.TemporaryDirectory() as old,
         tempfile.TemporaryDirectory() as cache,
-        LocalMember("--unsafe-no-fsync", binary=real_etcd.etcd_binary()) as member,
+        LocalCluster("--unsafe-no-fsync", binary=real_etcd.etcd_binary()) as cluster,
     ):
         source = earlier.source_of(options.release, Path(old))
-        versions = Versions(source, cache, member.endpoint, options.calls)
+        versions = Versions(source, cache, ",".join(cluster.endpoints), options.calls)
         for client in CLIENTS:
             measured[f"{client}: import and first get"] = versions.startup(client, options.rounds)
             for operation in ("get", "put"):
                 rounds = versions.requests(client, operation, options.rounds)
                 measured[f"{client}: CPU time per {operation}"] = rounds
+        for operation in ("get", "put"):
+            rounds = versions.requests("AsyncClient", f"{operation} {TASKS}", options.rounds)
+            measured[f"AsyncClient, {TASKS} tasks: CPU time per {operation}"] = rounds
     found = table(options.release, measured)
     console = report.console()
     report.show(console, [found])
