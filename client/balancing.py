@@ -14,6 +14,7 @@ from typing import Any, Final, Protocol, TypeAlias, cast
 
 from tenacity.wait import wait_base
 
+from ..balancers.adapter import is_request_aware
 from ..balancers.api import Balancer
 from ..balancers.health_aware import HealthAware
 from ..balancers.health_record import HealthAwareOptions
@@ -160,7 +161,7 @@ class BalancingPolicy:
             built = self.balancer(random, options)
         except (TypeError, ValueError) as error:
             raise ConfigError("balancer_options", str(error)) from error
-        needed = _REQUEST_AWARE_CONTRACT if hasattr(type(built), "pick_for") else _CONTRACT
+        needed = _REQUEST_AWARE_CONTRACT if is_request_aware(built) else _CONTRACT
         if missing := [each for each in needed if not callable(getattr(built, each, None))]:
             raise ConfigError("balancer", f"{self} builds no balancer: {missing[0]} is missing")
         return built

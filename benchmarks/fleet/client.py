@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from random import Random
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 from benchmarks.fleet.members import (
     HANDSHAKE_SECONDS,
@@ -21,8 +21,8 @@ from benchmarks.fleet.members import (
     Cluster,
     Member,
 )
+from etcd_pinwheel.balancers.adapter import as_request_aware
 from etcd_pinwheel.balancers.api import (
-    Balancer,
     CallWaiting,
     CheckQuorum,
     Connect,
@@ -32,7 +32,6 @@ from etcd_pinwheel.balancers.api import (
     DoneInfo,
     Drain,
     EndpointsChanged,
-    Event,
     FailedOver,
     Failure,
     FindLeader,
@@ -44,10 +43,8 @@ from etcd_pinwheel.balancers.api import (
     Probed,
     QuorumChecked,
     RequestAwareAction,
-    RequestAwareBalancer,
     RequestAwareEvent,
     RequestKind,
-    Safeguards,
     SetBalancerTimer,
     StreamsChanged,
     TimerFired,
@@ -149,10 +146,8 @@ class SimulatedClient:
     ) -> None:
         self._clock = clock
         self._random = random
-        self._balancer: Balancer = policy.balancer(random, {})
-        is_aware = hasattr(self._balancer, "pick_for")
-        self._aware = cast("RequestAwareBalancer", self._balancer) if is_aware else None
-        self._safeguards = self._aware.safeguards if self._aware else Safeguards()
+        self._balancer = as_request_aware(policy.balancer(random, {}))
+        self._safeguards = self._balancer.safeguards
         self._hedges = HedgePolicy(self._safeguards.hedge_ratio)
         self._cluster = cluster
         self._watches = watches
@@ -181,10 +176,7 @@ class SimulatedClient:
     # The balancer
 
     def _report(self, event: RequestAwareEvent) -> None:
-        if self._aware is not None:
-            self._execute(self._aware.update_for(event, self._clock.now))
-        else:
-            self._execute(self._balancer.update(cast("Event", event), self._clock.now))
+        self._execute(self._balancer.update_for(event, self._clock.now))
         self._wake_calls()
 
     def _wake_calls(self) -> None:
@@ -237,7 +229,7 @@ class SimulatedClient:
     def _examine(self, member: Member, probe: Probe) -> tuple[float, Health]:
         """Return how long a probe takes, and its result. An unanswered question is the last one."""
         now, timeout = self._clock.now, probe.timeout_seconds
-        unanswered = timeout, Health(serving=False, reason="no answer", answered=False)
+        unanswered = timeout, Health(serving=False, reason="no response", answered=False)
         first = SERVICE_SECONDS if probe.brief else LOCAL_SECONDS
         if not member.answers or member.seconds_to_answer(now, first) > timeout:
             return unanswered
@@ -358,10 +350,7 @@ class SimulatedClient:
         self._attempt(Call(SMALL_READ if self._random.random() < 0.5 else WRITE, self._clock.now))
 
     def _pick(self, request: PickInfo, tried: Sequence[str]) -> Line | None:
-        if self._aware is None:
-            name = self._balancer.pick(request.consistency, self._clock.now, tried)
-        else:
-            name = self._aware.pick_for(request, self._clock.now, tried)
+        name = self._balancer.pick_for(request, self._clock.now, tried)
         return None if name is None else self._lines[name]
 
     def _done(
@@ -374,12 +363,9 @@ class SimulatedClient:
         lost: bool = False,
     ) -> None:
         now, member, cluster = self._clock.now, line.member, self._cluster
-        if self._aware is None:
-            self._execute(self._balancer.done(member.name, failure, now - sent, now))
-            return
         header = None if failure else Header(1, cluster.id_of(member), 1, cluster.term)
         outcome = DoneInfo(request, failure, now - sent, header, lost)
-        self._execute(self._aware.done_for(member.name, outcome, now))
+        self._execute(self._balancer.done_for(member.name, outcome, now))
 
     def _attempt(self, call: Call) -> None:
         now = self._clock.now
@@ -413,8 +399,7 @@ class SimulatedClient:
             line.attempts.bring_forward(now)
             if line.attempts.due != due:
                 self._redial_when_due(line)
-        if self._aware is not None:
-            self._execute(self._aware.update_for(CallWaiting(call.request), now))
+        self._execute(self._balancer.update_for(CallWaiting(call.request), now))
 
     def _give_up(self, call: Call) -> None:
         if call in self._waiting:

@@ -127,10 +127,7 @@ class Channel(BalancerDriver):
         with self._lock:
             if self._closed is not None:
                 self.check_open()
-            if (aware := self._aware) is not None:
-                url = aware.pick_for(request, now, tried)
-            else:
-                url = self._balancer.pick(request.consistency, now, tried)
+            url = self._aware.pick_for(request, now, tried)
             subchannel = None if url is None else self._subchannels[url]
             if subchannel is not None:
                 # A busy subchannel is not idle, which saves reading the clock
@@ -144,8 +141,7 @@ class Channel(BalancerDriver):
             elif not request.is_extra:
                 for each in self._subchannels.values():
                     each.attempts.bring_forward(now)
-                if aware is not None:
-                    self._pending.extend(aware.update_for(CallWaiting(request), now))
+                self._pending.extend(self._aware.update_for(CallWaiting(request), now))
         self._execute_pending()  # including what an interrupted caller left behind
         return subchannel
 
@@ -157,21 +153,14 @@ class Channel(BalancerDriver):
         The balancer still sees the endpoint as connected, unless reconnecting fails.
         """
         passed: list[str] = []
-        aware = self._aware
+        unused = DoneInfo(request, Failure.CANCELLED, 0.0)
         while not picked.is_fresh(self._idle_clock()):
-            if aware is not None:
-                unused = DoneInfo(request, Failure.CANCELLED, 0.0)
-                self._pending.extend(aware.done_for(picked.url, unused, now))
-            else:
-                self._pending.extend(self._balancer.done(picked.url, Failure.CANCELLED, 0.0, now))
+            self._pending.extend(self._aware.done_for(picked.url, unused, now))
             if picked.url in passed:
                 return None
             passed.append(picked.url)
             self._renew(picked, now)
-            if aware is not None:
-                url = aware.pick_for(request, now, (*tried, *passed))
-            else:
-                url = self._balancer.pick(request.consistency, now, (*tried, *passed))
+            url = self._aware.pick_for(request, now, (*tried, *passed))
             if url is None:
                 return None
             picked = self._subchannels[url]
@@ -190,10 +179,7 @@ class Channel(BalancerDriver):
             subchannel.in_flight -= 1
             if not subchannel.in_flight and not subchannel.is_identifying:
                 subchannel.idle_since = self._idle_clock()
-            if (aware := self._aware) is not None:
-                actions = aware.done_for(subchannel.url, outcome, now)
-            else:
-                actions = self._balancer.done(subchannel.url, failure, outcome.seconds, now)
+            actions = self._aware.done_for(subchannel.url, outcome, now)
             if failure is None and not actions and not subchannel.retired:
                 return  # the usual case
             if failure is not None and not outcome.lost_to_hedge:
@@ -237,7 +223,7 @@ class Channel(BalancerDriver):
 
     def holds(self, request: PickInfo) -> bool:
         """Return whether the balancer holds a write back although it has an eligible endpoint."""
-        if self._aware is None or request.kind is not RequestKind.WRITE:
+        if not self._is_aware or request.kind is not RequestKind.WRITE:
             return False
         with self._lock:
             now = self._idle_clock()

@@ -19,8 +19,9 @@ import weakref
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import Final, cast
+from typing import Final
 
+from ...balancers.adapter import as_request_aware, is_request_aware
 from ...balancers.api import (
     Balancer,
     CheckQuorum,
@@ -29,7 +30,6 @@ from ...balancers.api import (
     Disconnect,
     Disconnected,
     Drain,
-    Event,
     FindLeader,
     Health,
     Identity,
@@ -37,7 +37,6 @@ from ...balancers.api import (
     Probe,
     Probed,
     QuorumChecked,
-    RequestAwareBalancer,
     RequestAwareEvent,
     Safeguards,
     SetBalancerTimer,
@@ -87,12 +86,11 @@ class BalancerDriver:
         ``cluster_id`` is the ID that every endpoint must report.
         """
         self._balancer = balancer
-        # Looked up on the class, so that a wrapper's __getattr__ cannot bypass its own pick
-        is_aware = hasattr(type(balancer), "pick_for")
-        self._aware = cast("RequestAwareBalancer", balancer) if is_aware else None
-        """The balancer, if it is request-aware."""
+        self._aware = as_request_aware(balancer)
+        """The balancer, behind an adapter if it is not request-aware."""
+        self._is_aware = is_request_aware(balancer)
         self.safeguards: Safeguards = getattr(self._aware, "safeguards", Safeguards())
-        self.reads_headers = is_aware or cluster_id is not None
+        self.reads_headers = self._is_aware or cluster_id is not None
         """Whether anything needs the headers of responses."""
         self._zone = zone
         self._runtime = runtime
@@ -181,7 +179,7 @@ class BalancerDriver:
 
     def _count_streams(self, changed: StreamRegistration) -> None:
         """Tell a request-aware balancer how many movable streams an endpoint has now."""
-        if not changed.can_move or self._aware is None:
+        if not changed.can_move or not self._is_aware:
             return
         with self._lock:
             registrations = streams_on(self._subchannels_of(changed.endpoint))
@@ -324,10 +322,7 @@ class BalancerDriver:
 
     def _update(self, event: RequestAwareEvent) -> None:
         """Pass an event to the balancer, and queue the actions it returns. The lock is held."""
-        if self._aware is not None:
-            self._pending.extend(self._aware.update_for(event, self._clock()))
-        elif isinstance(event, Event):
-            self._pending.extend(self._balancer.update(event, self._clock()))
+        self._pending.extend(self._aware.update_for(event, self._clock()))
         self._compare(cause_of(event))
 
     def _compare(self, cause: str) -> None:

@@ -1,0 +1,53 @@
+"""One interface for drivers: a balancer of the original interface, presented as request-aware."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import cast
+
+from .api import (
+    Action,
+    Balancer,
+    DoneInfo,
+    Endpoint,
+    Event,
+    PickInfo,
+    RequestAwareBalancer,
+    RequestAwareEvent,
+    Safeguards,
+)
+
+
+def is_request_aware(balancer: object) -> bool:
+    """Check for ``pick_for`` on the class, where a wrapper's ``__getattr__`` cannot supply it."""
+    return hasattr(type(balancer), "pick_for")
+
+
+def as_request_aware(balancer: Balancer) -> RequestAwareBalancer:
+    """Return the balancer itself if it is request-aware, or else an adapter.
+
+    The adapter has only ``safeguards`` and the three ``*_for`` methods.
+    """
+    return cast(
+        "RequestAwareBalancer", balancer if is_request_aware(balancer) else _Adapter(balancer)
+    )
+
+
+class _Adapter:
+    """The request-aware methods of a balancer that knows only the original events and arguments."""
+
+    safeguards = Safeguards()
+
+    def __init__(self, balancer: Balancer) -> None:
+        self._balancer = balancer
+
+    def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[Action]:
+        return self._balancer.update(event, now) if isinstance(event, Event) else ()
+
+    def pick_for(
+        self, request: PickInfo, now: float, tried: Sequence[Endpoint] = ()
+    ) -> Endpoint | None:
+        return self._balancer.pick(request.consistency, now, tried)
+
+    def done_for(self, endpoint: Endpoint, outcome: DoneInfo, now: float) -> Sequence[Action]:
+        return self._balancer.done(endpoint, outcome.failure, outcome.seconds, now)
