@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
@@ -19,6 +18,7 @@ from .loop_thread import LoopThread
 from .membership import Membership
 from .ports import HOST, ReservedPorts
 from .process_member import LocalMember
+from .proxy import check_delay
 from .startable import Startable
 
 if TYPE_CHECKING:
@@ -267,10 +267,7 @@ class LocalCluster(Startable):
 
         A round trip takes twice as long. 0: no later, as at first; ``heal`` does not change it.
         """
-        if not 0 <= seconds < math.inf:
-            raise LocalMemberError(
-                f"delay must be a finite, non-negative number of seconds; got {seconds!r}"
-            )
+        check_delay(seconds)
         self._learn_ids()
         self._links.delay([(one.name, other.name), (other.name, one.name)], seconds)
 

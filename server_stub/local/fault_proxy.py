@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import math
 from typing import Self
 
-from .errors import LocalMemberError
 from .loop_thread import LoopThread
 from .ports import HOST
-from .proxy import Connection, Proxy
+from .proxy import Connection, Proxy, check_delay
 
 
 class FaultProxy:
@@ -56,9 +54,7 @@ class FaultProxy:
 
     def delay(self, seconds: float) -> None:
         """Deliver data this much later in each direction. ``heal`` does not change it."""
-        if not 0 <= seconds < math.inf:
-            problem = f"delay must be a finite, non-negative number of seconds; got {seconds!r}"
-            raise LocalMemberError(problem)
+        check_delay(seconds)
         self._delay_seconds = seconds
         self._loop.call(self._delay_all)
 

@@ -16,10 +16,19 @@ from contextlib import suppress
 from typing import Final, cast
 
 from ..accepting import ProtocolServer, bind
+from .errors import LocalMemberError
 from .ports import HOST, ReservedPorts
 
 _RESET_ON_CLOSE: Final = struct.pack("ii", 1, 0)  # SO_LINGER: on, 0 seconds
 _MAX_EARLY_BYTES: Final = 1 << 16
+
+
+def check_delay(seconds: float) -> None:
+    """Raise LocalMemberError unless a proxy can delay data by this many seconds."""
+    if not 0 <= seconds < math.inf:
+        raise LocalMemberError(
+            f"delay must be a finite, non-negative number of seconds; got {seconds!r}"
+        )
 
 
 class Side(asyncio.Protocol):
