@@ -26,6 +26,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     RangeRequest,
     RangeResponse,
 )
+from etcd_pinwheel.protos.rpcs import KV_RANGE
 from tests.support.client.scene import A, B, C, Scene
 
 KEY = RangeRequest(key=b"k")
@@ -216,3 +217,15 @@ def test_attempts_that_time_out_together_count_as_one():
     for number in range(100):
         timeouts.timed_out(sent_at=number / 1000, now=1 + number / 1000)
     assert timeouts.spent == 1
+
+
+@pytest.mark.parametrize("share", [0.4, 1.0])
+@pytest.mark.parametrize("spent", [0.0, 1.0, 2.0])
+def test_the_fast_path_for_small_reads_agrees_with_the_general_rule(share, spent):
+    timeouts = AttemptTimeouts(share)
+    timeouts.spent = spent
+    for latest in (0.0, 0.001, 0.3, 2.0):
+        timeouts.latest = latest
+        for left in (0.1, 1.0, 2.5, 5.0, math.inf):
+            expected = timeouts.seconds(KV_RANGE, RangeRequest(key=b"k"), left)
+            assert timeouts.first_small_read(left) == expected
