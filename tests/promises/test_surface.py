@@ -243,7 +243,9 @@ def test_fixtures_are_kept() -> None:
 
 
 @each_release
-def test_entry_points_are_kept(release: str) -> None:
+def test_entry_points_are_kept(release: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    # tooz imports eventlet if it is installed, and eventlet's dependencies warn on import
+    monkeypatch.setitem(sys.modules, "eventlet", None)
     for group, points in RELEASES[release]["entry points"].items():
         installed = metadata.distribution("etcd-pinwheel").entry_points.select(group=group)
         for name in points:
