@@ -15,7 +15,7 @@ leader after a write whose response has a new term. A fleet's held writes theref
 the members instead of all arriving at the new leader.
 
 Rule 4: spilling. If writes are slow at the leader and fast at a follower, the leader is overloaded
-with clients. Each slow write then halves the share of writes that the leader is preferred for.
+with clients. Each slow write then cuts the leader's preferred share of writes by half or more.
 """
 
 from __future__ import annotations

@@ -105,7 +105,7 @@ class Config:
     """A pre-issued token, or a function that returns the current one. The function is called again
     when etcd rejects its token."""
     ca: PathLike | bytes | None = None
-    """The CA certificates for endpoints that use TLS and have no :class:`Tls` of their own."""
+    """The CA certificates for TLS endpoints without per-endpoint :class:`Tls` settings."""
     cert: PathLike | bytes | None = None
     """The client certificate for those endpoints."""
     key: PathLike | bytes | None = field(default=None, repr=False)

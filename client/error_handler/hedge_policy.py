@@ -21,8 +21,8 @@ _WRITE: Final = RequestKind.WRITE
 class HedgePolicy:
     """The hedging delays and the budget of one client.
 
-    The budget starts empty, so extra requests never exceed ``ratio`` of the successful ones. An
-    update of a latency or of the earnings that is lost between threads is harmless.
+    The budget starts empty, so hedges never exceed ``ratio`` of the successful requests. The check
+    after a winning hedge may overdraw it. An update that is lost between threads is harmless.
     """
 
     __slots__ = ("_latencies", "_sample_at", "delays", "ratio", "tokens")

@@ -32,7 +32,7 @@ _QUORUM: Final = Consistency.QUORUM
 
 
 def pick_info_of(rpc: Rpc[Any, Any], request: Any, need: Consistency) -> PickInfo:
-    """Describe a unary request for the balancer. Only reads that are safe to hedge are small."""
+    """Describe a unary request for the balancer. A small read is safe to hedge."""
     if rpc is rpcs.KV_RANGE:
         is_small = not request.range_end
     elif rpc in _ROUTINE_WRITES:

@@ -151,7 +151,7 @@ class AsyncRuntime:
     # Background work
 
     def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
-        """Run a flow in a task of its own, and call ``then`` with its result."""
+        """Run a flow in a separate task, and call ``then`` with its result."""
 
         async def run() -> None:
             then(await self.run(flow))

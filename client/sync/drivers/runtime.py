@@ -38,10 +38,10 @@ from .transports import make_transport
 T = TypeVar("T")
 
 EXIT_SECONDS = 1.0
-"""How long the interpreter waits for a thread that is ending."""
+"""The time that the interpreter waits for an exiting thread."""
 
 RESOLVER_SECONDS = 0.05
-"""How often closing checks whether a thread has begun to wait for a resolver."""
+"""The interval at which ``close`` checks whether a thread is blocked in a resolver."""
 
 
 class SyncRuntime:
@@ -147,7 +147,7 @@ class SyncRuntime:
     # Background work
 
     def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
-        """Run a flow on a thread of its own, and call ``then`` with its result."""
+        """Run a flow on a separate thread, and call ``then`` with its result."""
         self.in_background(lambda: then(self.run(flow)))
 
     def in_background(self, work: Callable[[], None]) -> None:
