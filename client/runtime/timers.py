@@ -23,6 +23,8 @@ class Timers:
         self._is_running = False
         """Whether a thread is serving the timers and will notice changes."""
         self._has_ended = False
+        self._joiners = 0
+        """The number of threads that are waiting in :meth:`join`."""
 
     def set(self, wake: Callable[[], None], moment: float | None) -> None:
         """Schedule ``wake`` for ``moment``, replacing its previous timer. None cancels the timer.
@@ -32,7 +34,7 @@ class Timers:
                 or :meth:`stand_in` is called.
         """
         with self._changed:
-            if moment is None or self._has_ended:
+            if moment is None or self._has_ended or self._joiners:
                 self._times.pop(wake, None)
             else:
                 self._times[wake] = moment
@@ -66,11 +68,21 @@ class Timers:
         self.join()
 
     def join(self) -> None:
-        """Cancel all timers, and wait for the thread to exit."""
-        self.clear()
-        thread = self._thread
-        if thread is not None and thread is not threading.current_thread():
-            wait(None, thread.join)
+        """Cancel all timers, and wait for the thread to exit.
+
+        Timers that are set during the wait are canceled too, because they would keep the thread
+        alive. Later ones work as usual.
+        """
+        with self._changed:
+            self._joiners += 1
+        try:
+            self.clear()
+            thread = self._thread
+            if thread is not None and thread is not threading.current_thread():
+                wait(None, thread.join)
+        finally:
+            with self._changed:
+                self._joiners -= 1
 
     def _run(self) -> None:
         while (wake := self._next()) is not None:

@@ -29,6 +29,40 @@ def test_no_timer_is_set_after_the_end() -> None:
     assert called == []
 
 
+def test_join_returns_although_a_timer_is_set_meanwhile(monkeypatch):
+    """At exit, a connection thread may set the probe timer, which then renews itself forever."""
+    timers = Timers(lambda: 0.0)
+    is_running, is_joining, has_exited = threading.Event(), threading.Event(), []
+
+    def set_another():
+        is_running.set()
+        is_joining.wait(SOON)
+        timers.set(lambda: None, 1e6)
+
+    def wait_for_thread(_timeout, join):
+        is_joining.set()
+        join(SOON)
+        has_exited.append(not join.__self__.is_alive())
+
+    monkeypatch.setattr("etcd_pinwheel.client.runtime.timers.wait", wait_for_thread)
+    timers.set(set_another, 0.0)
+    assert is_running.wait(SOON)
+    timers.join()
+    timers.clear()
+    assert has_exited == [True]
+
+
+def test_timers_work_after_join():
+    """A later exit handler may still use the client."""
+    timers = Timers(lambda: 0.0)
+    timers.set(lambda: None, 1e6)
+    timers.join()
+    was_called = threading.Event()
+    timers.set(was_called.set, 0.0)
+    assert was_called.wait(SOON)
+    timers.end()
+
+
 @pytest.mark.process
 def test_a_watch_survives_thread_exhaustion(
     own_server: LocalMember, monkeypatch: pytest.MonkeyPatch
