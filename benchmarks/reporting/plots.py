@@ -33,6 +33,8 @@ SHORTER: Final = {
     r"<g>\s*<g/>\s*</g>": "",  # empty tick marks
     r"\s*\n\s*": " ",
 }
+POLYLINE: Final = re.compile(r'(?<= d=")M(?: -?[\d.]+){2}(?: L(?: -?[\d.]+){2})+')
+"""The straight segments at the start of a path."""
 
 matplotlib.rcParams.update(
     {
@@ -129,6 +131,14 @@ def save(figure: Figure, path: Path) -> Path:
     text = drawn.getvalue()
     for seen, kept in SHORTER.items():
         text = re.sub(seen, kept, text)
+    text = POLYLINE.sub(_relative, text)
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text.replace('pt"', '"', 2).strip() + "\n", "utf-8")
     return path
+
+
+def _relative(polyline: re.Match[str]) -> str:
+    """Rewrite a polyline in relative coordinates, which take less than half the space."""
+    numbers = [float(word) for word in polyline[0].split() if word not in ("M", "L")]
+    steps = (round(new - old, 1) for old, new in zip(numbers, numbers[2:], strict=False))
+    return f"M {numbers[0]:g} {numbers[1]:g} l " + " ".join(f"{step:g}" for step in steps)

@@ -6,6 +6,8 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 
 from benchmarks.membership.testbed import Record
 from benchmarks.membership.timelines import draw
@@ -48,3 +50,9 @@ def test_numbers_in_text_are_not_shortened(tmp_path: Path) -> None:
     drawn = plots.save(figure, tmp_path / "chart.svg").read_text()
     assert ">etcd 3.6.17 took 0.25 s<" in drawn
     assert ">etcd3==0.12.0<" in drawn
+
+
+def test_a_line_is_saved_in_relative_coordinates(tmp_path):
+    figure = Figure(figsize=(100 / 72, 100 / 72))
+    figure.add_artist(Line2D([0.1, 0.4, 0.9], [0.1, 0.6, 0.35]))
+    assert " l 30 -50 50 25 " in plots.save(figure, tmp_path / "line.svg").read_text()
