@@ -142,6 +142,10 @@ class Benchmark:
             f"with a {timeout:g} s timeout. Latency includes failed requests. An outage is a "
             f"period without a successful request. Slow means {observations.SLOW}."
         ]
+        if any(fault.reads_serializably for fault in plan.faults):
+            notes.append("Serializable gets, where a fault has them, are in addition to that rate.")
+        if any(fault.compares_members for fault in plan.faults):
+            notes.append("In zone runs, half of the requests go to the members directly.")
         if plan.repeats > 1:
             notes.append("The table shows medians, and the counts below are totals of all repeats.")
         if any(client.is_configured for client in plan.clients):
