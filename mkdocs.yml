@@ -144,6 +144,7 @@ nav:
   - Benchmarks:
       - benchmarks/index.md
       - Failover: benchmarks/failover.md
+      - Routing: benchmarks/routing.md
       - Client cost: benchmarks/client.md
       - Bundled server: benchmarks/server.md
       - Large fleets: benchmarks/fleet.md

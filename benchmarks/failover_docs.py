@@ -1,4 +1,4 @@
-"""Write the results of the failover benchmark into docs/benchmarks/failover.md."""
+"""Write the results of the failover benchmark into its pages in docs/benchmarks/."""
 
 from __future__ import annotations
 
@@ -34,9 +34,11 @@ def write_docs(benchmark: Benchmark, folder: Path = pages.PAGES) -> Path:
     """Replace the part of the page that this benchmark measured, and return the page's path."""
     plan, results = benchmark.plan, benchmark.results
     server = "bundled" if plan.binary is None else "etcd"
+    page = "failover"
     if plan.checks_claims:
         texts = {"claims": _claims(plan, results)}
     elif plan.clients == TARGET_CLIENTS:
+        page = "routing"
         texts = {f"targets-{server}": targets_table(results).markdown()}
     elif not plan.clients[0].reads:
         texts = {"clients": _clients(plan, results), "clients-summary": _sentence(plan, results)}
@@ -50,7 +52,7 @@ def write_docs(benchmark: Benchmark, folder: Path = pages.PAGES) -> Path:
     topic = next(iter(texts))
     texts[topic] += f"\n\n{observations.audit_summary(audited)}"
     texts[f"{topic}-environment"] = hardware.facts_in_words(facts)
-    return pages.write_blocks("failover", texts, folder)
+    return pages.write_blocks(page, texts, folder)
 
 
 def _own_names(plan: Plan) -> set[str]:

@@ -43,7 +43,7 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     add("--only", choices=("claims", "numbers"), help="--claims, or --peers without other clients")
     add("--every-ms", type=float, default=EVERY_MS, help="interval between puts, and between gets")
     add("--at-most", type=float, default=inf, metavar="SECONDS", help="time limit")
-    add("--write-docs", action="store_true", help="update docs/benchmarks/failover.md")
+    add("--write-docs", action="store_true", help="update the results in docs/benchmarks/")
     return parser.parse_args(argv)
 
 

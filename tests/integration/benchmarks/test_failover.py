@@ -15,6 +15,7 @@ from rich.console import Console
 from benchmarks import pages
 from benchmarks.failover import __main__ as in_checkout
 from benchmarks.failover_docs import write_docs
+from benchmarks.failover_targets import targets_plan
 from benchmarks.other_clients.comparison import comparison_plan
 from benchmarks.peers import PeerUnavailable
 from etcd_pinwheel import Config, ConfigError
@@ -390,5 +391,9 @@ def test_results_are_written_into_the_page_and_the_readme(tmp_path):
         benchmark = Benchmark(plan)
         benchmark.results = a_third_fails(plan.faults[0], plan.clients, repeat=0)
         assert line in write_docs(benchmark, folder).read_text()
+    benchmark = Benchmark(targets_plan(on_etcd))
+    benchmark.results = a_third_fails(on_etcd.faults[0], benchmark.plan.clients, repeat=0)
+    assert write_docs(benchmark, folder).name == "routing.md"
+    assert "etcd 9.9" in (folder / "routing.md").read_text()
     assert "etcd 9.9" in readme.read_text()
     assert "etcd 9.9" in (folder / "failover.svg").read_text()
