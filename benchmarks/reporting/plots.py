@@ -138,7 +138,7 @@ def save(figure: Figure, path: Path) -> Path:
 
 
 def _relative(polyline: re.Match[str]) -> str:
-    """Rewrite a polyline in relative coordinates, which take less than half the space."""
+    """Rewrite a polyline in relative coordinates, which have fewer digits."""
     numbers = [float(word) for word in polyline[0].split() if word not in ("M", "L")]
     steps = (round(new - old, 1) for old, new in zip(numbers, numbers[2:], strict=False))
     return f"M {numbers[0]:g} {numbers[1]:g} l " + " ".join(f"{step:g}" for step in steps)
