@@ -11,9 +11,10 @@ import operator
 import re
 import sys
 from collections.abc import Callable
+from datetime import timedelta
 from functools import wraps
 from numbers import Real
-from typing import Any, Final, NoReturn, ParamSpec, TypeVar
+from typing import Any, Final, NoReturn, ParamSpec, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
@@ -21,6 +22,11 @@ from .errors import InvalidArgument, raise_as_misuse
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+Duration: TypeAlias = float | timedelta
+"""A number of seconds, or a ``timedelta``."""
+Ttl: TypeAlias = int | float | timedelta
+"""A time to live. etcd counts it in whole seconds, so ``30``, ``30.0`` or a ``timedelta``."""
 
 INT64_MIN: Final = -(2**63)
 INT64_MAX: Final = 2**63 - 1
@@ -62,15 +68,34 @@ def revision(field: str, value: Any) -> int:
     return whole_number(field, value, 0, INT64_MAX)
 
 
+def in_seconds(value: Any) -> Any:
+    """Convert a ``timedelta`` to seconds. Any other value is returned as is, without validation."""
+    return value.total_seconds() if isinstance(value, timedelta) else value
+
+
 def seconds(field: str, value: Any, *, or_zero: bool = False) -> float | None:
     """Validate a positive duration or None. Values too large for a float become ``math.inf``."""
     if value is None:
         return None
-    is_number = issubclass(type(value), Real) and type(value) is not bool
-    if not is_number or not (value > 0 or (or_zero and value == 0)):
+    number = in_seconds(value)
+    is_number = issubclass(type(number), Real) and type(number) is not bool
+    if not is_number or not (number > 0 or (or_zero and number == 0)):
         sign = "non-negative" if or_zero else "positive"
         raise InvalidArgument(f"{field} must be a {sign} number of seconds; got {value!r}")
-    return float(value) if value <= sys.float_info.max else math.inf
+    return float(number) if number <= sys.float_info.max else math.inf
+
+
+def whole_seconds(field: str, value: Any, minimum: int, maximum: int) -> int:
+    """Validate a duration that etcd counts in whole seconds, within inclusive bounds."""
+    number = in_seconds(value)
+    if isinstance(number, float) and number.is_integer():
+        number = int(number)
+    try:
+        return whole_number(field, number, minimum, maximum)
+    except InvalidArgument:
+        raise InvalidArgument(
+            f"{field} must be a whole number of seconds from {minimum} to {maximum}; got {value!r}"
+        ) from None
 
 
 def required_seconds(field: str, value: Any, *, or_zero: bool = False) -> float:
@@ -83,7 +108,8 @@ def required_seconds(field: str, value: Any, *, or_zero: bool = False) -> float:
 
 def patience(field: str, value: Any) -> float:
     """Validate a wait timeout. Negative values become 0, and None becomes ``math.inf``."""
-    if isinstance(value, Real) and not isinstance(value, bool) and value <= 0:
+    number = in_seconds(value)
+    if isinstance(number, Real) and not isinstance(number, bool) and number <= 0:
         return 0.0
     checked = seconds(field, value)
     return math.inf if checked is None else checked

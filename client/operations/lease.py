@@ -18,7 +18,7 @@ from ...protos.rpcs import (
     LEASE_LEASE_REVOKE,
     LEASE_LEASE_TIME_TO_LIVE,
 )
-from ..arguments import INT64_MAX, INT64_MIN, flag, whole_number
+from ..arguments import INT64_MAX, INT64_MIN, Ttl, flag, whole_number, whole_seconds
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
 from ..errors import InvalidArgument, LeaseNotFound
@@ -68,7 +68,7 @@ class LeaseTimeToLive:
 
 def grant(
     caller: Caller,
-    ttl: int,
+    ttl: Ttl,
     *,
     id: int = 0,  # noqa: A002 (etcd's own term)
     timeout: float | None = None,
@@ -119,9 +119,9 @@ def list_(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[int, ..
     return tuple(lease.ID for lease in response.leases)
 
 
-def to_ttl(ttl: int) -> int:
-    """Validate a time to live in seconds."""
-    return whole_number("ttl", ttl, 1, MAX_TTL_SECONDS)
+def to_ttl(ttl: Ttl) -> int:
+    """Validate a time to live, and return it in whole seconds."""
+    return whole_seconds("ttl", ttl, 1, MAX_TTL_SECONDS)
 
 
 def to_id(lease: LeaseLike) -> int:
@@ -138,7 +138,7 @@ def to_chosen_id(lease_id: int) -> int:
 
 def grant_lease(
     caller: Caller,
-    ttl: int,
+    ttl: Ttl,
     lease_id: int,
     timeout: float | None,
     ambiguous_failures: list[AttemptError] | None = None,

@@ -1,0 +1,38 @@
+"""Durations are numbers of seconds or timedeltas, and TTLs are whole numbers of seconds."""
+
+import math
+from datetime import timedelta
+
+import pytest
+
+from etcd_pinwheel import InvalidArgument
+from etcd_pinwheel.client.arguments import patience, required_seconds, seconds
+from etcd_pinwheel.client.operations.lease import to_ttl
+
+
+@pytest.mark.parametrize("validate", [seconds, required_seconds, patience])
+def test_a_timedelta_becomes_seconds(validate):
+    assert validate("timeout", timedelta(days=1, milliseconds=500)) == 86_400.5
+
+
+def test_a_timedelta_has_the_bounds_of_a_number():
+    assert seconds("drain", timedelta(0), or_zero=True) == 0
+    assert patience("timeout", timedelta(seconds=-3)) == 0
+    for wrong in (timedelta(0), timedelta(seconds=-1)):
+        with pytest.raises(InvalidArgument, match=r"timeout must be a positive .*timedelta"):
+            seconds("timeout", wrong)
+
+
+@pytest.mark.parametrize("ttl", [60, 60.0, timedelta(minutes=1)])
+def test_a_ttl_becomes_an_integer(ttl):
+    assert repr(to_ttl(ttl)) == "60"
+
+
+@pytest.mark.parametrize(
+    "ttl",
+    [1.5, timedelta(milliseconds=1500), timedelta(0), 0.0, 1e30, math.inf, math.nan, True, "60"],
+)
+def test_a_ttl_must_be_a_whole_number_of_seconds(ttl):
+    with pytest.raises(InvalidArgument, match="ttl must be a whole number of seconds") as caught:
+        to_ttl(ttl)
+    assert str(caught.value).endswith(f"got {ttl!r}")
