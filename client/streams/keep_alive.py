@@ -91,6 +91,8 @@ class Renewal:
     added_at: float = 0.0
     response_deadline: float = _NEVER
     """The time at which to abandon the stream. Infinite while no response is outstanding."""
+    is_interrupted: bool = False
+    """Whether the lease has been without a stream since its last response."""
 
     @classmethod
     def granted(cls, lease_id: int, ttl_seconds: int, sent_at: float) -> Renewal:
@@ -131,6 +133,17 @@ class Renewal:
             self.attempts -= self.stream_attempts
         self.stream_attempts = 0
         self.next_send = self.response_deadline = _NEVER
+        self.is_interrupted = True
+
+
+@dataclass(frozen=True, slots=True)
+class Resumed:
+    """The subject of a Notify that the cluster may have been restored from a snapshot.
+
+    It follows a lease's first response after a reconnection, and a revision that went backward.
+    """
+
+    renewal: Renewal
 
 
 @dataclass(slots=True)
@@ -167,6 +180,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         """Leases whose last renewal was denied. Invariant: each is also in ``_renewals``."""
         self._schedule = _Schedule()
         self._checked_at = 0.0
+        self._revision = 0
+        """The revision in the last response."""
 
     # Requests from leases
 
@@ -176,6 +191,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             renewal.loss, renewal.cause = LossReason.CLOSED, self.closed_by
             return ()
         renewal.added_at = self._checked_at = now
+        renewal.is_interrupted = self.phase is not Phase.OPEN
         self._renewals.setdefault(renewal.lease_id, []).append(renewal)
         if self.phase is Phase.OPEN and renewal.next_send <= now:
             self._renew(renewal.lease_id, now)
@@ -215,6 +231,11 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     def _on_message(self, message: LeaseKeepAliveResponse, now: float) -> None:
         self._served(now)
+        if message.header.revision < self._revision:
+            for each in self._renewals.values():
+                for renewal in each:
+                    self._do(Notify(Resumed(renewal)))
+        self._revision = message.header.revision
         sent = self._unanswered.get(message.ID)
         sent_at = sent.popleft() if sent else None
         if not sent:
@@ -306,8 +327,11 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         renewal.record_response(ttl_seconds, sent_at)
         if renewal.once:
             self._end(renewal, None)
-        else:
-            self._plan(renewal)
+            return
+        self._plan(renewal)
+        if renewal.is_interrupted:
+            renewal.is_interrupted = False
+            self._do(Notify(Resumed(renewal)))
 
     def _plan(self, renewal: Renewal) -> None:
         """Schedule the renewal's next step. Without an open stream, that is its deadline."""

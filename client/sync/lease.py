@@ -25,9 +25,10 @@ from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseN
 from ..keys import LeaseLike
 from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
+from ..runtime.callbacks import call_back
 from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.waiting import Event, postponable, shielded, undone_by
-from ..streams.keep_alive import LossReason, Renewal
+from ..streams.keep_alive import LossReason, Renewal, Resumed
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
 
@@ -64,6 +65,7 @@ class Lease:
         """False for a lease that was granted elsewhere and outlives this object."""
         self._started = False
         """Whether the lease is open or being opened."""
+        self._resume_callbacks: list[Callable[[], None]] = []
         self._granted: LeaseGrant | None = None
         """None until the lease is open. The next two attributes are unset until then."""
         self._renewal: Renewal
@@ -107,7 +109,21 @@ class Lease:
         self._lost.add_callback(self._caller.observer.lease_lost)
         self._caller.observer.lease_kept(renewal)
         pump.subscribe(renewal, self._on_end)
+        pump.subscribe(Resumed(renewal), self._resumed)
         pump.update(lambda now: machine.add(renewal, now))
+
+    def _on_resume(self, callback: Callable[[], None]) -> None:
+        """Call back, without locks, whenever the cluster may have been restored from a snapshot.
+
+        That is after the first acknowledged renewal that follows a reconnection, and when the
+        revision in a keep-alive response goes backward. Calls may be spurious. The callback must
+        not block, and stays registered until the lease ends.
+        """
+        self._resume_callbacks.append(callback)
+
+    def _resumed(self) -> None:
+        for callback in tuple(self._resume_callbacks):
+            call_back(callback)
 
     def _refresh(self) -> None:
         """Mark the lease as lost if its deadline has passed."""
@@ -118,6 +134,8 @@ class Lease:
         """Notify the observer and any waiters that renewal has stopped."""
         _, pump = self._core.for_leases()
         pump.unsubscribe(self._renewal)
+        pump.unsubscribe(Resumed(self._renewal))
+        self._resume_callbacks.clear()
         self._caller.observer.lease_ended(self._renewal)
         if self._renewal.loss is LossReason.EXPIRED:
             self._forget()
@@ -254,6 +272,7 @@ class Lease:
         machine, pump = self._core.for_leases()
         pump.update(lambda now: machine.remove(self._renewal, reason, now))
         pump.unsubscribe(self._renewal)
+        pump.unsubscribe(Resumed(self._renewal))
 
     def _forget(self) -> None:
         """Exclude the lease from revocation on client close: it is gone, or must stay alive."""

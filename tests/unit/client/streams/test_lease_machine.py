@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel.client.errors import ClientClosed, PermissionDenied
-from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal
+from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal, Resumed
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     Notify,
@@ -21,7 +21,7 @@ from etcd_pinwheel.client.streams.stream import (
     SetTimer,
 )
 from etcd_pinwheel.protos.errors import Code
-from etcd_pinwheel.protos.etcdserverpb import LeaseKeepAliveResponse
+from etcd_pinwheel.protos.etcdserverpb import LeaseKeepAliveResponse, ResponseHeader
 
 
 class Script:
@@ -55,8 +55,9 @@ class Script:
         if OpenStream() in self.do(self.machine.add(renewal, self.now)):
             self.do(self.machine.opened(self.now))
 
-    def respond(self, lease_id: int, ttl_seconds: int) -> None:
-        message = LeaseKeepAliveResponse(ID=lease_id, TTL=ttl_seconds)
+    def respond(self, lease_id: int, ttl_seconds: int, revision: int = 1) -> None:
+        header = ResponseHeader(revision=revision)
+        message = LeaseKeepAliveResponse(header=header, ID=lease_id, TTL=ttl_seconds)
         self.do(self.machine.received(message, self.now))
 
     def until(self, end: float, *, opens: bool = True) -> None:
@@ -284,6 +285,31 @@ def test_reopening_renews_everything_at_once(script: Script) -> None:
     script.do(script.machine.broke(ConnectionError("reset"), script.now))
     script.until(100.5)
     assert [lease_id for _, lease_id in script.sent] == [1, 2, 3]
+
+
+def test_the_first_response_after_a_reconnection_is_reported(script: Script) -> None:
+    resumed = Notify(Resumed(script.keep(1, 9)))
+    script.respond(1, 9)
+    script.seen.clear()
+    script.do(script.machine.broke(None, script.now))
+    script.until(101.0)
+    assert resumed not in script.seen
+    script.respond(1, 9)
+    assert script.seen.count(resumed) == 1
+    script.until(104.0)
+    script.respond(1, 9)
+    assert script.seen.count(resumed) == 1
+
+
+def test_a_revision_that_goes_backward_is_reported_for_every_lease(script: Script) -> None:
+    renewals = [script.keep(lease_id, 9) for lease_id in (1, 2)]
+    script.respond(1, 9, revision=50)
+    script.respond(2, 9, revision=50)
+    script.seen.clear()
+    script.until(103.0)
+    script.respond(1, 9, revision=40)
+    script.respond(2, 9, revision=41)
+    assert [script.seen.count(Notify(Resumed(each))) for each in renewals] == [1, 1]
 
 
 def test_removed_and_closed_leases_have_their_reason(script: Script) -> None:
