@@ -102,6 +102,16 @@ class WatchEvent:
         return self.kv.mod_revision
 
     @property
+    def is_put(self) -> bool:
+        """Whether this event created or updated the key."""
+        return self.type is EventType.PUT
+
+    @property
+    def is_delete(self) -> bool:
+        """Whether this event deleted the key, which includes the expiry of its lease."""
+        return self.type is EventType.DELETE
+
+    @property
     def is_create(self) -> bool:
         """Whether this event is a put that created the key."""
         return self.type is EventType.PUT and self.kv.create_revision == self.kv.mod_revision
