@@ -91,25 +91,17 @@ nav:
   - Recipes:
       - recipes/index.md
       - Service discovery: recipes/services.md
-      - Service discovery alternatives: recipes/comparison.md
       - Dynamic configuration: recipes/settings.md
       - Watch cache: recipes/mirror.md
       - Leader election and scheduled jobs: recipes/leader.md
       - Job queues: recipes/jobs.md
-      - Counters and atomic updates: recipes/transactions.md
-      - Barriers and group membership: recipes/barriers.md
-      - Cluster mirroring: recipes/make-mirror.md
+      - Counters, semaphores and barriers: recipes/counters.md
+      - Mirroring a cluster: recipes/make-mirror.md
   - Integrations:
       - integrations/index.md
-      - FastAPI: integrations/fastapi.md
-      - Flask: integrations/flask.md
-      - Django: integrations/django.md
-      - Celery: integrations/celery.md
-      - Jupyter: integrations/jupyter.md
-      - Docker and Compose: integrations/docker.md
-      - Kubernetes: integrations/kubernetes.md
-      - tooz: integrations/tooz.md
-      - torchrun: integrations/torchrun.md
+      - Web frameworks and Celery: integrations/frameworks.md
+      - Containers: integrations/containers.md
+      - tooz and torchrun: integrations/drivers.md
       - Migrating from python-etcd3: integrations/python-etcd3.md
       - Migrating from other clients: integrations/other-clients.md
   - Bundled server:

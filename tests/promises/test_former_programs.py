@@ -15,6 +15,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.paths import PROMISES, ROOT
+from tests.support.promises import programs
 from tests.support.promises.programs import (
     INTEGRATION_TESTS,
     RELEASES,
@@ -147,6 +148,20 @@ def test_each_integration_page_is_archived() -> None:
     expected = {Path(path).name for path in archived("68782b6") if "docs/frameworks/" in path}
     found = {Path(page).name for page in integration_pages("68782b6")}
     assert found == expected | {"web-servers.md"}
+
+
+def test_a_release_with_merged_pages_is_split_into_sections(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The next release archives the merged pages, whose sections must then keep running."""
+    paths = {f"docs/{merged}" for merged, _ in programs.MERGED_PAGES.values()}
+    files = {path: (ROOT / path).read_text("utf-8") for path in paths}
+    monkeypatch.setattr(programs, "archived", lambda _: files)
+    sections = integration_pages("next")
+    assert list(sections) == programs.INTEGRATION_PAGES
+    assert "from flask import" in sections["integrations/flask.md"]
+    assert "from django" not in sections["integrations/flask.md"]
+    assert all(programs.needs_a_framework(path) for path in paths if "/integrations/" in path)
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,7 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
 
     Create it with ``tooz.coordination.get_coordinator``. The methods implement tooz's
     ``CoordinationDriver`` interface, and only differences are documented here. IDs may be passed as
-    strings, but are returned as bytes. docs/integrations/tooz.md lists the URL options.
+    strings, but are returned as bytes. docs/integrations/drivers.md lists the URL options.
 
     Args:
         member_id: The ID of this member in the groups that it joins.

@@ -1,4 +1,4 @@
-"""The code on the drivers' pages."""
+"""The code in the drivers' sections of the docs, or on their pages in an archived release."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from collections.abc import Iterable
 
 from tests.support.examples import INTEGRATION_DOCS
 from tests.support.paths import ROOT
+from tests.support.promises.programs import read_page
 
-PAGES = ROOT / "docs" / "integrations"
 ADDRESSES = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"
 
 
 def block(page: str, language: str, endpoints: Iterable[str]) -> str:
     """Return a page's only block in a language as it stands, but with these endpoints."""
-    text = (INTEGRATION_DOCS / "integrations" / page).read_text()
+    text = read_page(INTEGRATION_DOCS, f"integrations/{page}")
     [code] = re.findall(rf"^```{language}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
     code = code.replace(ADDRESSES, ",".join(endpoints))
     assert "10.0.0." not in code
@@ -23,6 +23,7 @@ def block(page: str, language: str, endpoints: Iterable[str]) -> str:
 
 def options(page: str) -> set[str]:
     """Return the names in the options table of the current page, never of an archived one."""
-    table = (PAGES / page).read_text().partition("| Option |")[2].partition("\n\n")[0]
+    text = read_page(ROOT / "docs", f"integrations/{page}")
+    table = text.partition("| Option |")[2].partition("\n\n")[0]
     first_cells = re.findall(r"^\| (.*?) \|", table, re.MULTILINE)
     return set(re.findall(r"`(\w+)`", "".join(first_cells)))

@@ -7,17 +7,20 @@ from pathlib import Path
 from posixpath import normpath
 
 from tests.support.examples import INTEGRATION_DOCS
-from tests.support.promises.programs import commands_of, find_page
+from tests.support.promises.programs import commands_of, read_page
 
 BLOCK = re.compile(r"^```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FILE_NAME = re.compile(r"# (\S+)\n")
 
 
 class Page:
-    """A page, by its path from ``docs/integrations`` without the suffix."""
+    """One integration's section of the docs, or its page in an archived release.
+
+    ``name`` is a path in ``MERGED_PAGES``, relative to ``integrations/`` and without the suffix.
+    """
 
     def __init__(self, name: str) -> None:
-        self._text = find_page(INTEGRATION_DOCS, normpath(f"integrations/{name}.md")).read_text()
+        self._text = read_page(INTEGRATION_DOCS, normpath(f"integrations/{name}.md"))
         self.blocks: list[str] = BLOCK.findall(self._text)
         self.files = {name[1]: code for code in self.blocks if (name := FILE_NAME.match(code))}
 

@@ -41,12 +41,29 @@ INTEGRATION_TESTS = {
     "tests/interop/drivers/test_tooz_driver.py -k the_page": ["integrations/tooz.md"],
     "tests/interop/drivers/test_torchrun_agents.py": ["integrations/torchrun.md"],
 }
-"""The pytest arguments that run pages with their frameworks, and those pages' paths in docs/."""
+"""The pytest arguments that run pages with their frameworks, and those pages' former paths."""
 INTEGRATION_PAGES = sorted({page for pages in INTEGRATION_TESTS.values() for page in pages})
-MERGED_PAGES = {"client/web-servers.md": "client/processes.md"}
-"""Archived pages whose code is now part of another page."""
+MERGED_PAGES = {
+    "client/web-servers.md": ("client/processes.md", None),
+    "integrations/celery.md": ("integrations/frameworks.md", "Celery"),
+    "integrations/django.md": ("integrations/frameworks.md", "Django"),
+    "integrations/docker.md": ("integrations/containers.md", "Docker and Compose"),
+    "integrations/fastapi.md": ("integrations/frameworks.md", "FastAPI"),
+    "integrations/flask.md": ("integrations/frameworks.md", "Flask"),
+    "integrations/jupyter.md": ("integrations/frameworks.md", "Jupyter"),
+    "integrations/kubernetes.md": ("integrations/containers.md", "Kubernetes"),
+    "integrations/tooz.md": ("integrations/drivers.md", "tooz"),
+    "integrations/torchrun.md": ("integrations/drivers.md", "torchrun"),
+}
+"""The page and section that now hold each of those pages. None stands for the whole page.
+
+Tests use the former paths, so that the same test runs a current section or an archived page.
+"""
 _NEED_A_FRAMEWORK = {
-    PurePosixPath(page).name for page in INTEGRATION_PAGES if page.startswith("integrations/")
+    PurePosixPath(path).name
+    for page in INTEGRATION_PAGES
+    for path in (page, MERGED_PAGES[page][0])
+    if path.startswith("integrations/")
 }
 
 
@@ -133,20 +150,38 @@ def _without_comments(example: str) -> str:
 
 
 def integration_pages(release: str) -> dict[str, str]:
-    """Return the pages in ``INTEGRATION_PAGES`` as a release had them, by their current paths."""
-    by_name = {PurePosixPath(path).name: text for path, text in archived(release).items()}
-    names = {page: PurePosixPath(page).name for page in INTEGRATION_PAGES}
-    return {page: by_name[name] for page, name in names.items() if name in by_name}
+    """Return the pages in ``INTEGRATION_PAGES`` as a release had them, as pages or sections."""
+    files = archived(release)
+    by_name = {PurePosixPath(path).name: text for path, text in files.items()}
+    found = {}
+    for page in INTEGRATION_PAGES:
+        merged, heading = MERGED_PAGES[page]
+        if (name := PurePosixPath(page).name) in by_name:
+            found[page] = by_name[name]
+        elif f"docs/{merged}" in files:
+            found[page] = _section(files[f"docs/{merged}"], heading)
+    return found
 
 
-def find_page(docs: Path, page: str) -> Path:
-    """Return the file of a page in ``docs``, or that of the page it was merged into."""
-    return docs / page if (docs / page).exists() else docs / MERGED_PAGES.get(page, page)
+def read_page(docs: Path, page: str) -> str:
+    """Return the text of a page in ``docs``, or that of the section it was merged into."""
+    if (docs / page).exists():
+        return (docs / page).read_text("utf-8")
+    merged, heading = MERGED_PAGES[page]
+    return _section((docs / merged).read_text("utf-8"), heading)
+
+
+def _section(page: str, heading: str | None) -> str:
+    """Return a second-level section with its subsections, or the whole page for None."""
+    if heading is None:
+        return page
+    (section,) = (each for each in page.split("\n## ") if each.startswith(f"{heading}\n"))
+    return section
 
 
 def releases_with_changed_pages(pages: list[str], docs: Path = ROOT / "docs") -> list[str]:
     """Return one release for each version of some integration pages that ``docs`` no longer has."""
-    current = [find_page(docs, page).read_text("utf-8") for page in pages]
+    current = [read_page(docs, page) for page in pages]
     changed = {}
     for release in RELEASES:
         former = integration_pages(release)
