@@ -84,7 +84,7 @@ check: lint mypy test  ## run this before every commit
 fast: test # the former name of the quick tests
 
 docs: $(DOCS)/.installed  ## build the guide and the API reference in build/site
-	NO_MKDOCS_2_WARNING=1 $(DOCS)/bin/mkdocs build --quiet --strict
+	NO_MKDOCS_2_WARNING=1 $(DOCS)/bin/mkdocs build --strict
 
 docs-check: docs $(STAMP)  ## check that the site's tables fit the page
 	$(BIN)/python tests/project/docs/site_tables.py build/site

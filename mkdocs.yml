@@ -39,7 +39,7 @@ plugins:
         python:
           paths: [src]
           options:
-            extensions: [docs/reference/docstrings.py]
+            extensions: [docs/reference/docstrings.py, docs/reference/named_tuples.py]
             docstring_style: google
             filters: ["!^_"]
             heading_level: 2
