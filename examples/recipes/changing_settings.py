@@ -1,4 +1,4 @@
-"""Settings that change while a program runs."""
+"""Dynamic configuration: publish a release and react to the change without a restart."""
 
 from dataclasses import dataclass
 from threading import Event

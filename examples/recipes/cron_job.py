@@ -1,4 +1,4 @@
-"""A cron job that all machines start, and one does."""
+"""A scheduled job that every machine starts, but only one runs."""
 
 from etcd_pinwheel import Client, Leadership
 

@@ -1,6 +1,6 @@
-"""Registers a service under gunicorn: one instance, which is there while any worker is.
+"""Service registration under gunicorn. The instance stays registered while any worker runs.
 
-Start it in this folder, for gunicorn reads this file there: ``gunicorn --bind :8080 shop:app``.
+gunicorn reads this file from its working directory, so run ``gunicorn --bind :8080 shop:app`` here.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""Work that one machine does at a time, and another takes over."""
+"""Leader election: one machine does the work, and another takes over if it fails."""
 
 from etcd_pinwheel import Client, Leadership
 

@@ -1,10 +1,10 @@
-"""Tests against a real store, which starts in a fraction of a second: ``pytest test_shop.py``."""
+"""Tests that use the bundled server through a pytest fixture. Run ``pytest test_shop.py``."""
 
 from etcd_pinwheel import Client
 
 
 def sell(etcd: Client, item: str) -> bool:
-    """Sell one piece, if there is one."""
+    """Sell one item, and return whether it was in stock."""
     return etcd.update(f"stock/{item}", lambda left: str(max(int(left or 0) - 1, -1))) != "-1"
 
 

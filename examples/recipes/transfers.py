@@ -1,4 +1,4 @@
-"""Counters and transfers that stay right when many clients write at once."""
+"""A multi-key transaction and a counter, both safe under concurrent writes."""
 
 from etcd_pinwheel import Client, Transaction
 

@@ -1,4 +1,4 @@
-"""A web service that callers find while it runs: ``uvicorn web_service:app --port 8080``."""
+"""A web service that registers itself. Run ``uvicorn web_service:app --port 8080``."""
 
 import os
 from collections.abc import AsyncIterator
@@ -11,7 +11,7 @@ from starlette.routing import Route
 
 from etcd_pinwheel import AsyncClient
 
-ADDRESS = os.environ.get("ADDRESS", ":8080")  # with this machine's own address
+ADDRESS = os.environ.get("ADDRESS", ":8080")  # an empty host means this machine's address
 
 
 @asynccontextmanager

@@ -1,4 +1,4 @@
-"""Jobs that workers take one by one, and that come back if a worker dies."""
+"""A job queue whose jobs are redelivered if a worker dies."""
 
 from contextlib import suppress
 

@@ -184,6 +184,25 @@ def test_a_former_integration_page_runs_when_its_code_changes(
     assert ("68782b6" in releases_with_changed_pages([page], docs)) is runs
 
 
+@pytest.mark.parametrize(
+    ("old", "new", "runs"),
+    [
+        ('"""', '"""Reworded. ', False),
+        ("Client() as etcd:", "Client() as etcd:  # why", False),
+        ("< 3", "< 4", True),
+    ],
+    ids=["docstring", "comment", "code"],
+)
+def test_a_former_example_runs_when_its_code_changes(
+    old: str, new: str, runs: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = "examples/recipes/leader.py"
+    text = (ROOT / path).read_text("utf-8")
+    assert old in text
+    monkeypatch.setattr(programs, "archived", lambda _: {path: text.replace(old, new, 1)})
+    assert bool(releases_with_changed_examples(["recipes/leader.py"])) is runs
+
+
 def test_identical_code_runs_once() -> None:
     versions = {"still current": "A", "changed": "B", "duplicate": "b", "also changed": "C"}
     assert untested(versions, ["a"], str.lower) == {"changed": "B", "also changed": "C"}

@@ -9,6 +9,7 @@ compared by content, so moving a file or rewording its prose adds no test run.
 
 from __future__ import annotations
 
+import ast
 import io
 import re
 import subprocess
@@ -127,7 +128,7 @@ def releases_with_changed_examples(prefixes: Iterable[str]) -> list[str]:
     paths = tuple(f"examples/{prefix}" for prefix in prefixes)
     versions = {
         release: frozenset(
-            _without_comments(text)
+            _without_prose(path, text)
             for path, text in archived(release).items()
             if path.startswith(paths)
         )
@@ -140,13 +141,23 @@ def releases_with_changed_examples(prefixes: Iterable[str]) -> list[str]:
 @cache
 def _current_examples() -> set[str]:
     files = (path for path in (ROOT / "examples").rglob("*") if "__pycache__" not in path.parts)
-    texts = (path.read_text("utf-8", errors="replace") for path in files if path.is_file())
-    return set(map(_without_comments, texts))
+    return {
+        _without_prose(path.name, path.read_text("utf-8", errors="replace"))
+        for path in files
+        if path.is_file()
+    }
 
 
-def _without_comments(example: str) -> str:
-    """Remove the lines that hold only a comment, since they do not affect what an example does."""
-    return re.sub(r"^ *# .*\n", "", example, flags=re.MULTILINE)
+@cache
+def _without_prose(path: str, example: str) -> str:
+    """Remove comments and docstrings, since they do not affect how an example uses the package."""
+    if not path.endswith(".py"):
+        return re.sub(r"^ *# .*\n", "", example, flags=re.MULTILINE)
+    tree = ast.parse(example)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+            node.value = ast.Constant("")
+    return ast.unparse(tree)
 
 
 def integration_pages(release: str) -> dict[str, str]:
