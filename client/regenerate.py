@@ -37,6 +37,7 @@ CODE: Final = {
     "import Generator\n": "import Iterator\n",
     "import Awaitable, Callable": "import Callable",
     "Awaitable[T]": "T",
+    "Awaitable[TxnResult]": "TxnResult",
     "Awaitable[object]": "object",
     "self._runtime.abandon()": "self.close(timeout=0)  # the code that dropped it must not wait",
 }

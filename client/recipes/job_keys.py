@@ -7,11 +7,15 @@ Keys under ``<name>.queue/``::
     later/<time>-<id>   a delayed job; the time is in milliseconds since the epoch
     notes/<id>          metadata that survives a move (see Note)
     withdrawn/<id>      its version counts the claims that do not count as attempts
+    dedup/<key>         the ID of the last job that was put with this dedup key
     failed.queue/...    the dead-letter queue
 
 A worker takes a job by creating its claim. If the worker dies, the lease expires and frees the job,
 so no other client has to clean up. Each move is one transaction that permanently falsifies its own
 condition, which makes it idempotent. Older releases know only ``jobs/`` and ``claims/``.
+
+A key under ``dedup/`` is only a pointer. It outlives its job if an older release finishes the job
+or an operator deletes it, so a producer checks that the job still exists.
 
 Jobs are taken in ID order. An ID consists of the priority and the store revision just before the
 put. A job enqueued after another put has completed therefore has a higher revision, regardless of
@@ -73,16 +77,30 @@ class Note:
     """Attempts in the queue where the job failed."""
     error: str | None = None
     """The reason for that failure."""
+    dedup_key: bytes | None = None
+    """Older releases drop this field and the next when they move a job."""
+    due: float | None = None
+    """The last due time of a job with a dedup key, which locates the job under ``later/``."""
 
     def to_json(self) -> str:
-        return json.dumps(asdict(self))
+        fields = asdict(self)
+        if self.dedup_key is None:
+            del fields["dedup_key"], fields["due"]
+        else:
+            fields["dedup_key"] = self.dedup_key.decode(errors="surrogateescape")
+        return json.dumps(fields)
 
     @classmethod
     def from_json(cls, data: bytes) -> Note:
         """Parse a note. A malformed note is treated as empty, so that it cannot block the queue."""
         try:
             found = json.loads(data)
-            return cls(int(found["attempts"]), int(found["failed_after"]), found["error"])
+            note = cls(int(found["attempts"]), int(found["failed_after"]), found["error"])
+            if "dedup_key" not in found:
+                return note
+            dedup_key = str.encode(found["dedup_key"], errors="surrogateescape")
+            due = None if found["due"] is None else float(found["due"])
+            return replace(note, dedup_key=dedup_key, due=due)
         except (ValueError, TypeError, KeyError):
             return cls()
 
@@ -110,6 +128,17 @@ class Outlook:
     """Whether ``jobs/`` has more keys than were read."""
     next_due: float
     """Due time of the first delayed job, or ``math.inf`` if none was read."""
+
+
+@dataclass(frozen=True, slots=True)
+class Uniqueness:
+    """Snapshot of a dedup key."""
+
+    revision: int
+    pointer_revision: int
+    """The mod revision of the key under ``dedup/``, or 0 if there is none."""
+    unfinished_id: bytes | None
+    """The ID of the unfinished job that has the dedup key, or None if the key is free."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,17 +191,40 @@ class JobKeys:
     def id_of(self, job: KeyValue) -> bytes:
         return job.key.removeprefix(self.jobs)
 
+    def id_of_delayed(self, job: KeyValue) -> bytes:
+        return job.key.removeprefix(self.later).partition(b"-")[2]
+
+    def pointer_of(self, dedup_key: bytes) -> bytes:
+        return self.prefix + b"dedup/" + dedup_key
+
     def _later_at(self, milliseconds: int) -> bytes:
         return b"%s%0*d-" % (self.later, _TIME_DIGITS, milliseconds)
 
     def _claim_of(self, job: KeyValue) -> bytes:
         return self.claims + self.id_of(job)
 
-    def _note_of(self, job_id: bytes) -> bytes:
+    def note_of(self, job_id: bytes) -> bytes:
         return self.prefix + b"notes/" + job_id
 
     def _withdrawn_of(self, job_id: bytes) -> bytes:
         return self.prefix + b"withdrawn/" + job_id
+
+    # Adding a unique job
+
+    def add_unique(
+        self, job_id: bytes, data: bytes, due: float | None, dedup_key: bytes, seen: Uniqueness
+    ) -> Txn:
+        """Add a job and point its dedup key at it, unless the pointer has changed since ``seen``.
+
+        The pointer can be absent again later, so this transaction must be sent exactly once.
+        """
+        pointer, note = self.pointer_of(dedup_key), Note(dedup_key=dedup_key, due=due)
+        return (
+            Txn()
+            .when(mod_revision(pointer) == seen.pointer_revision)
+            .then(put(self.key_of(job_id, due), data), put(pointer, job_id))
+            .then(put(self.note_of(job_id), note.to_json()))
+        )
 
     # Finding a job
 
@@ -211,9 +263,8 @@ class JobKeys:
             size += len(job.key) + len(job.value)
             if txn.success and size > MAX_BYTES_MOVED:
                 break
-            job_id = job.key.removeprefix(self.later).partition(b"-")[2]
             txn = txn.when(mod_revision(job.key) == job.mod_revision)
-            txn = txn.then(delete(job.key), put(self.jobs + job_id, job.value))
+            txn = txn.then(delete(job.key), put(self.jobs + self.id_of_delayed(job), job.value))
         return txn
 
     # Claiming a job
@@ -226,7 +277,7 @@ class JobKeys:
         condition that can become true again, so the caller must withdraw a claim that failed on it.
         """
         claim, job_id = self._claim_of(job), self.id_of(job)
-        keys = claim, job.key, self._note_of(job_id), self._withdrawn_of(job_id)
+        keys = claim, job.key, self.note_of(job_id), self._withdrawn_of(job_id)
         reads = [get(key) for key in keys]
         txn = Txn().when(version(claim) == 0, mod_revision(job.key) == job.mod_revision)
         if now is not None:
@@ -254,13 +305,13 @@ class JobKeys:
     def postpone(self, taken: Taken, due: float) -> Txn:
         """Make a job available to other workers at ``due``."""
         job_id = self.id_of(taken.job)
-        note = replace(taken.note, attempts=taken.attempts)
+        note = replace(taken.note, attempts=taken.attempts, due=due)
         return _while_held(taken).then(
             delete(taken.job.key),
             delete(taken.claim.key),
             delete(self._withdrawn_of(job_id)),
             put(self.key_of(job_id, due), taken.job.value),
-            put(self._note_of(job_id), note.to_json()),
+            put(self.note_of(job_id), note.to_json()),
         )
 
     def finish(self, taken: Taken) -> Txn:
@@ -270,23 +321,39 @@ class JobKeys:
     def fail(self, taken: Taken, attempts: int, error: str) -> Txn:
         """Move a job to the dead-letter queue."""
         failed, job_id = self.failed, self.id_of(taken.job)
-        note = Note(failed_after=attempts, error=error)
+        note = Note(failed_after=attempts, error=error, dedup_key=taken.note.dedup_key)
         return self._remove(taken).then(
-            put(failed.jobs + job_id, taken.job.value), put(failed._note_of(job_id), note.to_json())
+            put(failed.jobs + job_id, taken.job.value), put(failed.note_of(job_id), note.to_json())
         )
 
     def move(self, taken: Taken, to: JobKeys) -> Txn:
         """Move a job to another queue, and reset its attempt count."""
         return self._remove(taken).then(put(to.jobs + self.id_of(taken.job), taken.job.value))
 
+    def move_unique(self, taken: Taken, to: JobKeys, seen: Uniqueness) -> Txn:
+        """Move a job that has a dedup key, or delete it if it is a duplicate in the other queue.
+
+        Nothing is written if the dedup key was free and its pointer has changed since ``seen``.
+        """
+        if seen.unfinished_id is not None:
+            return self._remove(taken)
+        assert taken.note.dedup_key is not None
+        add = to.add_unique(
+            self.id_of(taken.job), taken.job.value, None, taken.note.dedup_key, seen
+        )
+        return self._remove(taken).when(*add.compares).then(*add.success)
+
     def _remove(self, taken: Taken) -> Txn:
         """Remove a job from this queue, or else read the keys that :func:`is_lost` checks.
 
         The key of a postponed job is unknown, so its note is read instead.
         """
-        keys = taken.job.key, taken.claim.key, *taken.side_keys
-        signs = get(taken.job.key), get(self._note_of(self.id_of(taken.job)))
-        return _while_held(taken).then(*(delete(key) for key in keys)).otherwise(*signs)
+        job_id, keys = self.id_of(taken.job), (taken.job.key, taken.claim.key, *taken.side_keys)
+        txn = _while_held(taken).then(*(delete(key) for key in keys))
+        if taken.note.dedup_key is not None:
+            pointer = self.pointer_of(taken.note.dedup_key)
+            txn = txn.then(Txn().when(value(pointer) == job_id).then(delete(pointer)))
+        return txn.otherwise(get(taken.job.key), get(self.note_of(job_id)))
 
 
 def _while_held(taken: Taken) -> Txn:

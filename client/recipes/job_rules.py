@@ -22,6 +22,8 @@ RetryDelay: TypeAlias = float | Callable[[int], float]
 MAX_SCHEDULED_BYTES: Final = 1_500_000
 """Slightly below etcd's request limit, because moving a job takes more keys than the put."""
 MAX_ERROR_CHARS: Final = 1000
+MAX_DEDUP_KEY_BYTES: Final = 1024
+"""Small enough that a job of the maximum size can still move with its dedup key."""
 
 GIVEN_BACK: Final = "it was given back"
 WORKER_LOST: Final = "its last worker died, lost its lease, or did not say why"
@@ -59,6 +61,16 @@ def _check_names(value: object) -> None:
     elif isinstance(value, list | tuple):
         for member in value:
             _check_names(member)
+
+
+def checked_dedup_key(dedup_key: KeyLike) -> bytes:
+    """Validate and encode a dedup key. Raises InvalidArgument."""
+    data = to_bytes(dedup_key, "dedup_key")
+    if not 1 <= len(data) <= MAX_DEDUP_KEY_BYTES:
+        raise InvalidArgument(
+            f"dedup_key must be from 1 to {MAX_DEDUP_KEY_BYTES:,} bytes long; got {len(data):,}"
+        )
+    return data
 
 
 def delay_seconds(field: str, value: Any) -> float:

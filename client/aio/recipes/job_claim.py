@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Awaitable, Callable
 from functools import partial
 from random import Random
 from typing import Final
@@ -43,6 +44,7 @@ from ..kv import AsyncKV
 from ..lease import AsyncLease
 from ..release import retry_while
 from ..watch import AsyncWatch
+from .job_dedup import look_up
 
 FIRST_JOBS: Final = 16
 """Initial number of jobs to read. The limit doubles while all of them are claimed."""
@@ -217,9 +219,31 @@ class AsyncJobClaim:
         Raises:
             ClaimLost: The worker no longer holds the job.
         """
+        await self._remove_by(partial(self._commit, txn))
+
+    async def move(self, to: JobKeys) -> None:
+        """Move the job to another queue. Errors are handled as in :meth:`remove`."""
+        await self._remove_by(partial(self._commit_move, to))
+
+    async def _commit_move(self, to: JobKeys) -> TxnResult:
+        taken = self.taken
+        assert taken is not None
+        if taken.note.dedup_key is None:
+            return await self._commit(self._keys.move(taken, to))
+        while True:
+            seen = await look_up(self._kv, to, taken.note.dedup_key)
+            response = await self._commit(self._keys.move_unique(taken, to, seen))
+            if response.succeeded:
+                return response
+            claim = await self._kv.get(taken.claim.key)
+            if claim is None or claim.create_revision != taken.claim.create_revision:
+                # Its condition can no longer hold, so this only reads what became of the job.
+                return await self._commit(self._keys.move(taken, to))
+
+    async def _remove_by(self, commit: Callable[[], Awaitable[TxnResult]]) -> None:
         assert self.taken is not None
         try:
-            if is_lost(await self._commit(txn)):
+            if is_lost(await commit()):
                 raise ClaimLost(self.taken.claim.key, "its lease is gone")
         except BaseException:
             await self.release()

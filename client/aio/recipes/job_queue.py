@@ -19,6 +19,7 @@ from ...recipes.job_rules import (
     RetryDelay,
     RetryRules,
     check_movable,
+    checked_dedup_key,
     delay_seconds,
     due_time,
     error_text,
@@ -32,6 +33,7 @@ from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .job_claim import AsyncJobClaim
+from .job_dedup import look_up
 
 
 class AsyncJobQueue:
@@ -69,6 +71,7 @@ class AsyncJobQueue:
         priority: int = 0,
         delay: float | None = None,
         at: datetime | None = None,
+        dedup_key: KeyLike | None = None,
     ) -> str:
         """Add a job to the queue.
 
@@ -81,22 +84,39 @@ class AsyncJobQueue:
                 equal priority are taken in insertion order.
             delay: Seconds until the job is due, by this machine's clock.
             at: When the job is due, as a timezone-aware datetime. Excludes ``delay``.
+            dedup_key: Add nothing if an unfinished job has this key, whether that job is waiting,
+                scheduled or running. The key is free again once its job is done or dead-lettered.
 
         Returns:
-            The job's ID.
+            The job's ID. For a duplicate, the ID of the existing job, which is left unchanged.
 
         Raises:
             InvalidArgument: ``value`` is not JSON serializable, ``at`` is naive, both ``delay`` and
-                ``at`` are given, or a scheduled job exceeds 1,500,000 bytes.
+                ``at`` are given, a scheduled job exceeds 1,500,000 bytes, or ``dedup_key`` is empty
+                or exceeds 1,024 bytes.
         """
         data, due = job_value(value), due_time(delay, at, time.time())
         if due is not None:
             check_movable(data)
+        if dedup_key is not None:
+            return await self._put_unique(data, priority, due, checked_dedup_key(dedup_key))
         found = await self._kv.range(self._keys.jobs, limit=1)
         job_id = new_job_id(priority, found.revision)
         # A plain retry could arrive after the job has completed and enqueue it again.
         await self._kv.put(self._keys.key_of(job_id, due), data, retry="exactly_once")
         return job_id.decode()
+
+    async def _put_unique(
+        self, data: bytes, priority: int, due: float | None, dedup_key: bytes
+    ) -> str:
+        while True:
+            seen = await look_up(self._kv, self._keys, dedup_key)
+            job_id = new_job_id(priority, seen.revision)  # validates a duplicate's priority too
+            if seen.unfinished_id is not None:
+                return seen.unfinished_id.decode()
+            txn = self._keys.add_unique(job_id, data, due, dedup_key, seen)
+            if await self._kv.commit(txn, retry="exactly_once"):
+                return job_id.decode()
 
     async def put_json(
         self,
@@ -105,6 +125,7 @@ class AsyncJobQueue:
         priority: int = 0,
         delay: float | None = None,
         at: datetime | None = None,
+        dedup_key: KeyLike | None = None,
     ) -> str:
         """Add a job with any JSON payload, including a string, a number or None.
 
@@ -113,14 +134,17 @@ class AsyncJobQueue:
             priority: From 0 to 65535. Lower numbers are taken first.
             delay: Seconds until the job is due, by this machine's clock.
             at: When the job is due, as a timezone-aware datetime. Excludes ``delay``.
+            dedup_key: Add nothing if an unfinished job has this key, whether that job is waiting,
+                scheduled or running. The key is free again once its job is done or dead-lettered.
 
         Returns:
-            The job's ID.
+            The job's ID. For a duplicate, the ID of the existing job, which is left unchanged.
 
         Raises:
             InvalidArgument: Under the same conditions as :meth:`put`.
         """
-        return await self.put(json_value(value), priority=priority, delay=delay, at=at)
+        data = json_value(value)
+        return await self.put(data, priority=priority, delay=delay, at=at, dedup_key=dedup_key)
 
     async def count(self) -> int:
         """Count the unfinished jobs.
@@ -318,7 +342,8 @@ class AsyncJob:
     async def requeue(self) -> None:
         """Move a job from ``queue.failed`` back to its original queue.
 
-        The job keeps its ID, and its attempt count is reset.
+        The job keeps its ID, and its attempt count is reset. It also keeps its ``dedup_key``. If an
+        unfinished job has taken that key in the meantime, this job is deleted as a duplicate.
 
         Raises:
             InvalidArgument: The job is not from a dead-letter queue, or has already been completed,
@@ -329,7 +354,8 @@ class AsyncJob:
         origin = self._keys.origin
         if origin is None:
             raise InvalidArgument("requeue() only applies to jobs from queue.failed; use nack()")
-        await self._remove(self._keys.move(self._taken, origin))
+        self._is_settled = True
+        await self._claim.move(origin)
 
     async def __aenter__(self) -> Self:
         return await self.open()

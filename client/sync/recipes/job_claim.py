@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from functools import partial
 from random import Random
 from typing import Final
@@ -44,6 +45,7 @@ from ..kv import KV
 from ..lease import Lease
 from ..release import retry_while
 from ..watch import Watch
+from .job_dedup import look_up
 
 FIRST_JOBS: Final = 16
 """Initial number of jobs to read. The limit doubles while all of them are claimed."""
@@ -218,9 +220,31 @@ class JobClaim:
         Raises:
             ClaimLost: The worker no longer holds the job.
         """
+        self._remove_by(partial(self._commit, txn))
+
+    def move(self, to: JobKeys) -> None:
+        """Move the job to another queue. Errors are handled as in :meth:`remove`."""
+        self._remove_by(partial(self._commit_move, to))
+
+    def _commit_move(self, to: JobKeys) -> TxnResult:
+        taken = self.taken
+        assert taken is not None
+        if taken.note.dedup_key is None:
+            return self._commit(self._keys.move(taken, to))
+        while True:
+            seen = look_up(self._kv, to, taken.note.dedup_key)
+            response = self._commit(self._keys.move_unique(taken, to, seen))
+            if response.succeeded:
+                return response
+            claim = self._kv.get(taken.claim.key)
+            if claim is None or claim.create_revision != taken.claim.create_revision:
+                # Its condition can no longer hold, so this only reads what became of the job.
+                return self._commit(self._keys.move(taken, to))
+
+    def _remove_by(self, commit: Callable[[], TxnResult]) -> None:
         assert self.taken is not None
         try:
-            if is_lost(self._commit(txn)):
+            if is_lost(commit()):
                 raise ClaimLost(self.taken.claim.key, "its lease is gone")
         except BaseException:
             self.release()

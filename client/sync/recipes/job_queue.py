@@ -20,6 +20,7 @@ from ...recipes.job_rules import (
     RetryDelay,
     RetryRules,
     check_movable,
+    checked_dedup_key,
     delay_seconds,
     due_time,
     error_text,
@@ -33,6 +34,7 @@ from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease, LeaseLoss, check_lease
 from .job_claim import JobClaim
+from .job_dedup import look_up
 
 
 class JobQueue:
@@ -70,6 +72,7 @@ class JobQueue:
         priority: int = 0,
         delay: float | None = None,
         at: datetime | None = None,
+        dedup_key: KeyLike | None = None,
     ) -> str:
         """Add a job to the queue.
 
@@ -82,22 +85,37 @@ class JobQueue:
                 equal priority are taken in insertion order.
             delay: Seconds until the job is due, by this machine's clock.
             at: When the job is due, as a timezone-aware datetime. Excludes ``delay``.
+            dedup_key: Add nothing if an unfinished job has this key, whether that job is waiting,
+                scheduled or running. The key is free again once its job is done or dead-lettered.
 
         Returns:
-            The job's ID.
+            The job's ID. For a duplicate, the ID of the existing job, which is left unchanged.
 
         Raises:
             InvalidArgument: ``value`` is not JSON serializable, ``at`` is naive, both ``delay`` and
-                ``at`` are given, or a scheduled job exceeds 1,500,000 bytes.
+                ``at`` are given, a scheduled job exceeds 1,500,000 bytes, or ``dedup_key`` is empty
+                or exceeds 1,024 bytes.
         """
         data, due = job_value(value), due_time(delay, at, time.time())
         if due is not None:
             check_movable(data)
+        if dedup_key is not None:
+            return self._put_unique(data, priority, due, checked_dedup_key(dedup_key))
         found = self._kv.range(self._keys.jobs, limit=1)
         job_id = new_job_id(priority, found.revision)
         # A plain retry could arrive after the job has completed and enqueue it again.
         self._kv.put(self._keys.key_of(job_id, due), data, retry="exactly_once")
         return job_id.decode()
+
+    def _put_unique(self, data: bytes, priority: int, due: float | None, dedup_key: bytes) -> str:
+        while True:
+            seen = look_up(self._kv, self._keys, dedup_key)
+            job_id = new_job_id(priority, seen.revision)  # validates a duplicate's priority too
+            if seen.unfinished_id is not None:
+                return seen.unfinished_id.decode()
+            txn = self._keys.add_unique(job_id, data, due, dedup_key, seen)
+            if self._kv.commit(txn, retry="exactly_once"):
+                return job_id.decode()
 
     def put_json(
         self,
@@ -106,6 +124,7 @@ class JobQueue:
         priority: int = 0,
         delay: float | None = None,
         at: datetime | None = None,
+        dedup_key: KeyLike | None = None,
     ) -> str:
         """Add a job with any JSON payload, including a string, a number or None.
 
@@ -114,14 +133,17 @@ class JobQueue:
             priority: From 0 to 65535. Lower numbers are taken first.
             delay: Seconds until the job is due, by this machine's clock.
             at: When the job is due, as a timezone-aware datetime. Excludes ``delay``.
+            dedup_key: Add nothing if an unfinished job has this key, whether that job is waiting,
+                scheduled or running. The key is free again once its job is done or dead-lettered.
 
         Returns:
-            The job's ID.
+            The job's ID. For a duplicate, the ID of the existing job, which is left unchanged.
 
         Raises:
             InvalidArgument: Under the same conditions as :meth:`put`.
         """
-        return self.put(json_value(value), priority=priority, delay=delay, at=at)
+        data = json_value(value)
+        return self.put(data, priority=priority, delay=delay, at=at, dedup_key=dedup_key)
 
     def count(self) -> int:
         """Count the unfinished jobs.
@@ -319,7 +341,8 @@ class Job:
     def requeue(self) -> None:
         """Move a job from ``queue.failed`` back to its original queue.
 
-        The job keeps its ID, and its attempt count is reset.
+        The job keeps its ID, and its attempt count is reset. It also keeps its ``dedup_key``. If an
+        unfinished job has taken that key in the meantime, this job is deleted as a duplicate.
 
         Raises:
             InvalidArgument: The job is not from a dead-letter queue, or has already been completed,
@@ -330,7 +353,8 @@ class Job:
         origin = self._keys.origin
         if origin is None:
             raise InvalidArgument("requeue() only applies to jobs from queue.failed; use nack()")
-        self._remove(self._keys.move(self._taken, origin))
+        self._is_settled = True
+        self._claim.move(origin)
 
     def __enter__(self) -> Self:
         return self.open()
