@@ -116,6 +116,8 @@ class Taken:
     """The number of attempts, including this one."""
     side_keys: tuple[bytes, ...]
     """The job's keys under ``notes/`` and ``withdrawn/``. Most jobs have none."""
+    withdrawn: KeyValue | None
+    """The job's key under ``withdrawn/``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -296,6 +298,19 @@ class JobKeys:
         prevent = Txn().when(is_unchanged).then(put(job.key, ignore_value=True), discount)
         return Txn().when(value(claim) == worker).then(delete(claim), discount).otherwise(prevent)
 
+    def refund(self, taken: Taken) -> Txn:
+        """Make a job available to other workers, and do not count this attempt.
+
+        This also works after the claim's lease has ended, until another worker claims the job.
+        """
+        withdrawn = self._withdrawn_of(self.id_of(taken.job))
+        is_untouched = (
+            mod_revision(taken.job.key) == taken.job.mod_revision,
+            mod_revision(withdrawn) == (taken.withdrawn.mod_revision if taken.withdrawn else 0),
+        )
+        late = Txn().when(*is_untouched).then(put(withdrawn))
+        return self.release(taken).then(put(withdrawn)).otherwise(late)
+
     # Settling a job. These transactions write nothing if the worker has lost its claim.
 
     def release(self, taken: Taken) -> Txn:
@@ -373,7 +388,8 @@ def claimed(response: TxnResult, worker: bytes) -> Taken | None:
         return None
     note = Note.from_json(noted.value) if noted else Note()
     attempts = note.attempts + job.version - 1 - (withdrawn.version if withdrawn else 0)
-    return Taken(job, claim, note, attempts, tuple(kv.key for kv in (noted, withdrawn) if kv))
+    side_keys = tuple(kv.key for kv in (noted, withdrawn) if kv)
+    return Taken(job, claim, note, attempts, side_keys, withdrawn)
 
 
 def is_overtaken(response: TxnResult, job: KeyValue) -> bool:

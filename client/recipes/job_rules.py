@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final, TypeAlias
 
-from ..arguments import required_seconds, whole_number
+from ..arguments import Duration, required_seconds, whole_number
 from ..errors import InvalidArgument
 from ..keys import KeyLike, to_bytes
 
 JobValue: TypeAlias = KeyLike | dict[str, Any] | list[Any]
-RetryDelay: TypeAlias = float | Callable[[int], float]
+RetryDelay: TypeAlias = Duration | Callable[[int], Duration]
 
 MAX_SCHEDULED_BYTES: Final = 1_500_000
 """Slightly below etcd's request limit, because moving a job takes more keys than the put."""
@@ -81,7 +81,7 @@ def delay_seconds(field: str, value: Any) -> float:
     return seconds
 
 
-def due_time(delay: float | None, at: datetime | None, now: float) -> float | None:
+def due_time(delay: Duration | None, at: datetime | None, now: float) -> float | None:
     """Return a new job's due time, or None if it is due now. Raises InvalidArgument."""
     if at is None:
         due = now if delay is None else now + delay_seconds("delay", delay)
@@ -106,6 +106,13 @@ def check_movable(value: bytes) -> None:
         )
 
 
+def is_shutdown(error: BaseException, is_canceled: Callable[[BaseException], bool]) -> bool:
+    """Return whether an exception stops the worker, as opposed to reporting a failed job."""
+    if isinstance(error, BaseExceptionGroup):
+        return all(is_shutdown(each, is_canceled) for each in error.exceptions)
+    return isinstance(error, KeyboardInterrupt | SystemExit) or is_canceled(error)
+
+
 def error_text(error: BaseException | str) -> str:
     """Return the truncated error text that is stored with a failed job."""
     if isinstance(error, BaseException):
@@ -122,7 +129,7 @@ class RetryRules:
     """A queue's attempt limit and retry delay."""
 
     max_attempts: int | None = None
-    retry_delay: RetryDelay = 0.0
+    retry_delay: float | Callable[[int], Duration] = 0.0
 
     @classmethod
     def of(cls, max_attempts: int | None, retry_delay: RetryDelay) -> RetryRules:

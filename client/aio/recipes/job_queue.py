@@ -7,10 +7,11 @@ from datetime import datetime
 from types import TracebackType
 from typing import Any, Self
 
-from ...arguments import patience
+from ...arguments import Duration, Ttl, patience
 from ...errors import InvalidArgument, PermissionDenied
 from ...keys import KeyLike, to_bytes
 from ...operations.compare import Compare, create_revision
+from ...operations.lease import to_ttl
 from ...operations.txn import Txn
 from ...recipes.job_keys import JobKeys, Taken, new_job_id
 from ...recipes.job_rules import (
@@ -23,12 +24,14 @@ from ...recipes.job_rules import (
     delay_seconds,
     due_time,
     error_text,
+    is_shutdown,
     job_value,
     json_value,
 )
 from ...recipes.lock_queue import prefix_of
 from ...runtime.async_waiting import shielded, undone_by
 from ...runtime.clock import monotonic
+from ..drivers.cancellation import Cancellation
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
@@ -69,7 +72,7 @@ class AsyncJobQueue:
         value: JobValue,
         *,
         priority: int = 0,
-        delay: float | None = None,
+        delay: Duration | None = None,
         at: datetime | None = None,
         dedup_key: KeyLike | None = None,
     ) -> str:
@@ -123,7 +126,7 @@ class AsyncJobQueue:
         value: object,
         *,
         priority: int = 0,
-        delay: float | None = None,
+        delay: Duration | None = None,
         at: datetime | None = None,
         dedup_key: KeyLike | None = None,
     ) -> str:
@@ -160,10 +163,10 @@ class AsyncJobQueue:
     def take(
         self,
         *,
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         lease: AsyncLease | None = None,
         worker: KeyLike = b"",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncJob:
         """Create a handle for the next due job. Entering ``async with`` waits for the job.
 
@@ -181,8 +184,9 @@ class AsyncJobQueue:
         Raises:
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
-        check_lease(ttl, lease)
-        return AsyncJob(self, ttl, lease, to_bytes(worker, "worker"), timeout)
+        ttl_seconds = None if ttl is None else to_ttl(ttl)
+        check_lease(ttl_seconds, lease)
+        return AsyncJob(self, ttl_seconds, lease, to_bytes(worker, "worker"), timeout)
 
 
 class AsyncJob:
@@ -191,6 +195,10 @@ class AsyncJob:
     Exiting the block normally calls :meth:`done`, and exiting with an exception calls :meth:`nack`.
     Exiting does nothing if the block has already called :meth:`done`, :meth:`nack`, :meth:`fail` or
     :meth:`requeue`.
+
+    A shutdown returns the job at once and does not use up an attempt. That covers task
+    cancellation, KeyboardInterrupt, SystemExit and closing the client. To limit a job's run time,
+    put the timeout inside the block, where it raises an ordinary exception.
     """
 
     def __init__(
@@ -199,7 +207,7 @@ class AsyncJob:
         ttl: int | None,
         lease: AsyncLease | None,
         worker: bytes,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         self._keys, self._rules = queue._keys, queue._rules
         self._claim = AsyncJobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
@@ -207,6 +215,7 @@ class AsyncJob:
         self._open_called = False
         self._is_settled = False
         """Whether the application has decided the job's outcome."""
+        self._cancellation: Cancellation | None = None
 
     @property
     def id(self) -> str:
@@ -236,7 +245,7 @@ class AsyncJob:
 
     @property
     def attempts(self) -> int:
-        """The number of times the job has been taken from this queue, including this attempt."""
+        """The job's attempts in this queue, including this one and excluding shutdowns."""
         return self._taken.attempts
 
     @property
@@ -302,7 +311,7 @@ class AsyncJob:
         await self._remove(self._keys.finish(self._taken))
 
     @shielded
-    async def nack(self, *, delay: float | None = None) -> None:
+    async def nack(self, *, delay: Duration | None = None) -> None:
         """Return the job to the queue for another attempt.
 
         Exiting ``async with`` with an exception calls this. After its last attempt, the job moves
@@ -317,7 +326,7 @@ class AsyncJob:
         """
         await self._nack(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
 
-    async def give_back(self, *, delay: float | None = None) -> None:
+    async def give_back(self, *, delay: Duration | None = None) -> None:
         """Call :meth:`nack`. This is its former name.
 
         :meta private:
@@ -358,6 +367,7 @@ class AsyncJob:
         await self._claim.move(origin)
 
     async def __aenter__(self) -> Self:
+        self._cancellation = self._cancellation or Cancellation()
         return await self.open()
 
     async def __aexit__(
@@ -366,7 +376,9 @@ class AsyncJob:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        if kind is not None:
+        if error is not None and is_shutdown(error, self._is_canceled):
+            await self._refund()
+        elif kind is not None:
             await self._nack(None, GIVEN_BACK if error is None else error)
         elif not self._is_settled:
             await self.done()
@@ -385,6 +397,15 @@ class AsyncJob:
         if self._is_settled:
             raise InvalidArgument(f"this worker no longer holds the job: {self!r}")
 
+    def _is_canceled(self, error: BaseException) -> bool:
+        return self._cancellation is not None and self._cancellation.is_shutdown(error)
+
+    @shielded
+    async def _refund(self) -> None:
+        if not self._is_settled and self._claim.taken is not None:
+            self._is_settled = True
+            await self._claim.refund()
+
     async def _remove(self, txn: Txn) -> None:
         self._is_settled = True
         await self._claim.remove(txn)
@@ -394,6 +415,9 @@ class AsyncJob:
         if self._is_settled or self._claim.taken is None:
             return
         self._is_settled = True
+        if self._claim.is_closing:  # the job probably failed because its client was closed
+            await self._claim.refund()
+            return
         move = None
         try:
             move = self._next_move(seconds, error)

@@ -53,6 +53,8 @@ DUE_JOBS: Final = 32
 """Due jobs to move per transaction. Each uses two of etcd's 128 operations."""
 CLOCK_SECONDS: Final = 10.0
 """Interval at which a waiting worker checks for wall-clock jumps. This sends no request."""
+SUSPICIOUS_REFUNDS: Final = 10
+"""Uncounted attempts of one job after which each further shutdown logs a warning."""
 
 
 class JobClaim:
@@ -78,6 +80,8 @@ class JobClaim:
         self.taken: Taken | None = None
         self._withdrawal: Txn | None = None
         """Transaction that undoes the last claim, or None if that claim can have no effect."""
+        self._on_close: Txn | None = None
+        """Transaction to commit if the client closes, or None if the claim is not registered."""
 
     # Claiming
 
@@ -164,25 +168,31 @@ class JobClaim:
         assert self.lease is not None
         worker = new_worker_id(self._worker)  # unique, so a late withdrawal undoes no other claim
         self._withdrawal = self._keys.withdraw(job, worker)
+        self._set_on_close(self._withdrawal)
         try:
             response = self._commit(self._keys.claim(job, worker, self.lease.id, now))
         except (NotSent, Refused):
-            self._withdrawal = None
+            self._forget_withdrawal()
             raise
         if now is not None and is_overtaken(response, job):
             self._withdraw_last()  # a duplicate of the request may still be in flight
             return False
         taken = claimed(response, worker)
         if taken is None or self._fail_if_exhausted(taken):
-            self._withdrawal = None
+            self._forget_withdrawal()
         else:
             self.taken = taken
+            self._set_on_close(self._keys.refund(taken))
         return True
+
+    def _forget_withdrawal(self) -> None:
+        self._withdrawal = None
+        self._set_on_close(None)
 
     def _withdraw_last(self) -> None:
         if self._withdrawal is not None:
             self._commit(self._withdrawal)
-            self._withdrawal = None
+            self._forget_withdrawal()
 
     def _fail_if_exhausted(self, taken: Taken) -> bool:
         """Dead-letter a job whose final worker could not, and return whether it was moved."""
@@ -246,10 +256,24 @@ class JobClaim:
         try:
             if is_lost(commit()):
                 raise ClaimLost(self.taken.claim.key, "its lease is gone")
-        except BaseException:
-            self.release()
+        except BaseException as error:
+            is_failure = isinstance(error, Exception) and not self.is_closing
+            (self.release() if is_failure else self.refund())
             raise
-        self._end_lease()
+        self._finish()
+
+    def refund(self) -> None:
+        """Release the job because the worker is shutting down, and do not count the attempt."""
+        taken = self.taken
+        assert taken is not None
+        if taken.withdrawn and taken.withdrawn.version >= SUSPICIOUS_REFUNDS:
+            job_id = self._keys.id_of(taken.job).decode(errors="replace")
+            events.recipe_failing(
+                f"queue {self._name}",
+                f"job {job_id} keeps being interrupted, which does not count toward max_attempts; "
+                "if a timeout cancels it, move the timeout inside the job's block",
+            )
+        self.release(self._keys.refund(taken))
 
     def release(self, move: Txn | None = None) -> None:
         """Release the job, in the background if necessary. ``move`` optionally relocates it."""
@@ -267,6 +291,7 @@ class JobClaim:
     def _release_with(self, candidates: list[Txn]) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
+        self._set_on_close(candidates[0] if candidates else None)
         try:
             if candidates:
                 seconds = core.backlog.timeout_seconds
@@ -275,23 +300,50 @@ class JobClaim:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
             except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
-                self._end_lease()
+                self._end_lease()  # stay registered, so that close() can still commit it
             if not isinstance(error, EtcdError):
                 raise
             if isinstance(error, Refused) and not is_temporary(error):
                 self._report_unmoved(error)
         else:
-            self._end_lease()
+            self._finish()
 
     def _release_in_background(self, candidates: list[Txn]) -> None:
         for txn in candidates:
             if retry_while(lambda: True, partial(self._commit, txn)) is not None:
                 break
+        self._finish()
+
+    def _finish(self) -> None:
+        self._set_on_close(None)
         self._end_lease()
 
     def _end_lease(self) -> None:
         if self._dedicated_ttl is not None and self.lease is not None:
             self.lease.__exit__(None, None, None)
+
+    # Closing the client
+
+    @property
+    def is_closing(self) -> bool:
+        """Whether the lease was lost because the client is closing or closed."""
+        return self.lease is not None and isinstance(self.lease.lost.cause, ClientClosed)
+
+    def _set_on_close(self, txn: Txn | None) -> None:
+        """Register the transaction that releases the job if the client closes, or unregister."""
+        self._on_close = txn
+        # The claim's key is not unique here: workers of one client compete for the same job.
+        name = b"job claim %x" % id(self)
+        if txn is None:
+            self._core.claims.pop(name, None)
+        else:
+            self._core.claims[name] = self
+
+    def _end_on_close(self, seconds: float) -> None:
+        """Release the job as the client closes."""
+        if (txn := self._on_close) is not None:
+            self._core.run(commit_until_known(self._core.caller, txn, seconds))
+            self._set_on_close(None)
 
     def _commit(self, txn: Txn) -> TxnResult:
         return self._core.run(commit_until_known(self._core.caller, txn, None))

@@ -8,10 +8,11 @@ from datetime import datetime
 from types import TracebackType
 from typing import Any, Self
 
-from ...arguments import patience
+from ...arguments import Duration, Ttl, patience
 from ...errors import InvalidArgument, PermissionDenied
 from ...keys import KeyLike, to_bytes
 from ...operations.compare import Compare, create_revision
+from ...operations.lease import to_ttl
 from ...operations.txn import Txn
 from ...recipes.job_keys import JobKeys, Taken, new_job_id
 from ...recipes.job_rules import (
@@ -24,12 +25,14 @@ from ...recipes.job_rules import (
     delay_seconds,
     due_time,
     error_text,
+    is_shutdown,
     job_value,
     json_value,
 )
 from ...recipes.lock_queue import prefix_of
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, undone_by
+from ..drivers.cancellation import Cancellation
 from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease, LeaseLoss, check_lease
@@ -70,7 +73,7 @@ class JobQueue:
         value: JobValue,
         *,
         priority: int = 0,
-        delay: float | None = None,
+        delay: Duration | None = None,
         at: datetime | None = None,
         dedup_key: KeyLike | None = None,
     ) -> str:
@@ -122,7 +125,7 @@ class JobQueue:
         value: object,
         *,
         priority: int = 0,
-        delay: float | None = None,
+        delay: Duration | None = None,
         at: datetime | None = None,
         dedup_key: KeyLike | None = None,
     ) -> str:
@@ -159,10 +162,10 @@ class JobQueue:
     def take(
         self,
         *,
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         lease: Lease | None = None,
         worker: KeyLike = b"",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Job:
         """Create a handle for the next due job. Entering ``with`` waits for the job.
 
@@ -180,8 +183,9 @@ class JobQueue:
         Raises:
             InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
         """
-        check_lease(ttl, lease)
-        return Job(self, ttl, lease, to_bytes(worker, "worker"), timeout)
+        ttl_seconds = None if ttl is None else to_ttl(ttl)
+        check_lease(ttl_seconds, lease)
+        return Job(self, ttl_seconds, lease, to_bytes(worker, "worker"), timeout)
 
 
 class Job:
@@ -190,6 +194,10 @@ class Job:
     Exiting the block normally calls :meth:`done`, and exiting with an exception calls :meth:`nack`.
     Exiting does nothing if the block has already called :meth:`done`, :meth:`nack`, :meth:`fail` or
     :meth:`requeue`.
+
+    A shutdown returns the job at once and does not use up an attempt. That covers task
+    cancellation, KeyboardInterrupt, SystemExit and closing the client. To limit a job's run time,
+    put the timeout inside the block, where it raises an ordinary exception.
     """
 
     def __init__(
@@ -198,7 +206,7 @@ class Job:
         ttl: int | None,
         lease: Lease | None,
         worker: bytes,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         self._keys, self._rules = queue._keys, queue._rules
         self._claim = JobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
@@ -206,6 +214,7 @@ class Job:
         self._open_called = False
         self._is_settled = False
         """Whether the application has decided the job's outcome."""
+        self._cancellation: Cancellation | None = None
 
     @property
     def id(self) -> str:
@@ -235,7 +244,7 @@ class Job:
 
     @property
     def attempts(self) -> int:
-        """The number of times the job has been taken from this queue, including this attempt."""
+        """The job's attempts in this queue, including this one and excluding shutdowns."""
         return self._taken.attempts
 
     @property
@@ -301,7 +310,7 @@ class Job:
         self._remove(self._keys.finish(self._taken))
 
     @shielded
-    def nack(self, *, delay: float | None = None) -> None:
+    def nack(self, *, delay: Duration | None = None) -> None:
         """Return the job to the queue for another attempt.
 
         Exiting ``with`` with an exception calls this. After its last attempt, the job moves
@@ -316,7 +325,7 @@ class Job:
         """
         self._nack(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
 
-    def give_back(self, *, delay: float | None = None) -> None:
+    def give_back(self, *, delay: Duration | None = None) -> None:
         """Call :meth:`nack`. This is its former name.
 
         :meta private:
@@ -357,6 +366,7 @@ class Job:
         self._claim.move(origin)
 
     def __enter__(self) -> Self:
+        self._cancellation = self._cancellation or Cancellation()
         return self.open()
 
     def __exit__(
@@ -365,7 +375,9 @@ class Job:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        if kind is not None:
+        if error is not None and is_shutdown(error, self._is_canceled):
+            self._refund()
+        elif kind is not None:
             self._nack(None, GIVEN_BACK if error is None else error)
         elif not self._is_settled:
             self.done()
@@ -384,6 +396,15 @@ class Job:
         if self._is_settled:
             raise InvalidArgument(f"this worker no longer holds the job: {self!r}")
 
+    def _is_canceled(self, error: BaseException) -> bool:
+        return self._cancellation is not None and self._cancellation.is_shutdown(error)
+
+    @shielded
+    def _refund(self) -> None:
+        if not self._is_settled and self._claim.taken is not None:
+            self._is_settled = True
+            self._claim.refund()
+
     def _remove(self, txn: Txn) -> None:
         self._is_settled = True
         self._claim.remove(txn)
@@ -393,6 +414,9 @@ class Job:
         if self._is_settled or self._claim.taken is None:
             return
         self._is_settled = True
+        if self._claim.is_closing:  # the job probably failed because its client was closed
+            self._claim.refund()
+            return
         move = None
         try:
             move = self._next_move(seconds, error)

@@ -1,0 +1,11 @@
+"""The blocking counterpart of aio/drivers/cancellation.py."""
+
+from __future__ import annotations
+
+
+class Cancellation:
+    """Observer of the cancellation of one ``with`` block."""
+
+    def is_shutdown(self, error: BaseException) -> bool:
+        """Return False, because threads cannot be canceled."""
+        return False

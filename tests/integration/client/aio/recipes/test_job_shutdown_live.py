@@ -1,0 +1,69 @@
+"""Workers that are shut down while they hold a job."""
+
+import signal
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+
+BLOCKING_WORKER = """
+import signal, sys, time
+from etcd_pinwheel import Client
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+with Client(sys.argv[1]) as etcd:
+    etcd.close_on_signal()
+    with etcd.queue("jobs", max_attempts=1).take(ttl=600):
+        print("working", flush=True)
+        while True:
+            time.sleep(0.05)
+"""
+ASYNCIO_WORKER = """
+import asyncio, signal, sys
+from etcd_pinwheel import AsyncClient
+
+async def main():
+    async with AsyncClient(sys.argv[1]) as etcd:
+        etcd.close_on_signal()
+        async with etcd.queue("jobs", max_attempts=1).take(ttl=600):
+            print("working", flush=True)
+            await asyncio.sleep(600)
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+asyncio.run(main())
+"""
+
+
+def assert_unused(direct):
+    with direct.queue("jobs", max_attempts=1).take(ttl=60, timeout=SOON) as job:
+        assert job.attempts == 1
+    assert direct.count("jobs.queue/", prefix=True) == 0
+
+
+@pytest.mark.parametrize("shares_lease", [False, True])
+def test_closing_the_client_is_no_attempt(etcd, direct, shares_lease):
+    direct.queue("jobs").put("x", dedup_key="k")
+    how = {"lease": etcd.lease(600).open()} if shares_lease else {"ttl": 600}
+    etcd.queue("jobs", max_attempts=1).take(**how).open()
+    etcd.close(timeout=SOON)
+    assert_unused(direct)
+
+
+@pytest.mark.release_independent
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["SIGINT", "SIGTERM"])
+@pytest.mark.parametrize("source", [BLOCKING_WORKER, ASYNCIO_WORKER], ids=["blocking", "asyncio"])
+def test_a_signal_is_no_attempt(server, direct, source, number):
+    direct.queue("jobs").put("x")
+    command = [sys.executable, "-c", source, server.endpoint]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as worker:
+        try:
+            assert worker.stdout.readline() == b"working\n"
+            worker.send_signal(number)
+            worker.communicate(timeout=SOON)
+        finally:
+            worker.kill()
+    assert_unused(direct)

@@ -1,0 +1,174 @@
+"""A job queue on the bundled server's store, in virtual time, with a scriptable network."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from itertools import count
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from google.protobuf.message import Message
+
+from etcd_pinwheel import AsyncJob, AsyncJobQueue, ConnectionLost
+from etcd_pinwheel.client.aio import watch
+from etcd_pinwheel.client.aio.lease import AsyncLease
+from etcd_pinwheel.client.aio.recipes import job_claim, job_queue
+from etcd_pinwheel.client.errors import LeaseNotFound
+from etcd_pinwheel.client.recipes.job_keys import JobKeys
+from etcd_pinwheel.client.streams.lease import open_until_known
+from etcd_pinwheel.protos.errors import Code, Refused
+from etcd_pinwheel.protos.etcdserverpb import (
+    InternalRaftRequest,
+    LeaseGrantRequest,
+    LeaseRevokeRequest,
+    PutRequest,
+    RangeRequest,
+    ResponseHeader,
+    TxnRequest,
+)
+from etcd_pinwheel.protos.mvccpb import Event, KeyValue
+from etcd_pinwheel.server_stub.api.checks import check_txn
+from etcd_pinwheel.server_stub.apply.ranges import read_range
+from tests.support.client.store_streams import TTL, Request, StoreStreams
+from tests.support.client.unreliable_store import MAX_TXN_OPS, UnreliableStore
+from tests.support.client.virtual_loop import fresh_loop, seed_jitter
+
+START = 2_000_000_000.0
+HOUR = 3600.0
+KEYS = JobKeys(b"q.queue/")
+BROKEN = ConnectionLost("Socket closed", code=Code.UNAVAILABLE, elapsed_seconds=1.0)
+FIELDS = {
+    PutRequest: "put",
+    TxnRequest: "txn",
+    LeaseGrantRequest: "lease_grant",
+    LeaseRevokeRequest: "lease_revoke",
+}
+
+
+class RealStore(UnreliableStore):
+    """The bundled server's store, with the interface that StoreStreams needs."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.history: list[tuple[int, Event]] = []
+        self.keys: dict[bytes, KeyValue] = {}
+        self._lease_ids = count(1)
+
+    @property
+    def revision(self) -> int:
+        return self.store.revision
+
+    def header(self) -> ResponseHeader:
+        return ResponseHeader(revision=self.revision)
+
+    def answer(self, request: Message) -> Message:
+        if isinstance(request, RangeRequest):
+            return read_range(self.store, request)
+        if isinstance(request, LeaseGrantRequest):
+            request.ID = request.ID or next(self._lease_ids)
+        if isinstance(request, TxnRequest):
+            check_txn(request, MAX_TXN_OPS)
+        try:
+            answer: Message = self.apply(InternalRaftRequest(**{FIELDS[type(request)]: request}))
+        except Refused as refused:
+            raise LeaseNotFound(refused.refusal.text, code=Code.NOT_FOUND) from None
+        before, self.keys = self.keys, {kv.key: kv for kv in self.store.range(b"q", b"r").kvs}
+        gone = [
+            KeyValue(key=key, mod_revision=self.revision)
+            for key in sorted(before - self.keys.keys())
+        ]
+        events = [Event(type=Event.DELETE, kv=kv) for kv in gone]
+        events += [Event(kv=kv) for key, kv in self.keys.items() if before.get(key) != kv]
+        self.history += [(self.revision, event) for event in events]
+        return answer
+
+
+class Scene:
+    """A queue, its workers, and the network between them and the store."""
+
+    def __init__(self) -> None:
+        self.loop = fresh_loop()
+        self.store = RealStore()
+        self.core = StoreStreams(self.store, self.loop)  # type: ignore[arg-type]
+        self.sent: list[Message] = []
+        self.fate: Callable[[Request], None] = self.core.answer
+        self._ids = 0
+
+    def queue(self, max_attempts: int | None = None, retry_delay: Any = 0) -> AsyncJobQueue:
+        return AsyncJobQueue(self.core, "q", max_attempts, retry_delay)
+
+    def put(self, value: str, delay: float | None = None, priority: int = 0) -> str:
+        self._ids += 1
+        job_id = b"%04x-%016x-0" % (priority, self._ids)
+        key = KEYS.key_of(job_id, None if delay is None else START + self.loop.now + delay)
+        self.store.answer(PutRequest(key=key, value=value.encode()))
+        return job_id.decode()
+
+    def flow(self) -> None:
+        """Let requests and events arrive until there are none."""
+        self.loop.settle()
+        pump, requests = self.core.watches, self.core.runtime.requests
+        while requests or any(pump.deliver(each) for each in list(pump.watches.values())):
+            if requests:
+                self.sent.append(requests[0].message)
+                self.fate(requests[0])
+            self.loop.settle()
+
+    def begin(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
+        task = self.loop.create_task(work)
+        self.flow()
+        return task
+
+    def do(self, work: Coroutine[Any, Any, Any]) -> Any:
+        task = self.begin(work)
+        while not task.done():
+            assert self.loop.skip_pause(), "it waits for something that never comes"
+            self.flow()
+        return task.result()
+
+    def wait(self, seconds: float) -> None:
+        self.loop.pass_time(seconds)
+        self.flow()
+
+    def lease(self) -> AsyncLease:
+        lease = AsyncLease(self.core, open_until_known(self.core.caller, TTL))
+        self.do(lease.open())
+        return lease
+
+    def take(self, queue: AsyncJobQueue, **how: Any) -> AsyncJob:
+        job: AsyncJob = self.do(queue.take(**how or {"ttl": TTL}, timeout=HOUR).open())
+        return job
+
+    def leave(self, job: AsyncJob, error: BaseException | None = None) -> None:
+        self.do(job.__aexit__(type(error) if error else None, error, None))
+
+    def kill(self, job: AsyncJob) -> None:
+        assert job._claim.lease is not None
+        self.store.answer(LeaseRevokeRequest(ID=job._claim.lease.id))
+
+    def on_next_txn(self, fate: Callable[[Request], None]) -> None:
+        def once(request: Request) -> None:
+            if not isinstance(request.message, TxnRequest):
+                return self.core.answer(request)
+            self.fate = self.core.answer
+            return fate(request)
+
+        self.fate = once
+
+    @property
+    def folders(self) -> list[str]:
+        """Return the location of each key in the queue."""
+        keys = (key.removeprefix(KEYS.prefix) for key in self.store.keys)
+        return [key.rpartition(b"/")[0].decode() for key in keys]
+
+
+def new_scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
+    seed_jitter(monkeypatch)
+    made = Scene()
+    for module in (job_claim, job_queue):
+        monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: START + made.loop.now))
+    for each in (job_claim, job_queue, watch):
+        monkeypatch.setattr(each, "monotonic", made.loop.time)
+    return made
