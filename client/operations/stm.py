@@ -85,6 +85,11 @@ class StmAttempt:
         known = self._reads[key]
         return known.value if known else None
 
+    def lease_of(self, key: bytes) -> int:
+        """Return the lease ID of a key as it was read, or 0 if it had none or did not exist."""
+        known = self._reads[key]
+        return known.lease if known else 0
+
     def record(self, key: bytes, found: RangeResult) -> None:
         """Cache the result of a read."""
         self._revision = self._revision or found.revision

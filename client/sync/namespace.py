@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from typing import Any, TypeVar, Unpack, overload
 
-from ..arguments import flag, required_seconds, whole_number
+from ..arguments import Duration, Ttl, flag, required_seconds, whole_number
 from ..endpoints import PathLike
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
@@ -53,7 +53,7 @@ class Namespace(KV):
         *,
         isolation: lazy.Isolation = "serializable_snapshot",
         retry: Retry = "exactly_once",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> T:
         """Run a function as an optimistic transaction (software transactional memory).
 
@@ -80,8 +80,9 @@ class Namespace(KV):
         function: Callable[[bytes | None], New],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         retry: Retry = "exactly_once",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> New:
         """Atomically replace a key's value with ``function(value)``.
 
@@ -90,6 +91,8 @@ class Namespace(KV):
             function: Receives the value, or None if the key does not exist. Returns the new value,
                 or None to delete the key. It runs again after a conflicting write.
             lease: A lease or lease ID to attach the key to. None keeps the key's current lease.
+            ttl: Seconds until the key expires, instead of ``lease``. It applies only if the key is
+                new or has no lease, so later updates do not extend the key's life.
             retry: The retry mode of the commit, as for :meth:`commit`.
             timeout: Seconds for all attempts together. None uses the client's ``timeout``.
 
@@ -98,19 +101,22 @@ class Namespace(KV):
 
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
+            InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.update(self, key, function, lease, retry, timeout)
+        return lazy.update(self, key, function, lease, retry, timeout, ttl)
 
-    def counter(self, name: KeyLike) -> lazy.SharedCounter:
+    def counter(self, name: KeyLike, *, ttl: Ttl | None = None) -> lazy.SharedCounter:
         """Create a handle for a distributed atomic counter.
 
         Args:
             name: The key that stores the counter.
+            ttl: Seconds from the first ``add()`` until the counter expires and restarts at 0. Later
+                additions do not extend this window. None sets no expiry.
 
         Returns:
             A counter with ``add()`` and ``value()``.
         """
-        return lazy.SharedCounter(KV(self._core), name)
+        return lazy.SharedCounter(KV(self._core), name, ttl)
 
     @overload
     def mirror(self, prefix: KeyLike) -> lazy.Mirror[bytes]: ...
@@ -139,12 +145,12 @@ class Namespace(KV):
         *,
         metadata: Mapping[str, Any] | None = None,
         weight: int = 1,
-        ttl: int = 10,
+        ttl: Ttl = 10,
         id: str | None = None,  # noqa: A002
         ready: bool = True,
         check: Callable[[], object] | None = None,
-        check_interval: float = 5.0,
-        drain: float = 1.0,
+        check_interval: Duration = 5.0,
+        drain: Duration = 1.0,
         layout: lazy.Layout | None = None,
     ) -> lazy.Registration:
         """Register this process as an instance of a service.
@@ -190,7 +196,7 @@ class Namespace(KV):
         service: str,
         *,
         protected_share: float = 0.5,
-        grace: float = 30.0,
+        grace: Duration = 30.0,
         layout: lazy.Layout | None = None,
         cache_file: PathLike | None = None,
         copy: PathLike | None = None,
@@ -249,7 +255,7 @@ class Namespace(KV):
         labels: Mapping[str, str] | None = None,
         instance: str | None = None,
         resolve: Callable[[str], object] | None = None,
-        check_interval: float = 300.0,
+        check_interval: Duration = 300.0,
         report: bool = True,
     ) -> lazy.LiveSettings[Any]:
         """Load an application's dynamic configuration and keep it up to date.
@@ -342,7 +348,7 @@ class Namespace(KV):
         *,
         every: lazy.Every = "day",
         period: str | None = None,
-        ttl: int = 60,
+        ttl: Ttl = 60,
     ) -> bool:
         """Run a task once per period across all machines that call this, for example from cron.
 
@@ -373,9 +379,9 @@ class Namespace(KV):
         self,
         name: KeyLike,
         *,
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         lease: lazy.Lease | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         shared: bool = False,
         value: KeyLike | None = None,
     ) -> lazy.Lock:
@@ -384,6 +390,7 @@ class Namespace(KV):
         Args:
             name: The lock's name. Holders and waiters are keys under ``<name>/``.
             ttl: TTL in seconds of a dedicated lease, which is how long the lock outlives a crash.
+                Without ``ttl`` or ``lease``, it is 60 seconds, as in clientv3.
             lease: A lease that is already kept alive, instead of ``ttl``.
             timeout: Seconds to wait for the lock. 0 acquires it only if it is free, and None waits
                 indefinitely. The lock's other calls use the client's ``timeout``.
@@ -394,7 +401,7 @@ class Namespace(KV):
             A lock that is acquired on entering ``with``.
 
         Raises:
-            InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
+            InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
         queue = lazy.LockQueue.of(name, shared=shared)
         return lazy.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
@@ -404,9 +411,9 @@ class Namespace(KV):
         name: KeyLike,
         limit: int,
         *,
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         lease: lazy.Lease | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         value: KeyLike | None = None,
     ) -> lazy.Lock:
         """Create a distributed semaphore: a lock that several clients can hold at once.
@@ -415,6 +422,7 @@ class Namespace(KV):
             name: The semaphore's name.
             limit: The maximum number of holders. All clients must pass the same limit.
             ttl: TTL in seconds of a dedicated lease, which is how long a slot outlives a crash.
+                Without ``ttl`` or ``lease``, it is 60 seconds, as in clientv3.
             lease: A lease that is already kept alive, instead of ``ttl``.
             timeout: Seconds to wait for a slot. 0 does not wait, and None waits indefinitely.
             value: A description of the holder. None uses the hostname and process ID.
@@ -423,7 +431,7 @@ class Namespace(KV):
             A lock that is acquired on entering ``with``.
 
         Raises:
-            InvalidArgument: Both or neither of ``ttl`` and ``lease`` are given.
+            InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
         queue = lazy.LockQueue.of(name, limit=limit)
         return lazy.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
@@ -440,7 +448,7 @@ class Namespace(KV):
         return lazy.Barrier(self._core, name)
 
     def double_barrier(
-        self, name: KeyLike, count: int, *, ttl: int = 10, timeout: float | None = None
+        self, name: KeyLike, count: int, *, ttl: Ttl = 10, timeout: Duration | None = None
     ) -> lazy.DoubleBarrier:
         """Create a barrier that several clients enter together and leave together.
 
@@ -461,7 +469,7 @@ class Namespace(KV):
         name: KeyLike,
         *,
         max_attempts: int | None = None,
-        retry_delay: float | Callable[[int], float] = 0,
+        retry_delay: Duration | Callable[[int], Duration] = 0,
     ) -> lazy.JobQueue:
         """Create a handle for a distributed job queue.
 
@@ -470,8 +478,8 @@ class Namespace(KV):
         Args:
             name: The queue's name.
             max_attempts: Attempts before a job moves to the dead-letter queue. None is unlimited.
-            retry_delay: Seconds until a returned job is due again, or a function that computes the
-                delay from the number of attempts so far.
+            retry_delay: Seconds or a ``timedelta`` until a returned job is due again, or a function
+                that computes the delay from the number of attempts so far.
 
         Returns:
             A queue with ``put()`` and ``take()``.
@@ -481,7 +489,7 @@ class Namespace(KV):
         """
         return lazy.JobQueue(self._core, name, max_attempts, retry_delay)
 
-    def party(self, name: KeyLike, value: str | None = None, *, ttl: int = 10) -> lazy.Party:
+    def party(self, name: KeyLike, value: str | None = None, *, ttl: Ttl = 10) -> lazy.Party:
         """Join a group and track its members.
 
         Args:

@@ -4,14 +4,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from random import Random, SystemRandom
 from typing import TypeVar
 
-from ...arguments import INT64_MIN, whole_number
+from ...arguments import INT64_MIN, Duration, Ttl, whole_number
 from ...error_handler.retry_modes import Retry
-from ...errors import Compacted, InvalidArgument, WaitTimedOut
+from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refused, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, to_bytes
+from ...operations.lease import grant_lease, revoke, to_ttl
 from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds
+from ...operations.until_known import until_known
 from ...runtime.waiting import call, sleep
 from ..kv import KV
 
@@ -83,7 +86,7 @@ def transact(
     function: Callable[[Transaction], T],
     isolation: Isolation,
     retry: Retry,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> T:
     """Run a function and commit its writes, retrying until its reads do not conflict."""
     check_isolation(isolation)
@@ -126,9 +129,14 @@ def update(
     function: Callable[[bytes | None], New],
     lease: LeaseLike | None,
     retry: Retry,
-    timeout: float | None,
+    timeout: Duration | None,
+    ttl: Ttl | None = None,
 ) -> New:
     """Atomically replace a key's value with ``function(value)``."""
+    if ttl is not None:
+        if lease is not None:
+            raise InvalidArgument("pass either ttl or lease, not both")
+        return _UpdateWithTtl(kv, to_bytes(key), to_ttl(ttl), timeout).run(function, retry)
 
     def change(transaction: Transaction) -> New:
         old = transaction.get(key)
@@ -143,18 +151,98 @@ def update(
     return transact(kv, change, "serializable_snapshot", retry, timeout)
 
 
+class _UpdateWithTtl:
+    """One update that attaches a new lease to its key, unless the key already has a lease.
+
+    The lease is granted only when an attempt needs it, and later attempts reuse it. It is revoked
+    if the update is known not to have attached it. Otherwise it is left to expire, because revoking
+    it could delete the key along with the updates of other clients.
+    """
+
+    def __init__(self, kv: KV, key: bytes, ttl_seconds: int, timeout: Duration | None) -> None:
+        self._kv = kv
+        self._key = key
+        self._ttl_seconds = ttl_seconds
+        self._deadline = kv._caller.deadline(timeout)
+        self._lease_id = 0
+        """The lease that this update has granted, or 0."""
+        self._is_attaching = False
+        """Whether the current attempt commits a put with that lease."""
+        self._was_attached = False
+        """Whether the last read found the key on that lease, as after a repeated commit."""
+
+    def run(self, function: Callable[[bytes | None], New], retry: Retry) -> New:
+        try:
+            new = self._commit(function, retry)
+        except Exception as error:
+            is_unwritten = isinstance(error, Refused | WaitTimedOut) and retry != "at_least_once"
+            if is_unwritten or not self._is_attaching:
+                self._revoke()
+            raise
+        if not self._is_attaching:
+            self._revoke()
+        return new
+
+    def _commit(self, function: Callable[[bytes | None], New], retry: Retry) -> New:
+        kv, attempts = self._kv, 1
+
+        def change(transaction: Transaction) -> New:
+            old = transaction.get(self._key)
+            present = transaction._attempt.lease_of(self._key)
+            self._is_attaching, self._was_attached = False, present == self._lease_id != 0
+            new = function(old)
+            if new is None:
+                if old is not None:
+                    transaction.delete(self._key)
+            elif present:
+                transaction.put(self._key, new, ignore_lease=True)
+            else:
+                transaction.put(self._key, new, lease=self._lease())
+                self._is_attaching = True
+            return new
+
+        while True:
+            left = kv._caller.left(self._deadline)
+            try:
+                return transact(kv, change, "serializable_snapshot", retry, left)
+            except LeaseNotFound:
+                if not self._is_attaching:  # raised by the application's function
+                    raise
+            self._lease_id, self._is_attaching = 0, False  # it expired before the commit
+            if kv._caller.now() >= self._deadline:
+                raise _timed_out(attempts)
+            attempts += 1
+
+    def _lease(self) -> int:
+        if not self._lease_id:
+            caller, ttl = self._kv._caller, self._ttl_seconds
+            granting = until_known(
+                lambda left, failures: grant_lease(caller, ttl, 0, left, failures),
+                caller.left(self._deadline),
+            )
+            self._lease_id = (self._kv._core.run(granting)).id
+        return self._lease_id
+
+    def _revoke(self) -> None:
+        if self._lease_id and not self._was_attached:
+            core = self._kv._core
+            with suppress(EtcdError):  # the lease has no keys and will expire
+                core.execute(revoke, self._lease_id, timeout=core.backlog.timeout_seconds)
+
+
 class SharedCounter:
     """A distributed atomic counter. Create it with :meth:`Client.counter`."""
 
-    def __init__(self, kv: KV, key: KeyLike) -> None:
+    def __init__(self, kv: KV, key: KeyLike, ttl: Ttl | None = None) -> None:
         self._kv = kv
+        self._ttl_seconds = None if ttl is None else to_ttl(ttl)
         self.key = to_bytes(key, "name")
 
     def value(self) -> int:
         """Read the counter.
 
         Returns:
-            The current value, or 0 if the counter has never been changed.
+            The current value, or 0 if the counter has never been changed or has expired.
 
         Raises:
             InvalidArgument: The key holds something other than an integer.
@@ -162,7 +250,7 @@ class SharedCounter:
         found = self._kv.get(self.key)
         return self._number(found.value) if found else 0
 
-    def add(self, amount: int = 1, *, timeout: float | None = None) -> int:
+    def add(self, amount: int = 1, *, timeout: Duration | None = None) -> int:
         """Add to the counter exactly once.
 
         Args:
@@ -181,7 +269,8 @@ class SharedCounter:
         def change(old: bytes | None) -> bytes:
             return b"%d" % ((self._number(old) if old else 0) + added)
 
-        return int(update(self._kv, self.key, change, None, "exactly_once", timeout))
+        ttl = self._ttl_seconds
+        return int(update(self._kv, self.key, change, None, "exactly_once", timeout, ttl))
 
     def _number(self, value: bytes) -> int:
         try:
