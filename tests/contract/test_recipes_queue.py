@@ -68,7 +68,11 @@ def test_scheduled_jobs(etcd):
         assert job.text == "soon"
 
 
-@pytest.mark.parametrize("retry_delay", [HOUR, lambda attempts: HOUR], ids=["seconds", "function"])
+@pytest.mark.parametrize(
+    "retry_delay",
+    [HOUR, lambda attempts: HOUR, timedelta(hours=1), lambda attempts: timedelta(hours=attempts)],
+    ids=["seconds", "function", "timedelta", "timedelta function"],
+)
 def test_nack(etcd, retry_delay):
     queue = etcd.queue("q", retry_delay=retry_delay)
     queue.put("job")
@@ -114,6 +118,17 @@ def test_fail(etcd):
         job.fail("bad input")
     with take(queue.failed) as job:
         assert job.last_error == "bad input"
+
+
+def test_durations_may_be_timedeltas(etcd):
+    queue, hour = etcd.queue("q"), timedelta(hours=1)
+    queue.put("later", delay=hour)
+    queue.put("now", delay=timedelta(0))
+    with queue.take(ttl=timedelta(seconds=TTL), timeout=hour) as job:
+        assert granted_ttls(etcd, "q.queue/claims/") == {TTL}
+        job.nack(delay=hour)
+    assert queue.count() == 2
+    assert_nothing_is_due(queue)
 
 
 def test_give_back_is_an_alias_of_nack(etcd):
