@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from typing import Any, TypeVar, Unpack, overload
 
-from ..arguments import Duration, Ttl, flag, required_seconds, whole_number
+from ..arguments import Duration, Ttl, flag, in_seconds, required_seconds, whole_number
 from ..endpoints import PathLike
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
@@ -404,7 +404,8 @@ class Namespace(KV):
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
         queue = lazy.LockQueue.of(name, shared=shared)
-        return lazy.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
+        ttl_seconds, wait_seconds = in_seconds(ttl), in_seconds(timeout)
+        return lazy.Lock(self._core, queue, _identity(value), ttl_seconds, lease, wait_seconds)
 
     def semaphore(
         self,
@@ -434,7 +435,8 @@ class Namespace(KV):
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
         queue = lazy.LockQueue.of(name, limit=limit)
-        return lazy.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
+        ttl_seconds, wait_seconds = in_seconds(ttl), in_seconds(timeout)
+        return lazy.Lock(self._core, queue, _identity(value), ttl_seconds, lease, wait_seconds)
 
     def barrier(self, name: KeyLike) -> lazy.Barrier:
         """Create a handle for a distributed barrier.
@@ -462,7 +464,7 @@ class Namespace(KV):
             A barrier for use in ``with``.
         """
         number, prefix = whole_number("count", count, 1), lazy.prefix_of(name, ".barrier")
-        return lazy.DoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
+        return lazy.DoubleBarrier(self._core, prefix, number, to_ttl(ttl), in_seconds(timeout))
 
     def queue(
         self,
