@@ -35,14 +35,18 @@ class Race(Interceptor):
     def __init__(self, action):
         self.action, self.has_run = action, False
 
+    def run(self):
+        self.has_run = True
+        with ThreadPoolExecutor(1) as pool:  # recipes cannot be used from inside a blocking call
+            pool.submit(self.action).result()
+
     def is_next(self, call):
         is_txn = call.rpc.path.endswith("Txn")
         return is_txn and not self.has_run and b"dedup/k" in call.request.SerializeToString()
 
     def before(self, call):
         if self.is_next(call):
-            self.has_run = True
-            self.action()
+            self.run()
 
 
 class LostResponse(Race):
@@ -53,8 +57,7 @@ class LostResponse(Race):
 
     def after(self, call, response, error):
         if self.is_next(call):
-            self.has_run = True
-            self.action()
+            self.run()
             raise AttemptFailed(Code.UNAVAILABLE, "injected", Delivery.UNKNOWN)
 
 
