@@ -1,11 +1,7 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
-See watcher.py for the rules that prevent gaps, and stream.py for the stream's lifecycle.
-
-Create requests are serialized, and the server assigns the watch IDs. Client-assigned IDs would save
-round trips, but etcd reports a rejected creation with ID -1 regardless of the requested ID, and its
-grpc-proxy ignores requested IDs. With several creations in flight, the client could not match
-responses to requests.
+See watcher.py for the rules that prevent gaps, watch_creations.py for the pipelining of create
+requests, and stream.py for the stream's lifecycle.
 
 A watch whose buffer is full is *paused*: it is canceled on the server, and re-created at its
 position once half of the buffer has been consumed. A slow or abandoned consumer therefore uses
@@ -26,7 +22,6 @@ new watch fails with the rejection, like a unary call.
 
 from __future__ import annotations
 
-from collections import deque
 from random import Random
 from typing import Final
 
@@ -60,11 +55,10 @@ from .stream import (
     SendMessage,
     StreamMachine,
 )
+from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations
 from .watch_errors import cancellation_error, history_lost, interrupted, is_other_cluster
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
-CREATE_TIMEOUT_SECONDS: Final = 5.0
-"""The stream fails over if a member takes longer than this to respond to a create request."""
 FATAL: Final = (NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
 """Stream errors that end all watches, after any retries for tokens or oversized responses."""
 MAX_OVERSIZED_RETRIES: Final = 3
@@ -101,11 +95,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """The number of consecutive streams that ended with an oversized response."""
         self._resumed_at = _NEVER
         """The time at which the current stream first had no watch left to create."""
-        self._queue: deque[Watcher] = deque()
-        self._creating: Watcher | None = None
-        """The watch whose create request is in flight. The application may have closed it since."""
-        self._create_deadline = 0.0
-        """The time at which to abandon the stream if the create request is still in flight."""
+        self._creations = Creations()
         self._live: dict[int, Watcher] = {}
         self._paused: set[Watcher] = set()
         self._cancelled: set[int] = set()
@@ -123,7 +113,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             watcher.end(self.closed_by)
         else:
             self._mark_down(watcher, now)
-            self._enqueue(watcher, now)
+            self._enqueue(watcher, now, is_new=True)
         return self._settle(now)
 
     def remove(self, watcher: Watcher, now: float) -> Actions[WatchRequest]:
@@ -189,11 +179,13 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     # StreamMachine hooks
 
     def _wanted(self) -> bool:
-        return bool(self._queue or self._creating or self._live or self._denied)
+        return bool(self._creations or self._live or self._denied)
 
     def _on_open(self, now: float) -> None:
         self._opened += 1
         self._progress.reset()
+        # A backlog of created responses makes etcd more likely to skip fragmentation
+        self._creations.stream_opened(may_pipeline=not self._oversized)
         self._create_next(now)
 
     def _on_message(self, message: WatchResponse, now: float) -> None:
@@ -209,11 +201,11 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._cancel_on_server(message.watch_id)
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
-        orphans = [self._creating] if self._creating else []
-        if self._creating and nothing_came_of(error, self._requests):
-            self._creating.attempts -= 1
+        orphans = self._creations.stream_lost()
+        if nothing_came_of(error, self._requests):
+            for watcher in orphans:
+                watcher.attempts -= 1
         orphans += self._live.values()
-        self._creating = None
         self._live.clear()
         self._cancelled.clear()
         self._history.clear()
@@ -223,26 +215,27 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                 self._mark_down(watcher, now)
             if watcher.state is not WatcherState.ENDED:
                 watcher.state = WatcherState.QUEUED
-                self._queue.append(watcher)
+                self._creations.add(watcher, is_new=not watcher.created)
+        waiting = self._creations.watchers
         if now - self._resumed_at >= OVERSIZED_RESET_SECONDS:
             self._oversized = 0
         self._resumed_at = _NEVER
         if self._has_password and is_about_token(error):
             is_final = not self._token_rejections.add(now)
-        elif isinstance(error, ReplyTooLarge) and any(w.request.fragment for w in self._queue):
+        elif isinstance(error, ReplyTooLarge) and any(w.request.fragment for w in waiting):
             self._oversized += 1
             is_final = self._oversized > MAX_OVERSIZED_RETRIES
         else:
             is_final = isinstance(error, FATAL)
         if is_final:
             self._oversized = 0
-            for watcher in [each for each in self._queue if not self._survives(each, error)]:
+            for watcher in [each for each in waiting if not self._survives(each, error)]:
                 self._end(watcher, error)
 
     def _on_time(self, now: float) -> None:
         if self._outage_check_at <= now:
             self._end_outages(now)
-        if self._creating and self.phase is Phase.OPEN and self._create_deadline <= now:
+        if self._creations.deadline is not None and self._creations.deadline <= now:
             self._abandon_stream(_unanswered(), now)
         if self._history.retry_at is not None and self._history.retry_at <= now:
             self._history.retry_at = None
@@ -255,20 +248,16 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._end(watcher, error)
 
     def _next_time(self) -> float | None:
-        times = [self._outage_check_at]
-        if self._creating and self.phase is Phase.OPEN:
-            times.append(self._create_deadline)
-        if self._history.retry_at is not None:
-            times.append(self._history.retry_at)
-        if (retry_at := self._progress.retry_at) is not None:
-            times.append(retry_at)
-        earliest = min(times, default=_NEVER)
+        earliest = self._outage_check_at
+        for time in (self._creations.deadline, self._history.retry_at, self._progress.retry_at):
+            if time is not None and time < earliest:
+                earliest = time
         return None if earliest == _NEVER else earliest
 
     # Responses from the server
 
     def _on_created(self, response: WatchResponse, now: float) -> None:
-        watcher, self._creating = self._creating, None
+        watcher = self._creations.finish(response, now)
         self._served(now)
         if response.canceled:
             self._recreate_silenced(response.watch_id, now)
@@ -353,25 +342,22 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     # Requests to the server
 
-    def _enqueue(self, watcher: Watcher, now: float) -> None:
+    def _enqueue(self, watcher: Watcher, now: float, *, is_new: bool = False) -> None:
         watcher.state = WatcherState.QUEUED
-        self._queue.append(watcher)
-        if self.phase is Phase.OPEN and self._creating is None:
+        self._creations.add(watcher, is_new=is_new)
+        if self.phase is Phase.OPEN:
             self._create_next(now)
 
     def _create_next(self, now: float) -> None:
-        if self._creating is not None:
-            return
-        if not self._queue:
+        while started := self._creations.start_next(now):
+            watcher, watch_id = started
+            watcher.state = WatcherState.CREATING
+            watcher.attempts += 1
+            watcher.requests_before = self._progress.sent
+            self._send(WatchRequest(create_request=watcher.creation(watch_id)))
+        if not self._creations:
             self._resumed_at = min(self._resumed_at, now)
             self._request_progress(now)
-            return
-        self._creating = watcher = self._queue.popleft()
-        watcher.state = WatcherState.CREATING
-        watcher.attempts += 1
-        watcher.requests_before = self._progress.sent
-        self._create_deadline = now + CREATE_TIMEOUT_SECONDS
-        self._send(WatchRequest(create_request=watcher.creation()))
 
     def _request_progress(self, now: float) -> None:
         action = self._progress.next_action(self._opened, now)
@@ -411,8 +397,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _end(self, watcher: Watcher, error: Exception | None) -> None:
         """End a watch, and cancel it on the server now or when its create response arrives."""
-        if watcher.state is WatcherState.QUEUED:
-            self._queue.remove(watcher)
+        self._creations.discard(watcher)
         self._cancel_live(watcher)
         self._paused.discard(watcher)
         self._denied.pop(watcher, None)
@@ -433,9 +418,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _not_served(self) -> list[Watcher]:
         """Return the watches that should be live but currently are not."""
-        creating = self._creating
-        pending = [creating] if creating and creating.state is WatcherState.CREATING else []
-        return [*pending, *self._queue, *self._denied]
+        waiting = [w for w in self._creations.watchers if w.state is not WatcherState.ENDED]
+        return [*waiting, *self._denied]
 
 
 def _unanswered() -> TimedOut:

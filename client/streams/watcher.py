@@ -128,10 +128,11 @@ class Watcher:
 
     # Creation
 
-    def creation(self) -> WatchCreateRequest:
+    def creation(self, watch_id: int) -> WatchCreateRequest:
         """Return the request that starts or resumes this watch at its position."""
         request = WatchCreateRequest()
         request.CopyFrom(self.request)
+        request.watch_id = watch_id
         request.start_revision = self.next_revision
         return request
 

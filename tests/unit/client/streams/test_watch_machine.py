@@ -29,8 +29,8 @@ from etcd_pinwheel.client.streams.stream import (
     SendMessage,
     SetTimer,
 )
+from etcd_pinwheel.client.streams.watch_creations import CREATE_TIMEOUT_SECONDS
 from etcd_pinwheel.client.streams.watch_machine import (
-    CREATE_TIMEOUT_SECONDS,
     MAX_OVERSIZED_RETRIES,
     OVERSIZED_RESET_SECONDS,
     WatchMachine,
@@ -139,7 +139,7 @@ def script() -> Script:
 # Creation
 
 
-def test_creations_are_serialized_so_that_each_gets_its_own_id(script: Script) -> None:
+def test_creations_are_serialized_if_the_server_chooses_the_ids(script: Script) -> None:
     """microsoft/etcd3#30, #33: concurrent creations took each other's ids."""
     first, second = script.watch(), script.watch()
     assert script.creations() == [0]

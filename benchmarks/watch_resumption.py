@@ -1,0 +1,79 @@
+"""The time that a client takes to resume many watches after its connection is reset.
+
+``python -m benchmarks.watch_resumption`` takes about 20 seconds. A proxy on loopback adds the
+round-trip time. The clock starts at the reset, and stops when every watch has delivered an event
+that was written during the outage. The time includes the backoff and the new connection.
+"""
+
+from __future__ import annotations
+
+import argparse
+import statistics
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from benchmarks.real_etcd import etcd_binary
+from etcd_pinwheel import Client, put
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+
+TIMEOUT_SECONDS: Final = 120.0
+MAX_TXN_OPS: Final = 128
+SETTLE_SECONDS: Final = 1.5
+"""Long enough for the client to count its stream as healthy and reset its backoff."""
+
+
+def measure(member: LocalMember, watches: int, round_trip_seconds: float, runs: int) -> list[float]:
+    """Return the seconds that each run took."""
+    keys = [f"resumption/{number}" for number in range(watches)]
+    results = []
+    with (
+        FaultProxy(member.endpoint) as proxy,
+        Client(proxy.endpoint, timeout=TIMEOUT_SECONDS) as client,
+        Client(member.endpoint, timeout=TIMEOUT_SECONDS) as writer,
+    ):
+        opened = [client.watch(key).open() for key in keys]
+        proxy.delay(round_trip_seconds / 2)
+        for run in range(runs):
+            time.sleep(SETTLE_SECONDS)
+            proxy.stall()
+            for first in range(0, watches, MAX_TXN_OPS):
+                puts = (put(key, str(run)) for key in keys[first : first + MAX_TXN_OPS])
+                writer.txn().then(*puts).commit()
+            began = time.perf_counter()
+            proxy.cut()
+            proxy.heal()
+            for watch in opened:
+                event = watch.next_event(TIMEOUT_SECONDS)
+                if event is None or event.text != str(run):
+                    raise RuntimeError(f"{watch} delivered {event} in run {run}")
+            results.append(time.perf_counter() - began)
+    return results
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--watches", type=int, default=1000)
+    parser.add_argument("--round-trip-ms", type=float, default=20.0)
+    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--etcd", type=Path, help="an etcd binary; the default is the newest")
+    options = parser.parse_args(arguments)
+    if options.watches < 1 or options.runs < 1 or options.round_trip_ms < 0:
+        parser.error("--watches and --runs must be positive, and --round-trip-ms not negative")
+    binary = options.etcd or etcd_binary()
+    print(f"{options.watches:,} watches, {options.round_trip_ms:g} ms round trip")
+    for name, member in (
+        (str(binary), LocalMember(binary=binary)),
+        ("bundled server", LocalMember()),
+    ):
+        with member:
+            seconds = measure(member, options.watches, options.round_trip_ms / 1000, options.runs)
+        median, slowest = statistics.median(seconds), max(seconds)
+        print(f"{name}: median {median:.2f} s, slowest {slowest:.2f} s of {options.runs} runs")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

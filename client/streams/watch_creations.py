@@ -1,0 +1,112 @@
+"""The create requests of one watch stream, and the matching of their responses. No I/O.
+
+A created response does not name its keys, so requests can be pipelined only if the server uses the
+watch IDs that the client assigns. etcd does, and responds in request order. A rejection may carry
+the ID -1, and belongs to the oldest request.
+
+etcd's grpc-proxy ignores assigned IDs and responds out of order, and other implementations may not
+accept assigned IDs at all. Each stream therefore starts with one request at a time:
+
+1. The server assigns the first ID. etcd and grpc-proxy count from 0 on every stream.
+2. If that ID is 0, the client assigns the next one.
+3. If the server uses it, further requests are pipelined.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from enum import Enum, auto
+from itertools import count
+from typing import Final
+
+from ...protos.etcdserverpb import WatchResponse
+from .watcher import Watcher
+
+CREATE_TIMEOUT_SECONDS: Final = 5.0
+"""The stream fails over if a member responds to none of its create requests for this long."""
+MAX_IN_FLIGHT: Final = 128
+"""The capacity of etcd's queue of created responses. A new watch waits behind at most this many."""
+FIRST_ASSIGNED_ID: Final = 1_000_000
+"""Far above the ID that a server would choose for the second watch on a stream."""
+AUTO_ID: Final = 0
+
+
+class _Mode(Enum):
+    STARTING = auto()
+    PROBING = auto()
+    PIPELINED = auto()
+    SERIAL = auto()
+
+
+class Creations:
+    """The watches that are waiting to be created, and those whose request is in flight."""
+
+    def __init__(self) -> None:
+        self._new: OrderedDict[Watcher, None] = OrderedDict()
+        """The watches that an application is waiting to open. They go first."""
+        self._resuming: OrderedDict[Watcher, None] = OrderedDict()
+        self._in_flight: dict[int, Watcher] = {}
+        """In request order. The application may have closed these watches since."""
+        self._ids = count(FIRST_ASSIGNED_ID)
+        self._mode = _Mode.STARTING
+        self.deadline: float | None = None
+        """The time at which to abandon the stream, or None if no request is in flight."""
+
+    def __bool__(self) -> bool:
+        return bool(self._new or self._resuming or self._in_flight)
+
+    @property
+    def watchers(self) -> list[Watcher]:
+        """All watches, including closed ones whose request is in flight."""
+        return [*self._in_flight.values(), *self._new, *self._resuming]
+
+    def add(self, watcher: Watcher, *, is_new: bool = False) -> None:
+        """Queue a watch."""
+        (self._new if is_new else self._resuming)[watcher] = None
+
+    def discard(self, watcher: Watcher) -> None:
+        """Remove a watch, unless its request is in flight."""
+        self._new.pop(watcher, None)
+        self._resuming.pop(watcher, None)
+
+    def stream_opened(self, *, may_pipeline: bool) -> None:
+        """Start over, because a new stream may lead to a different kind of server."""
+        self._ids = count(FIRST_ASSIGNED_ID)
+        self._mode = _Mode.STARTING if may_pipeline else _Mode.SERIAL
+
+    def stream_lost(self) -> list[Watcher]:
+        """Remove and return the watches whose request was in flight."""
+        unanswered, self._in_flight, self.deadline = self._in_flight, {}, None
+        return list(unanswered.values())
+
+    def start_next(self, now: float) -> tuple[Watcher, int] | None:
+        """Return the next watch to create and the ID to request, or None if it has to wait."""
+        queue = self._new or self._resuming
+        limit = MAX_IN_FLIGHT if self._mode is _Mode.PIPELINED else 1
+        if not queue or len(self._in_flight) >= limit:
+            return None
+        watcher, _ = queue.popitem(last=False)
+        assigns = self._mode in (_Mode.PROBING, _Mode.PIPELINED)
+        watch_id = next(self._ids) if assigns else AUTO_ID
+        self._in_flight[watch_id] = watcher
+        if self.deadline is None:
+            self.deadline = now + CREATE_TIMEOUT_SECONDS
+        return watcher, watch_id
+
+    def finish(self, response: WatchResponse, now: float) -> Watcher | None:
+        """Remove and return the watch that a created response is for."""
+        if not self._in_flight:
+            return None
+        has_requested_id = response.watch_id in self._in_flight
+        watch_id = response.watch_id if has_requested_id else next(iter(self._in_flight))
+        watcher = self._in_flight.pop(watch_id)
+        self.deadline = now + CREATE_TIMEOUT_SECONDS if self._in_flight else None
+        if response.canceled:
+            return watcher
+        if not has_requested_id:
+            self._mode = _Mode.SERIAL
+        elif self._mode is _Mode.STARTING:
+            self._mode = _Mode.PROBING
+        elif self._mode is _Mode.PROBING:
+            self._mode = _Mode.PIPELINED
+        return watcher

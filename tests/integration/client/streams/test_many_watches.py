@@ -1,0 +1,97 @@
+"""Many watches that resume at once, some of which the server rejects."""
+
+import subprocess
+from contextlib import ExitStack, contextmanager
+
+import pytest
+
+from etcd_pinwheel import Client, PermissionDenied, put
+from etcd_pinwheel.client.streams.watch_creations import FIRST_ASSIGNED_ID, MAX_IN_FLIGHT
+from etcd_pinwheel.server_stub.local import FaultProxy
+from etcd_pinwheel.server_stub.local.ports import ReservedPorts
+from tests.support.real_etcds import ETCD
+from tests.support.secured.etcds import ALICE, ENVIRONMENT, secured
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+KEYS = [f"a/{number}" for number in range(MAX_IN_FLIGHT + 20)]
+
+
+def write_all(client, keys, value):
+    for first in range(0, len(keys), 100):
+        client.txn().then(*(put(key, value) for key in keys[first : first + 100])).commit()
+
+
+def assert_next_events(watches, value):
+    for key, watch in watches.items():
+        event = watch.next_event(SOON)
+        assert (event.key.decode(), event.text) == (key, value)
+
+
+def test_each_resumed_watch_gets_its_own_events(proxy, connect, direct):
+    client = connect([proxy.endpoint], timeout=SOON)
+    watches = {key: client.watch(key).open() for key in KEYS}
+    for value in "12":
+        proxy.refuse()
+        write_all(direct, KEYS, value)
+        proxy.heal()
+        with client.watch("new") as new:
+            direct.put("new", value)
+            assert_next_events({"new": new, **watches}, value)
+    assert watches[KEYS[-1]]._watcher.watch_id > FIRST_ASSIGNED_ID, "they were pipelined"
+
+
+def test_rejected_watches_end_and_the_others_resume_with_a_new_token(make, connect):
+    keys = [f"{'az'[number % 3 == 0]}/{number}" for number in range(30)]
+    with (
+        secured(make=make) as etcd,
+        FaultProxy(etcd.endpoints[0]) as proxy,
+        Client(etcd.endpoints, username="root", password="root's", timeout=SOON) as root,
+    ):
+        etcd.ctl("role", "grant-permission", "of-a", "read", "z/", "z0")
+        alice = connect([proxy.endpoint], timeout=SOON, **ALICE)
+        watches = {key: alice.watch(key).open() for key in keys}
+        proxy.refuse()
+        etcd.ctl("role", "revoke-permission", "of-a", "z/", "z0")
+        etcd.outdate_tokens()
+        write_all(root, keys, "1")
+        proxy.heal()
+        for key in keys[::3]:
+            with pytest.raises(PermissionDenied):
+                watches.pop(key).next_event(SOON)
+        assert_next_events(watches, "1")
+
+
+@contextmanager
+def grpc_proxy(endpoint, data_dir):
+    """Run etcd's own proxy in front of a member, and yield its endpoint."""
+    ports = ReservedPorts(1)
+    address = f"127.0.0.1:{ports.numbers[0]}"
+    flags = [f"--endpoints={endpoint}", f"--listen-addr={address}", f"--data-dir={data_dir}"]
+    flags.append(f"--advertise-client-url={address}")
+    command = [ETCD, "grpc-proxy", "start", *flags]
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL, env=ENVIRONMENT) as process:
+        try:
+            yield address
+        finally:
+            process.kill()
+            ports.release()
+
+
+@pytest.mark.parametrize("make", ["etcd"])
+def test_watches_resume_through_etcds_grpc_proxy(server, direct, tmp_path):
+    """It ignores the watch IDs that the client requests, and responds out of order."""
+    keys = KEYS[:30]
+    with ExitStack() as stack:
+        address = stack.enter_context(grpc_proxy(server.endpoint, tmp_path))
+        with Client(address, timeout=SOON) as probe:
+            probe.get("ready")
+        proxy = stack.enter_context(FaultProxy(address))
+        client = stack.enter_context(Client(proxy.endpoint, timeout=SOON))
+        watches = {key: client.watch(key).open() for key in keys}
+        for value in "12":
+            proxy.refuse()
+            write_all(direct, keys, value)
+            proxy.heal()
+            assert_next_events(watches, value)
