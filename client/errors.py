@@ -36,6 +36,7 @@
              +- Corrupt           the member's store is corrupt
              +- NotEtcd           unimplemented RPC: the server is not etcd, or is too old
              +- WatchCanceled     the server canceled a watch for any other reason
+     +- BulkWriteError            put_many or delete_many stopped; has each key's outcome
      +- NoInstances               a service has no registered instances   (LookupError)
      +- SettingsError             settings are missing or fail validation   (ValueError)
      +- MirrorConflict            a mirror would destroy data, or another mirror took over
@@ -56,7 +57,7 @@ Transport exceptions are never raised directly. They are available as ``__cause_
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from ..protos.errors import Code
@@ -186,6 +187,50 @@ class MirrorConflict(EtcdError):
     Either the mirror would overwrite or delete keys in the destination, the source has lost
     history, or another mirror has taken over.
     """
+
+
+class BulkWriteError(EtcdError):
+    """A ``put_many`` or ``delete_many`` call stopped early. ``__cause__`` is the first failure.
+
+    Each valid item that was consumed from the input appears in exactly one of ``written``,
+    ``not_written`` and ``unknown``, in input order. A repeated key appears once for each item.
+
+    Args:
+        reason: A description of the failure.
+        written: The keys whose write was applied.
+        not_written: The keys whose write was not applied.
+        unknown: The keys whose write may have been applied.
+        unfinished: The items of ``not_written`` and ``unknown``.
+        exhausted: Whether the input was consumed to its end.
+    """
+
+    def __init__(
+        self,
+        reason: str,
+        *,
+        written: Iterable[bytes] = (),
+        not_written: Iterable[bytes] = (),
+        unknown: Iterable[bytes] = (),
+        unfinished: Iterable[Any] = (),
+        exhausted: bool = True,
+    ) -> None:
+        self.written = tuple(written)
+        """The keys whose put or deletion was applied."""
+        self.not_written = tuple(not_written)
+        """The keys whose put or deletion was not applied, and never will be."""
+        self.unknown = tuple(unknown)
+        """The keys whose put or deletion may have been applied, or may still be applied later."""
+        self.unfinished = tuple(unfinished)
+        """The items of ``not_written`` and ``unknown`` in input order, to pass to another call:
+        (key, value) pairs for ``put_many``, and keys for ``delete_many``."""
+        self.exhausted = exhausted
+        """Whether the input was consumed to its end. If not, the iterator's remaining items were
+        not written and are not listed."""
+        rest = "" if exhausted else ", and the rest of the input unread"
+        super().__init__(
+            f"bulk write stopped with {len(self.written)} written, {len(self.not_written)} not"
+            f" written, {len(self.unknown)} unknown{rest}: {reason}"
+        )
 
 
 class CallError(EtcdError):

@@ -36,6 +36,8 @@ CODE: Final = {
     "import Generator,": "import Iterator,",
     "import Generator\n": "import Iterator\n",
     "import Awaitable, Callable": "import Callable",
+    "Iterable[KeyLike] | Iterable[KeyLike]": "Iterable[KeyLike]",
+    "KeyLike]]\n        | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
     "Awaitable[T]": "T",
     "Awaitable[TxnResult]": "TxnResult",
     "Awaitable[object]": "object",

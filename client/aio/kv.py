@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, field
 
-from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
 from ..operations import kv
@@ -15,7 +14,7 @@ from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_EVENTS
 from . import lazy
-from .drivers.core import AsyncCore
+from .bulk import AsyncBulk
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +44,7 @@ class AsyncClientTxn(Txn):
         return await self._client.commit(self, retry=retry, timeout=timeout)
 
 
-class AsyncKV(Configurable[AsyncCore]):
+class AsyncKV(AsyncBulk):
     """The key-value methods of clients and namespaces. All recipes are built on them."""
 
     async def get(

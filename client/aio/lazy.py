@@ -13,6 +13,9 @@ from ...lazy import lazy_attributes
 if TYPE_CHECKING:
     from grpc import ChannelCredentials as ChannelCredentials
 
+    from ..bulk_results import DeleteManyResult as DeleteManyResult
+    from ..bulk_results import GetManyResult as GetManyResult
+    from ..bulk_results import PutManyResult as PutManyResult
     from ..operations.stm import Isolation as Isolation
     from ..recipes.discovery.layouts import Layout as Layout
     from ..recipes.lock_queue import LockQueue as LockQueue
@@ -50,6 +53,9 @@ else:
     __getattr__, __dir__ = lazy_attributes(
         __name__,
         {
+            "DeleteManyResult": "..bulk_results",
+            "GetManyResult": "..bulk_results",
+            "PutManyResult": "..bulk_results",
             "Isolation": "..operations.stm",
             "Layout": "..recipes.discovery.layouts",
             "LockQueue": "..recipes.lock_queue",

@@ -6,7 +6,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
 from ..operations import kv
@@ -16,7 +15,7 @@ from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_EVENTS
 from . import lazy
-from .drivers.core import SyncCore
+from .bulk import Bulk
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +43,7 @@ class ClientTxn(Txn):
         return self._client.commit(self, retry=retry, timeout=timeout)
 
 
-class KV(Configurable[SyncCore]):
+class KV(Bulk):
     """The key-value methods of clients and namespaces. All recipes are built on them."""
 
     def get(

@@ -39,6 +39,9 @@ if TYPE_CHECKING:
     from .client.aio.watch import AsyncWatch as AsyncWatch
     from .client.balancing import BalancingPolicy as BalancingPolicy
     from .client.balancing import Generation as Generation
+    from .client.bulk_results import DeleteManyResult as DeleteManyResult
+    from .client.bulk_results import GetManyResult as GetManyResult
+    from .client.bulk_results import PutManyResult as PutManyResult
     from .client.channel.endpoint_view import ConnectivityState as ConnectivityState
     from .client.channel.endpoint_view import EndpointView as EndpointView
     from .client.channel.endpoint_view import LinkState as LinkState
@@ -50,6 +53,7 @@ if TYPE_CHECKING:
     from .client.error_handler.retry_modes import Retry as Retry
     from .client.error_handler.retry_policy import RetryPolicy as RetryPolicy
     from .client.errors import AnswerLost as AnswerLost
+    from .client.errors import BulkWriteError as BulkWriteError
     from .client.errors import CallError as CallError
     from .client.errors import ClaimLost as ClaimLost
     from .client.errors import ClientClosed as ClientClosed
@@ -230,8 +234,8 @@ _NAMES = {
     "client.error_handler.retry_policy": "RetryPolicy",
     "client.endpoints": "Endpoint Tls",
     "client.errors": (
-        "AnswerLost CallError ClaimLost ClientClosed ClientForked Compacted ConfigError "
-        "ConnectionLost Corrupt DiscoveryFailed EtcdError FutureRevision HistoryLost "
+        "AnswerLost BulkWriteError CallError ClaimLost ClientClosed ClientForked Compacted "
+        "ConfigError ConnectionLost Corrupt DiscoveryFailed EtcdError FutureRevision HistoryLost "
         "InvalidArgument KeyNotFound "
         "LearnerCannotServe LeaseExists LeaseLost LeaseNotFound MemberNotFound "
         "MirrorConflict NoLeader "
@@ -251,6 +255,7 @@ _NAMES = {
     "client.operations.members": "Member",
     "client.channel.plain_password": "InsecurePasswordWarning",
     "client.results": "CompactResult DeleteResult Header KeyValue PutResult RangeResult TxnResult",
+    "client.bulk_results": "DeleteManyResult GetManyResult PutManyResult",
     "client.error_handler.retry_modes": "Retry",
     "client.operations.snapshot": "Snapshot",
     "client.config_sources.srv": "SrvRecord",

@@ -48,6 +48,12 @@ def blocking(etcd: Client) -> None:
     assert_type(list(etcd.range("k")), list[KeyValue])
     assert_type(etcd.count("k", prefix=True), int)
     assert_type(etcd.pages("k", prefix=True, page_size=10), Iterator[RangeResult])
+    assert_type(etcd.get_many(["k", b"l"])["k"], KeyValue)
+    assert_type(list(etcd.get_many(["k"])), list[bytes])
+    pairs: dict[str, str] = {"k": "v"}
+    assert_type(etcd.put_many(pairs).count, int)
+    assert_type(etcd.put_many(pairs.items(), progress=print).revision, int)
+    assert_type(etcd.delete_many(pairs).deleted, int)
     assert_type(etcd.put("k", "v", lease=7, prev_kv=True), PutResult)
     assert_type(etcd.put("k", "v", retry="safe"), PutResult)
     assert_type(etcd.put("k", "v", retry="exactly_once"), PutResult)

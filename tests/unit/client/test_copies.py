@@ -63,6 +63,9 @@ VALUES: list[Any] = [
         pb.TxnResponse(header=HEADER, succeeded=True, responses=[pb.ResponseOp(response_put=PUT)])
     ),
     public.CompactResult.of(pb.CompactionResponse(header=HEADER)),
+    public.GetManyResult(5, (b"absent",), {b"k": key_value}),
+    public.PutManyResult(5, 2),
+    public.DeleteManyResult(5, 1),
     public.AuthStatus(enabled=True, revision=3),
     public.Permission(b"a/", b"a0", read=True, write=False),
     public.LeaseGrant(7, 10, header),

@@ -1,0 +1,418 @@
+"""The state machines of ``get_many``, ``put_many`` and ``delete_many``.
+
+A driver fills the queue, runs the flow of each batch that :meth:`BulkOperation.take` returns, and
+passes the outcome to :meth:`BulkOperation.settle`. :class:`.AsyncBulk` documents the arguments.
+"""
+
+from __future__ import annotations
+
+import marshal
+import zlib
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any, Final, Generic, TypeAlias, TypeVar
+
+from ...balancers.api import Consistency
+from ...protos.errors import TOO_MANY_OPS
+from ...protos.etcdserverpb import TxnRequest, TxnResponse
+from ...protos.rpcs import KV_TXN
+from .. import arguments
+from ..bulk_results import DeleteManyResult, GetManyResult, PutManyResult
+from ..error_handler.decision import Idempotency
+from ..error_handler.retry_modes import Retry
+from ..errors import (
+    AnswerLost,
+    BulkWriteError,
+    Compacted,
+    FutureRevision,
+    Refused,
+    ReplyTooLarge,
+    RequestTooLarge,
+)
+from ..interceptors.attempts import promises_no_change
+from ..interceptors.caller import Caller
+from ..keys import LeaseLike, to_lease_id
+from ..results import KeyValue
+from ..runtime.flow import Flow
+from .batching import MAX_TXN_OPS, Batch, BatchQueue, Item
+from .bulk_input import BulkInput
+
+Result = TypeVar("Result")
+
+Operation: TypeAlias = Callable[[Caller], Flow[TxnResponse]]
+Outcome: TypeAlias = TxnResponse | Exception
+
+MAX_CONCURRENCY: Final = 128
+"""The blocking client needs a thread for each batch in flight."""
+RESPONSE_BYTES: Final = 4 * 2**20
+"""The response size that read batches aim to stay below."""
+KEY_VALUE_BYTES: Final = 96
+"""An upper bound on the header, revisions and framing of one key in a response."""
+MAX_RESTARTS: Final = 3
+"""How often a read starts over after a compaction."""
+
+
+class BulkOperation(Generic[Result]):
+    """The scheduling that all bulk operations share.
+
+    After the first failure, no batch is started, and the batches in flight run to completion.
+    """
+
+    has_values = False
+    """Whether the input consists of key-value pairs instead of keys."""
+
+    def __init__(
+        self,
+        caller: Caller,
+        given: Any,
+        batch_size: int,
+        concurrency: int,
+        timeout: float | None,
+    ) -> None:
+        self._batch_size = arguments.whole_number("batch_size", batch_size, 1, 2**31)
+        self._concurrency = arguments.whole_number("concurrency", concurrency, 1, MAX_CONCURRENCY)
+        self._timeout_seconds = caller.resolve_timeout(timeout)
+        self._prefix_bytes = len(caller.full_key(b""))
+        self._queue = BatchQueue(self._batch_size, self._prefix_bytes)
+        self._in_flight: set[Batch] = set()
+        self.error: Exception | None = None
+        """The first failure."""
+        self.done = 0
+        """The number of items that are complete."""
+        self.input = BulkInput(given, self._queue, has_values=self.has_values)
+
+    @property
+    def needs_input(self) -> bool:
+        """Whether the driver should consume more of the input."""
+        return self.error is None and self._queue.has_room
+
+    @property
+    def must_wait(self) -> bool:
+        """Whether nothing can happen until a batch ends, given that ``take`` returned None."""
+        return bool(self._in_flight) and not self.needs_input
+
+    @property
+    def is_sequential(self) -> bool:
+        """Whether the only batch in flight must end before another can start."""
+        return len(self._in_flight) == 1 and (self._window == 1 or self._queue.is_drained)
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether no batch is in flight, and none will follow."""
+        return not self._in_flight and (self.error is not None or self._queue.is_drained)
+
+    def take(self) -> tuple[Batch, Operation] | None:
+        """Return the next batch and the operation that sends it, if a batch may start now."""
+        if self.error is not None or len(self._in_flight) >= self._window:
+            return None
+        if (batch := self._queue.take(self._blockers)) is None:
+            return None
+        self._in_flight.add(batch)
+        return batch, self._operation(batch)
+
+    def settle(self, batch: Batch, outcome: Outcome) -> None:
+        """Record the response to a batch, or the error that ended it."""
+        if not isinstance(outcome, Exception):
+            self._succeeded(batch, outcome)
+        elif len(batch.values) > 1 and self._lower_limits(batch, outcome):
+            self._queue.put_back(batch.start, batch.items, len(batch.items) // 2)
+        else:
+            self._failed(batch, outcome)
+        self._in_flight.remove(batch)
+
+    def fail(self, error: Exception) -> None:
+        """Start no more batches."""
+        if self.error is None:
+            self.error = error
+
+    def report(self, reason: BaseException) -> BulkWriteError | None:
+        """Return the state of each item of a stopped write. A read has nothing to report."""
+        return None
+
+    def result(self) -> Result:
+        """Return the result of a finished operation, or raise its error."""
+        if self.error is None:
+            return self._result()
+        if report := self.report(self.error):
+            raise report from self.error
+        raise self.error
+
+    def _lower_limits(self, batch: Batch, error: Exception) -> bool:
+        """Adapt to a server with lower limits. Return whether the batch was too large."""
+        queue = self._queue
+        if isinstance(error, RequestTooLarge):
+            queue.max_bytes = min(queue.max_bytes, batch.size_bytes // 2)
+        elif isinstance(error, Refused) and error.text == TOO_MANY_OPS.text:
+            self._batch_size = min(self._batch_size, len(batch.values) // 2)
+            queue.max_items = min(queue.max_items, self._batch_size)
+        else:
+            return False
+        return True
+
+    @property
+    def _window(self) -> int:
+        """The number of batches that may be in flight."""
+        return self._concurrency
+
+    @property
+    def _blockers(self) -> Iterable[Batch]:
+        """The batches that the next one must not have a key in common with."""
+        return ()
+
+    def _operation(self, batch: Batch) -> Operation:
+        """Return the operation for a batch. It may run on another thread."""
+        raise NotImplementedError
+
+    def _succeeded(self, batch: Batch, response: TxnResponse) -> None:
+        raise NotImplementedError
+
+    def _failed(self, batch: Batch, error: Exception) -> None:
+        raise NotImplementedError
+
+    def _result(self) -> Result:
+        raise NotImplementedError
+
+
+class GetMany(BulkOperation[GetManyResult]):
+    """A read of many keys at one revision.
+
+    The first batch is sent alone. Its response pins the revision and shows the size of the values.
+    """
+
+    def __init__(
+        self,
+        caller: Caller,
+        keys: Any,
+        *,
+        revision: int,
+        serializable: bool,
+        batch_size: int | None,
+        concurrency: int,
+        timeout: float | None,
+        max_receive_bytes: int | None = None,
+    ) -> None:
+        self._requested_revision = arguments.revision("revision", revision)
+        self._serializable = arguments.flag("serializable", serializable)
+        self._response_bytes = RESPONSE_BYTES
+        if max_receive_bytes is not None:
+            self._response_bytes = min(RESPONSE_BYTES, max_receive_bytes // 2)
+        self._revision = 0
+        """The pinned revision, or 0 until the first batch has been read."""
+        self._read: dict[int, tuple[list[Item], dict[bytes, KeyValue]]] = {}
+        """The items of each completed batch and the keys that it found, by position."""
+        self._outdated: set[Batch] = set()
+        """The batches in flight that read at a revision from before the last restart."""
+        self._restarts = 0
+        size = MAX_TXN_OPS if batch_size is None else batch_size
+        super().__init__(caller, keys, size, concurrency, timeout)
+
+    def settle(self, batch: Batch, outcome: Outcome) -> None:
+        if batch not in self._outdated:
+            super().settle(batch, outcome)
+            return
+        self._outdated.remove(batch)
+        self._in_flight.remove(batch)
+        self._queue.put_back(batch.start, batch.items)
+
+    @property
+    def _window(self) -> int:
+        return self._concurrency if self._revision else 1
+
+    def _operation(self, batch: Batch) -> Operation:
+        return partial(
+            _read_later_batch if self._revision and self._serializable else _read_batch,
+            keys=batch.values,
+            revision=self._revision or self._requested_revision,
+            serializable=self._serializable,
+            timeout=self._timeout_seconds,
+        )
+
+    def _succeeded(self, batch: Batch, response: TxnResponse) -> None:
+        revision = self._revision or self._requested_revision or response.header.revision
+        found: dict[bytes, KeyValue] = {}
+        size_bytes = len(batch.values) * (KEY_VALUE_BYTES + self._prefix_bytes)
+        for key, op in zip(batch.values, response.responses, strict=True):
+            if kvs := op.response_range.kvs:
+                kv = found[key] = KeyValue.of(kvs[0], revision)
+                size_bytes += len(key) + len(kv.value)
+        self._revision = revision
+        self._read[batch.start] = batch.items, found
+        self.done += len(batch.items)
+        fitting = self._response_bytes * len(batch.values) // size_bytes
+        self._queue.max_items = max(1, min(self._batch_size, fitting))
+
+    def _lower_limits(self, batch: Batch, error: Exception) -> bool:
+        if not isinstance(error, ReplyTooLarge):
+            return super()._lower_limits(batch, error)
+        # Only until the next response, because the following values may be small
+        self._queue.max_items = min(self._queue.max_items, len(batch.values) // 2)
+        return True
+
+    def _failed(self, batch: Batch, error: Exception) -> None:
+        may_restart = not self._requested_revision and self._restarts < MAX_RESTARTS
+        if not may_restart or not isinstance(error, Compacted):
+            self.fail(error)
+            return
+        # The application cannot start over by itself if its iterator is partly consumed
+        self._restarts += 1
+        self._revision = self.done = 0
+        self._outdated = self._in_flight - {batch}
+        for start, (items, _) in sorted(self._read.items()):
+            self._queue.put_back(start, items)
+        self._queue.put_back(batch.start, batch.items)
+        self._read.clear()
+
+    def _result(self) -> GetManyResult:
+        found: dict[bytes, KeyValue] = {}
+        missing: dict[bytes, None] = {}
+        for _, (items, kvs) in sorted(self._read.items()):
+            found |= kvs
+            if len(kvs) < len(items):
+                missing |= {key: None for key, _ in items if key not in kvs}
+        return GetManyResult(self._revision, tuple(missing), found)
+
+
+def _read_batch(
+    caller: Caller, keys: Iterable[bytes], revision: int, serializable: bool, timeout: float
+) -> Flow[TxnResponse]:
+    request = TxnRequest()
+    add = request.success.add
+    for key in keys:
+        read = add().request_range
+        read.key, read.revision, read.serializable = key, revision, serializable
+    need = Consistency.ANY_MEMBER if serializable else Consistency.QUORUM
+    return caller.invoke(KV_TXN, request, timeout, need=need, kind=Idempotency.IDEMPOTENT)
+
+
+def _read_later_batch(
+    caller: Caller, keys: Iterable[bytes], revision: int, serializable: bool, timeout: float
+) -> Flow[TxnResponse]:
+    """Read at a revision that exists, even if the first member tried has not reached it."""
+    deadline = caller.deadline(timeout)
+    try:
+        return (yield from _read_batch(caller, keys, revision, serializable, timeout))
+    except FutureRevision:
+        return (yield from _read_batch(caller, keys, revision, False, caller.left(deadline)))
+
+
+class _BulkWrite(BulkOperation[Result]):
+    """A write that keeps track of each item's outcome.
+
+    A batch waits while another batch with one of its keys is in flight, and batches start in input
+    order. The writes to each key are therefore applied in input order.
+    """
+
+    def __init__(
+        self,
+        caller: Caller,
+        given: Any,
+        *,
+        retry: Retry | None,
+        batch_size: int | None,
+        concurrency: int,
+        timeout: float | None,
+    ) -> None:
+        self._retry = caller.retry_of(retry)
+        if batch_size is None:  # an exactly-once write needs one operation for its marker
+            batch_size = MAX_TXN_OPS - (self._retry == "exactly_once")
+        self._revision = 0
+        self._written: dict[int, bytes] = {}
+        """The keys of each applied batch, by position. They are compressed, because the input may
+        be much larger than the memory that the application wants to spend."""
+        self._unknown: list[Batch] = []
+        super().__init__(caller, given, batch_size, concurrency, timeout)
+
+    @property
+    def _blockers(self) -> Iterable[Batch]:
+        return self._in_flight
+
+    def _operation(self, batch: Batch) -> Operation:
+        return partial(self._write, batch)
+
+    def _write(self, batch: Batch, caller: Caller) -> Flow[TxnResponse]:
+        request, kind = self._request(batch), Idempotency.NON_IDEMPOTENT
+        return caller.invoke(KV_TXN, request, self._timeout_seconds, kind=kind, retry=self._retry)
+
+    def _request(self, batch: Batch) -> TxnRequest:
+        raise NotImplementedError
+
+    def _succeeded(self, batch: Batch, response: TxnResponse) -> None:
+        self._applied(batch, response.header.revision)
+
+    def _applied(self, batch: Batch, revision: int) -> None:
+        keys = [key for key, _ in batch.items]
+        self._written[batch.start] = zlib.compress(marshal.dumps(keys), 1)
+        self._revision = max(self._revision, revision)
+        self.done += len(keys)
+
+    def _failed(self, batch: Batch, error: Exception) -> None:
+        self.fail(error)
+        if isinstance(error, AnswerLost):
+            self._applied(batch, error.revision)
+        elif promises_no_change(error):
+            self._queue.put_back(batch.start, batch.items)
+        else:
+            self._unknown.append(batch)
+
+    def report(self, reason: BaseException) -> BulkWriteError:
+        written: list[bytes] = []
+        for _, packed in sorted(self._written.items()):
+            written += marshal.loads(zlib.decompress(packed))
+        unknown = [(batch.start, batch.items) for batch in (*self._unknown, *self._in_flight)]
+        not_written = list(self._queue.waiting())
+        unfinished = _in_order([*unknown, *not_written])
+        return BulkWriteError(
+            f"{type(reason).__name__}: {reason}".removesuffix(": "),
+            written=written,
+            not_written=[key for key, _ in _in_order(not_written)],
+            unknown=[key for key, _ in _in_order(unknown)],
+            unfinished=unfinished if self.has_values else [key for key, _ in unfinished],
+            exhausted=self._queue.is_closed,
+        )
+
+
+def _in_order(runs: Iterable[tuple[int, Iterable[Item]]]) -> list[Item]:
+    return [item for _, items in sorted(runs, key=lambda run: run[0]) for item in items]
+
+
+class PutMany(_BulkWrite[PutManyResult]):
+    """A write of many key-value pairs."""
+
+    has_values = True
+
+    def __init__(
+        self, caller: Caller, items: Any, *, lease: LeaseLike | None, **options: Any
+    ) -> None:
+        self._lease_id = to_lease_id(lease)
+        super().__init__(caller, items, **options)
+
+    def _request(self, batch: Batch) -> TxnRequest:
+        request = TxnRequest()
+        add, lease_id = request.success.add, self._lease_id
+        for key, value in batch.values.items():
+            put = add().request_put
+            put.key, put.value, put.lease = key, value, lease_id
+        return request
+
+    def _result(self) -> PutManyResult:
+        return PutManyResult(self._revision, self.done)
+
+
+class DeleteMany(_BulkWrite[DeleteManyResult]):
+    """A deletion of many keys."""
+
+    _deleted = 0
+
+    def _request(self, batch: Batch) -> TxnRequest:
+        request = TxnRequest()
+        add = request.success.add
+        for key in batch.values:
+            add().request_delete_range.key = key
+        return request
+
+    def _succeeded(self, batch: Batch, response: TxnResponse) -> None:
+        self._deleted += sum(op.response_delete_range.deleted for op in response.responses)
+        super()._succeeded(batch, response)
+
+    def _result(self) -> DeleteManyResult:
+        return DeleteManyResult(self._revision, self._deleted)
