@@ -19,7 +19,7 @@ from typing import (
     get_args,
 )
 
-from .arguments import TOKEN_FORMAT, is_text, is_token
+from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_text, is_token
 from .config_sources.precedence import collect, merge
 from .config_sources.proxy import parse_proxy
 from .config_sources.schema import (
@@ -55,7 +55,7 @@ EXACTLY_ONCE_PREFIX: Final = "__etcd_pinwheel/once/"
 
 @dataclass(frozen=True, kw_only=True)
 class Config:
-    """The settings of a client. Times are in seconds.
+    """The settings of a client. Times are in seconds, and a ``timedelta`` is converted to seconds.
 
     docs/client/configuration.md describes the sources of settings and their precedence.
 
@@ -280,12 +280,12 @@ class Settings(TypedDict, total=False):
     discovery_srv: str | None
     discovery_srv_name: str | None
     srv_resolver: SrvResolver | None
-    sync_interval: float | None
+    sync_interval: Duration | None
     balancer: str | BalancingPolicy
     balancer_options: Mapping[str, Any]
     zone: str | None
     cluster_id: int | str | None
-    timeout: float
+    timeout: Duration
     retry: Retry
     retry_policy: RetryPolicyLike | None
     interceptors: Sequence[Interceptor]
@@ -298,12 +298,12 @@ class Settings(TypedDict, total=False):
     cert: PathLike | bytes | None
     key: PathLike | bytes | None
     server_name: str | None
-    keepalive_time: float | None
-    keepalive_timeout: float
-    connect_timeout: float
-    reconnect_backoff_max: float
-    retry_backoff_first: float
-    retry_backoff_max: float
+    keepalive_time: Duration | None
+    keepalive_timeout: Duration
+    connect_timeout: Duration
+    reconnect_backoff_max: Duration
+    retry_backoff_first: Duration
+    retry_backoff_max: Duration
     max_concurrent_retries: int
     max_receive_bytes: int
     grpc_options: Mapping[str, ChannelArgument]
@@ -341,9 +341,10 @@ def resolve_config(
 def _seconds(name: str, value: Any) -> float | None:
     if value is None and name in OPTIONAL_DURATIONS:
         return None
-    if isinstance(value, bool) or not isinstance(value, int | float) or not value > 0:
+    number = in_seconds(value)
+    if isinstance(number, bool) or not isinstance(number, int | float) or not number > 0:
         raise ConfigError(name, f"must be a positive number of seconds; got {value!r}")
-    return float(value)
+    return float(number)
 
 
 def parse_cluster_id(value: Any) -> int | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..arguments import Duration
 from ..core.service_base import ServiceBase
 from ..keys import KeyLike
 from ..operations import auth
@@ -17,7 +18,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
     noted otherwise.
     """
 
-    async def status(self, *, timeout: float | None = None) -> AuthStatus:
+    async def status(self, *, timeout: Duration | None = None) -> AuthStatus:
         """Check whether authentication is enabled.
 
         etcd 3.4 does not have this RPC. Up to etcd 3.6, only root may call it.
@@ -30,7 +31,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(auth.status, timeout=timeout)
 
-    async def enable(self, *, timeout: float | None = None) -> None:
+    async def enable(self, *, timeout: Duration | None = None) -> None:
         """Enable authentication.
 
         From then on, the cluster rejects clients without a password or a client certificate,
@@ -44,7 +45,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         await self._core.execute(auth.enable, timeout=timeout)
 
-    async def disable(self, *, timeout: float | None = None) -> None:
+    async def disable(self, *, timeout: Duration | None = None) -> None:
         """Disable authentication. Users, roles and permissions are kept.
 
         Args:
@@ -52,7 +53,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         await self._core.execute(auth.disable, timeout=timeout)
 
-    async def users(self, *, timeout: float | None = None) -> tuple[str, ...]:
+    async def users(self, *, timeout: Duration | None = None) -> tuple[str, ...]:
         """List all users.
 
         Args:
@@ -64,7 +65,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         return await self._core.execute(auth.users, timeout=timeout)
 
     async def add_user(
-        self, name: str, password: str | None = None, *, timeout: float | None = None
+        self, name: str, password: str | None = None, *, timeout: Duration | None = None
     ) -> None:
         """Add a user. The user has no permissions until you call :meth:`grant_role`.
 
@@ -79,7 +80,9 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         await self._core.execute(auth.add_user, name, password, timeout=timeout)
 
-    async def set_password(self, name: str, password: str, *, timeout: float | None = None) -> None:
+    async def set_password(
+        self, name: str, password: str, *, timeout: Duration | None = None
+    ) -> None:
         """Change a user's password, which invalidates all of the user's tokens.
 
         Args:
@@ -92,7 +95,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         await self._core.execute(auth.set_password, name, password, timeout=timeout)
 
-    async def remove_user(self, name: str, *, timeout: float | None = None) -> None:
+    async def remove_user(self, name: str, *, timeout: Duration | None = None) -> None:
         """Remove a user.
 
         Args:
@@ -104,7 +107,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         await self._core.execute(auth.remove_user, name, timeout=timeout)
 
-    async def roles_of(self, user: str, *, timeout: float | None = None) -> tuple[str, ...]:
+    async def roles_of(self, user: str, *, timeout: Duration | None = None) -> tuple[str, ...]:
         """List a user's roles. Any user may list their own.
 
         Args:
@@ -119,7 +122,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(auth.roles_of, user, timeout=timeout)
 
-    async def grant_role(self, user: str, role: str, *, timeout: float | None = None) -> None:
+    async def grant_role(self, user: str, role: str, *, timeout: Duration | None = None) -> None:
         """Grant a role to a user. This has no effect if the user already has the role.
 
         Args:
@@ -132,7 +135,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         await self._core.execute(auth.grant_role, user, role, timeout=timeout)
 
-    async def revoke_role(self, user: str, role: str, *, timeout: float | None = None) -> None:
+    async def revoke_role(self, user: str, role: str, *, timeout: Duration | None = None) -> None:
         """Revoke a role from a user.
 
         Args:
@@ -145,7 +148,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         await self._core.execute(auth.revoke_role, user, role, timeout=timeout)
 
-    async def roles(self, *, timeout: float | None = None) -> tuple[str, ...]:
+    async def roles(self, *, timeout: Duration | None = None) -> tuple[str, ...]:
         """List all roles.
 
         Args:
@@ -156,7 +159,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(auth.roles, timeout=timeout)
 
-    async def add_role(self, name: str, *, timeout: float | None = None) -> None:
+    async def add_role(self, name: str, *, timeout: Duration | None = None) -> None:
         """Add a role. The role has no permissions until you call :meth:`grant_permission`.
 
         Args:
@@ -168,7 +171,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         """
         await self._core.execute(auth.add_role, name, timeout=timeout)
 
-    async def remove_role(self, name: str, *, timeout: float | None = None) -> None:
+    async def remove_role(self, name: str, *, timeout: Duration | None = None) -> None:
         """Remove a role and revoke it from all users.
 
         Args:
@@ -181,7 +184,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         await self._core.execute(auth.remove_role, name, timeout=timeout)
 
     async def permissions_of(
-        self, role: str, *, timeout: float | None = None
+        self, role: str, *, timeout: Duration | None = None
     ) -> tuple[Permission, ...]:
         """List a role's permissions. Any user may query a role that they have.
 
@@ -207,7 +210,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         from_key: bool = False,
         read: bool = True,
         write: bool = True,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Grant a role access to a key or a range of keys.
 
@@ -247,7 +250,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
         range_end: KeyLike | None = None,
         prefix: bool = False,
         from_key: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Revoke a role's permission for a key or a range of keys.
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator
 
+from ..arguments import Duration
 from ..core.service_base import ServiceBase
 from ..endpoints import PathLike
 from ..operations import maintenance
@@ -21,7 +22,9 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
     request bypasses the balancer and never fails over to another member.
     """
 
-    async def status(self, endpoint: str | None = None, *, timeout: float | None = None) -> Status:
+    async def status(
+        self, endpoint: str | None = None, *, timeout: Duration | None = None
+    ) -> Status:
         """Get a member's status.
 
         Args:
@@ -34,7 +37,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(maintenance.status, endpoint, timeout=timeout)
 
-    async def hash(self, endpoint: str | None = None, *, timeout: float | None = None) -> Hash:
+    async def hash(self, endpoint: str | None = None, *, timeout: Duration | None = None) -> Hash:
         """Hash a member's entire store, including its history.
 
         To compare members with each other, use :meth:`hash_kv`.
@@ -50,7 +53,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         return await self._core.execute(maintenance.hash_, endpoint, timeout=timeout)
 
     async def hash_kv(
-        self, endpoint: str | None = None, *, revision: int = 0, timeout: float | None = None
+        self, endpoint: str | None = None, *, revision: int = 0, timeout: Duration | None = None
     ) -> HashKV:
         """Hash a member's keys up to a revision, for comparison with other members.
 
@@ -82,7 +85,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         """
         await self._core.execute(maintenance.defragment, endpoint, timeout=timeout)
 
-    async def alarms(self, *, timeout: float | None = None) -> tuple[Alarm, ...]:
+    async def alarms(self, *, timeout: Duration | None = None) -> tuple[Alarm, ...]:
         """List the active alarms.
 
         Args:
@@ -94,7 +97,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         return await self._core.execute(maintenance.alarms, timeout=timeout)
 
     async def disarm(
-        self, alarm: Alarm | None = None, *, timeout: float | None = None
+        self, alarm: Alarm | None = None, *, timeout: Duration | None = None
     ) -> tuple[Alarm, ...]:
         """Disarm one alarm or all alarms.
 
@@ -108,7 +111,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         return await self._core.execute(maintenance.disarm, alarm, timeout=timeout)
 
     async def move_leader(
-        self, target: MemberLike, *, endpoint: str | None = None, timeout: float | None = None
+        self, target: MemberLike, *, endpoint: str | None = None, timeout: Duration | None = None
     ) -> None:
         """Transfer leadership to another voting member, and wait until that member is the leader.
 
@@ -127,7 +130,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
             maintenance.move_leader, target, endpoint=endpoint, timeout=timeout
         )
 
-    async def validate_downgrade(self, version: str, *, timeout: float | None = None) -> str:
+    async def validate_downgrade(self, version: str, *, timeout: Duration | None = None) -> str:
         """Check whether the cluster can be downgraded, without changing anything.
 
         Args:
@@ -142,7 +145,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(maintenance.validate_downgrade, version, timeout=timeout)
 
-    async def enable_downgrade(self, version: str, *, timeout: float | None = None) -> str:
+    async def enable_downgrade(self, version: str, *, timeout: Duration | None = None) -> str:
         """Start a downgrade.
 
         Afterward, replace the members' binaries one at a time. :meth:`status` reports
@@ -161,7 +164,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(maintenance.enable_downgrade, version, timeout=timeout)
 
-    async def cancel_downgrade(self, *, timeout: float | None = None) -> str:
+    async def cancel_downgrade(self, *, timeout: Duration | None = None) -> str:
         """Cancel a downgrade before all members run the target version.
 
         Args:
@@ -178,7 +181,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         *,
         endpoint: str | None = None,
         progress: SnapshotProgress | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Snapshot:
         """Save a member's snapshot to a file.
 
@@ -211,7 +214,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         )
 
     def snapshot_chunks(
-        self, *, endpoint: str | None = None, timeout: float | None = None
+        self, *, endpoint: str | None = None, timeout: Duration | None = None
     ) -> AsyncGenerator[bytes, None]:
         """Stream a member's snapshot, for example to upload it without a temporary file.
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ..arguments import Duration
 from ..core.service_base import ServiceBase
 from ..operations import members
 from ..operations.members import Member, MemberLike
@@ -18,7 +19,7 @@ class AsyncMembers(ServiceBase[AsyncCore]):
     """
 
     async def list(
-        self, *, serializable: bool = False, timeout: float | None = None
+        self, *, serializable: bool = False, timeout: Duration | None = None
     ) -> tuple[Member, ...]:
         """List the cluster's members.
 
@@ -32,7 +33,9 @@ class AsyncMembers(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(members.list_, serializable=serializable, timeout=timeout)
 
-    async def add(self, peer_urls: Iterable[str] | str, *, timeout: float | None = None) -> Member:
+    async def add(
+        self, peer_urls: Iterable[str] | str, *, timeout: Duration | None = None
+    ) -> Member:
         """Add a voting member. Start it afterward with ``--initial-cluster-state existing``.
 
         The member counts toward the quorum immediately, even before it starts. For example, a
@@ -53,7 +56,7 @@ class AsyncMembers(ServiceBase[AsyncCore]):
         return await self._core.execute(members.add, peer_urls, timeout=timeout)
 
     async def add_learner(
-        self, peer_urls: Iterable[str] | str, *, timeout: float | None = None
+        self, peer_urls: Iterable[str] | str, *, timeout: Duration | None = None
     ) -> Member:
         """Add a learner, which replicates the log but does not vote until it is promoted.
 
@@ -74,7 +77,7 @@ class AsyncMembers(ServiceBase[AsyncCore]):
         return await self._core.execute(members.add_learner, peer_urls, timeout=timeout)
 
     async def promote(
-        self, member: MemberLike, *, timeout: float | None = None
+        self, member: MemberLike, *, timeout: Duration | None = None
     ) -> tuple[Member, ...]:
         """Promote a learner to a voting member.
 
@@ -92,7 +95,7 @@ class AsyncMembers(ServiceBase[AsyncCore]):
         return await self._core.execute(members.promote, member, timeout=timeout)
 
     async def remove(
-        self, member: MemberLike, *, timeout: float | None = None
+        self, member: MemberLike, *, timeout: Duration | None = None
     ) -> tuple[Member, ...]:
         """Remove a member permanently.
 
@@ -112,7 +115,7 @@ class AsyncMembers(ServiceBase[AsyncCore]):
         return await self._core.execute(members.remove, member, timeout=timeout)
 
     async def update(
-        self, member: MemberLike, peer_urls: Iterable[str] | str, *, timeout: float | None = None
+        self, member: MemberLike, peer_urls: Iterable[str] | str, *, timeout: Duration | None = None
     ) -> tuple[Member, ...]:
         """Replace a member's peer URLs.
 

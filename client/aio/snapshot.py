@@ -9,6 +9,7 @@ from typing import Final
 
 from ...protos.etcdserverpb import SnapshotRequest
 from ...protos.rpcs import MAINTENANCE_SNAPSHOT
+from ..arguments import Duration
 from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
 from ..runtime.async_waiting import run_blocking
@@ -25,7 +26,7 @@ async def save(
     *,
     endpoint: str | None = None,
     progress: SnapshotProgress | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Snapshot:
     """Save a member's snapshot to a file. See ``AsyncMaintenance.snapshot``."""
     receiver = SnapshotReceiver()
@@ -50,7 +51,7 @@ async def save(
 
 
 async def verified_chunks(
-    core: AsyncCore, endpoint: str | None, timeout: float | None
+    core: AsyncCore, endpoint: str | None, timeout: Duration | None
 ) -> AsyncGenerator[bytes, None]:
     """Yield a snapshot's chunks, then raise SnapshotCorrupt if the digest does not match."""
     receiver = SnapshotReceiver()

@@ -108,7 +108,7 @@ class Call:
         """The seconds until the call's deadline, or ``math.inf`` if it has none."""
         return self.deadline - self.clock()
 
-    def sleep(self, seconds: float) -> Flow[None]:
+    def sleep(self, seconds: arguments.Duration) -> Flow[None]:
         """Wait without blocking an event loop: ``yield from call.sleep(0.1)``.
 
         Args:
@@ -117,11 +117,12 @@ class Call:
         Raises:
             NotSent: The wait would outlast the call's deadline. It is raised without waiting.
         """
-        if seconds <= 0:
+        if arguments.in_seconds(seconds) <= 0:
             return
-        if arguments.required_seconds("seconds", seconds) >= self.time_left:
-            raise self.out_of_time(f"an interceptor's delay of {seconds:.3f} s exceeds the timeout")
-        yield Sleep(seconds)
+        delay = arguments.required_seconds("seconds", seconds)
+        if delay >= self.time_left:
+            raise self.out_of_time(f"an interceptor's delay of {delay:.3f} s exceeds the timeout")
+        yield Sleep(delay)
 
     def run_blocking(self, function: Callable[[], T]) -> Flow[T]:
         """Call a function that may block: ``yield from call.run_blocking(read_secret)``.

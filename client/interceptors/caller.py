@@ -14,6 +14,7 @@ from ...balancers.api import Consistency, Failure
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
+from ..arguments import Duration
 from ..balancing import RetryRule, as_wait_strategy
 from ..channel.channel import Channel
 from ..channel.credentials import Credentials, Token
@@ -156,7 +157,7 @@ class Caller:
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         then: None = None,
         *,
         need: Consistency | None = None,
@@ -169,7 +170,7 @@ class Caller:
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
-        timeout: float | None,
+        timeout: Duration | None,
         then: Callable[[Reply], Result],
         *,
         need: Consistency | None = None,
@@ -181,7 +182,7 @@ class Caller:
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         then: Callable[[Reply], Any] | None = None,
         *,
         need: Consistency | None = None,
@@ -216,7 +217,7 @@ class Caller:
         endpoint: str,
         rpc: Rpc[Request, Reply],
         request: Request,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Flow[Reply]:
         """Send a request to one endpoint, bypassing the balancer.
 
@@ -229,7 +230,7 @@ class Caller:
         response: Reply = yield from self._chain(call)
         return response
 
-    def _new_call(self, rpc: Rpc[Any, Any], request: Any, timeout: float | None) -> Call:
+    def _new_call(self, rpc: Rpc[Any, Any], request: Any, timeout: Duration | None) -> Call:
         return Call(rpc, request, self.options, self._clock, self.resolve_timeout(timeout))
 
     def _authenticate(
@@ -248,11 +249,11 @@ class Caller:
         """Read the clock of the deadlines."""
         return self._clock()
 
-    def resolve_timeout(self, timeout: float | None) -> float:
+    def resolve_timeout(self, timeout: Duration | None) -> float:
         """Validate a ``timeout`` argument. Return it in seconds, or the default for None."""
         return self.options.timeout if timeout is None else to_timeout("timeout", timeout)
 
-    def deadline(self, timeout: float | None) -> float:
+    def deadline(self, timeout: Duration | None) -> float:
         """Return the deadline of an operation that makes several calls."""
         return self._clock() + self.resolve_timeout(timeout)
 
@@ -269,14 +270,16 @@ class Caller:
 
     # Streams
 
-    def stream_token(self, rpc: Rpc[Any, Any], timeout: float | None = None) -> Flow[Token | None]:
+    def stream_token(
+        self, rpc: Rpc[Any, Any], timeout: Duration | None = None
+    ) -> Flow[Token | None]:
         """Return the token for a new stream, or None if the client has no credentials."""
         if self._auth is None:
             return None
         return (yield from self._auth.wait_for_token(self._new_call(rpc, None, timeout)))
 
     def place(
-        self, rpc: Rpc[Any, Any], timeout: float | None = None, *, tried: Sequence[str] = ()
+        self, rpc: Rpc[Any, Any], timeout: Duration | None = None, *, tried: Sequence[str] = ()
     ) -> Flow[Subchannel]:
         """Pick the endpoint of a stream, waiting until one is available.
 

@@ -10,7 +10,7 @@ import math
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple, TypedDict
 
-from .. import arguments
+from ..arguments import Duration, required_seconds
 from ..error_handler.retry_modes import Retry, check_retry
 from ..error_handler.retry_policy import RetryPolicy, RetryPolicyLike, to_retry_policy
 from ..metadata import Metadata, MetadataValue, merge_metadata
@@ -22,11 +22,11 @@ ENDLESS_SECONDS: Final = 1e9
 class OptionArguments(TypedDict, total=False):
     """The keyword arguments of ``with_options``."""
 
-    timeout: float | None
+    timeout: Duration | None
     retry: Retry | None
     retry_policy: RetryPolicyLike | None
     metadata: Mapping[str, MetadataValue] | None
-    endpoint_timeout: float | None
+    endpoint_timeout: Duration | None
 
 
 class CallOptions(NamedTuple):
@@ -69,7 +69,7 @@ def updated(options: CallOptions, changes: Mapping[str, Any]) -> CallOptions:
     return options._replace(**checked)
 
 
-def to_timeout(name: str, value: float) -> float:
+def to_timeout(name: str, value: Duration) -> float:
     """Validate a timeout. Return it in seconds, or ``math.inf`` for no limit."""
-    seconds = arguments.required_seconds(name, value)
+    seconds = required_seconds(name, value)
     return seconds if seconds < ENDLESS_SECONDS else math.inf

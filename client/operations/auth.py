@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from ...protos import authpb, rpcs
 from ...protos import etcdserverpb as pb
-from ..arguments import flag, is_text
+from ..arguments import Duration, flag, is_text
 from ..errors import InvalidArgument
 from ..interceptors.caller import Caller
 from ..keys import FROM_KEY, KeyLike, prefix_end, to_range
@@ -60,30 +60,30 @@ class Permission:
         )
 
 
-def status(caller: Caller, *, timeout: float | None = None) -> Flow[AuthStatus]:
+def status(caller: Caller, *, timeout: Duration | None = None) -> Flow[AuthStatus]:
     """Read the authentication status."""
     response = yield from caller.invoke(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest(), timeout)
     return AuthStatus(enabled=response.enabled, revision=response.authRevision)
 
 
-def enable(caller: Caller, *, timeout: float | None = None) -> Flow[None]:
+def enable(caller: Caller, *, timeout: Duration | None = None) -> Flow[None]:
     """Enable authentication."""
     yield from caller.invoke(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest(), timeout)
 
 
-def disable(caller: Caller, *, timeout: float | None = None) -> Flow[None]:
+def disable(caller: Caller, *, timeout: Duration | None = None) -> Flow[None]:
     """Disable authentication."""
     yield from caller.invoke(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest(), timeout)
 
 
-def users(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
+def users(caller: Caller, *, timeout: Duration | None = None) -> Flow[tuple[str, ...]]:
     """List the user names."""
     response = yield from caller.invoke(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest(), timeout)
     return tuple(response.users)
 
 
 def add_user(
-    caller: Caller, name: str, password: str | None = None, *, timeout: float | None = None
+    caller: Caller, name: str, password: str | None = None, *, timeout: Duration | None = None
 ) -> Flow[None]:
     """Add a user, with or without a password."""
     options = authpb.UserAddOptions(no_password=password is None)
@@ -96,7 +96,7 @@ def add_user(
 
 
 def set_password(
-    caller: Caller, name: str, password: str, *, timeout: float | None = None
+    caller: Caller, name: str, password: str, *, timeout: Duration | None = None
 ) -> Flow[None]:
     """Change a user's password."""
     request = pb.AuthUserChangePasswordRequest(
@@ -105,20 +105,24 @@ def set_password(
     yield from caller.invoke(rpcs.AUTH_USER_CHANGE_PASSWORD, request, timeout)
 
 
-def remove_user(caller: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
+def remove_user(caller: Caller, name: str, *, timeout: Duration | None = None) -> Flow[None]:
     """Remove a user."""
     request = pb.AuthUserDeleteRequest(name=_check_name("name", name))
     yield from caller.invoke(rpcs.AUTH_USER_DELETE, request, timeout)
 
 
-def roles_of(caller: Caller, user: str, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
+def roles_of(
+    caller: Caller, user: str, *, timeout: Duration | None = None
+) -> Flow[tuple[str, ...]]:
     """List a user's roles."""
     request = pb.AuthUserGetRequest(name=_check_name("user", user))
     response = yield from caller.invoke(rpcs.AUTH_USER_GET, request, timeout)
     return tuple(response.roles)
 
 
-def grant_role(caller: Caller, user: str, role: str, *, timeout: float | None = None) -> Flow[None]:
+def grant_role(
+    caller: Caller, user: str, role: str, *, timeout: Duration | None = None
+) -> Flow[None]:
     """Grant a role to a user."""
     request = pb.AuthUserGrantRoleRequest(
         user=_check_name("user", user), role=_check_name("role", role)
@@ -127,7 +131,7 @@ def grant_role(caller: Caller, user: str, role: str, *, timeout: float | None = 
 
 
 def revoke_role(
-    caller: Caller, user: str, role: str, *, timeout: float | None = None
+    caller: Caller, user: str, role: str, *, timeout: Duration | None = None
 ) -> Flow[None]:
     """Revoke a role from a user."""
     request = pb.AuthUserRevokeRoleRequest(
@@ -136,27 +140,27 @@ def revoke_role(
     yield from caller.invoke(rpcs.AUTH_USER_REVOKE_ROLE, request, timeout)
 
 
-def roles(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[str, ...]]:
+def roles(caller: Caller, *, timeout: Duration | None = None) -> Flow[tuple[str, ...]]:
     """List the role names."""
     response = yield from caller.invoke(rpcs.AUTH_ROLE_LIST, pb.AuthRoleListRequest(), timeout)
     return tuple(response.roles)
 
 
-def add_role(caller: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
+def add_role(caller: Caller, name: str, *, timeout: Duration | None = None) -> Flow[None]:
     """Add a role."""
     yield from caller.invoke(
         rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name=_check_name("name", name)), timeout
     )
 
 
-def remove_role(caller: Caller, name: str, *, timeout: float | None = None) -> Flow[None]:
+def remove_role(caller: Caller, name: str, *, timeout: Duration | None = None) -> Flow[None]:
     """Remove a role."""
     request = pb.AuthRoleDeleteRequest(role=_check_name("name", name))
     yield from caller.invoke(rpcs.AUTH_ROLE_DELETE, request, timeout)
 
 
 def permissions_of(
-    caller: Caller, role: str, *, timeout: float | None = None
+    caller: Caller, role: str, *, timeout: Duration | None = None
 ) -> Flow[tuple[Permission, ...]]:
     """List a role's permissions."""
     request = pb.AuthRoleGetRequest(role=_check_name("role", role))
@@ -174,7 +178,7 @@ def grant_permission(
     from_key: bool = False,
     read: bool = True,
     write: bool = True,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[None]:
     """Grant a role access to a key or a range."""
     start, end = to_range(key, range_end, prefix, from_key)
@@ -201,7 +205,7 @@ def revoke_permission(
     range_end: KeyLike | None = None,
     prefix: bool = False,
     from_key: bool = False,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[None]:
     """Revoke a role's permission for a key or a range."""
     start, end = to_range(key, range_end, prefix, from_key)

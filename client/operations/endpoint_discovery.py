@@ -18,6 +18,7 @@ from typing import Any, Final
 from ...protos.errors import Code
 from ...protos.etcdserverpb import StatusRequest, StatusResponse
 from ...protos.rpcs import MAINTENANCE_STATUS
+from ..arguments import Duration
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
 from ..channel.probe import effective_code
@@ -113,7 +114,7 @@ class Discovery:
         """Whether the settings require :meth:`in_background`."""
         return self._config.discovery_srv is not None or self._config.sync_interval is not None
 
-    def once(self, timeout: float | None = None) -> Flow[tuple[Endpoint, ...]]:
+    def once(self, timeout: Duration | None = None) -> Flow[tuple[Endpoint, ...]]:
         """Discover the endpoints, switch to them, and return them.
 
         Raises DiscoveryFailed or any error of listing the members. The endpoints then stay as is.

@@ -16,7 +16,7 @@ from ...protos.etcdserverpb import (
     RangeResponse,
 )
 from ...protos.rpcs import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE
-from ..arguments import INT64_MAX, set_flags, set_numbers, whole_number
+from ..arguments import INT64_MAX, Duration, Ttl, set_flags, set_numbers, whole_number
 from ..error_handler.retry_modes import Retry
 from ..errors import CallError, FutureRevision, InvalidArgument, Refused
 from ..interceptors.caller import Caller
@@ -45,7 +45,7 @@ def get(
     key: KeyLike,
     revision: int = 0,
     serializable: bool = False,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[KeyValue | None]:
     """Read one key."""
     request = RangeRequest(key=to_bytes(key))
@@ -79,7 +79,7 @@ def range_(
     max_mod_revision: int = 0,
     min_create_revision: int = 0,
     max_create_revision: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[RangeResult]:
     """Read a range of keys."""
     request = range_request(
@@ -111,7 +111,7 @@ def get_prefix(
     order: Order | None = None,
     serializable: bool = False,
     keys_only: bool = False,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[RangeResult]:
     """Read the keys with a prefix."""
     return range_(
@@ -137,7 +137,7 @@ def count(
     from_key: bool = False,
     revision: int = 0,
     serializable: bool = False,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[int]:
     """Count the keys of a range."""
     start, end = to_range(key, range_end, prefix, from_key)
@@ -158,7 +158,7 @@ def pages(
     revision: int = 0,
     serializable: bool = False,
     keys_only: bool = False,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Series[RangeResult]:
     """Read a range in pages, all at the revision of the first."""
     whole_number("page_size", page_size, 1, INT64_MAX)
@@ -181,14 +181,16 @@ def pages(
         read = _read_later_page if serializable else _read_page
 
 
-def _read_page(caller: Caller, request: RangeRequest, timeout: float | None) -> Flow[RangeResult]:
+def _read_page(
+    caller: Caller, request: RangeRequest, timeout: Duration | None
+) -> Flow[RangeResult]:
     return caller.invoke(
         KV_RANGE, request, timeout, RangeResult.of, need=_need(request.serializable)
     )
 
 
 def _read_later_page(
-    caller: Caller, request: RangeRequest, timeout: float | None
+    caller: Caller, request: RangeRequest, timeout: Duration | None
 ) -> Flow[RangeResult]:
     """Read a page at a revision that exists, even if the first member has not reached it."""
     deadline = caller.deadline(timeout)
@@ -206,12 +208,12 @@ def put(
     key: KeyLike,
     value: KeyLike = b"",
     lease: LeaseLike | None = None,
-    ttl: int | None = None,
+    ttl: Ttl | None = None,
     prev_kv: bool = False,
     ignore_value: bool = False,
     ignore_lease: bool = False,
     retry: Retry | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[PutResult]:
     """Write one key."""
     request = PutRequest(key=to_bytes(key), value=to_bytes(value, "value"))
@@ -226,13 +228,13 @@ def put(
 
 
 def _put(
-    caller: Caller, request: PutRequest, mode: Retry, timeout: float | None
+    caller: Caller, request: PutRequest, mode: Retry, timeout: Duration | None
 ) -> Flow[PutResult]:
     return caller.invoke(KV_PUT, request, timeout, PutResult.of, retry=mode)
 
 
 def _put_for(
-    caller: Caller, request: PutRequest, ttl: int, mode: Retry, timeout: float | None
+    caller: Caller, request: PutRequest, ttl: int, mode: Retry, timeout: Duration | None
 ) -> Flow[PutResult]:
     """Write a key on a new lease that is never renewed."""
     deadline = caller.deadline(timeout)
@@ -254,7 +256,7 @@ def delete(
     from_key: bool = False,
     prev_kv: bool = False,
     retry: Retry | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[DeleteResult]:
     """Delete a key or a range."""
     start, end = to_range(key, range_end, prefix, from_key)
@@ -271,7 +273,7 @@ def delete_prefix(
     *,
     prev_kv: bool = False,
     retry: Retry | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[DeleteResult]:
     """Delete the keys with a prefix."""
     start = to_bytes(prefix, "prefix")
@@ -279,7 +281,7 @@ def delete_prefix(
 
 
 def compact(
-    caller: Caller, revision: int, *, physical: bool = False, timeout: float | None = None
+    caller: Caller, revision: int, *, physical: bool = False, timeout: Duration | None = None
 ) -> Flow[CompactResult]:
     """Discard the history before a revision."""
     request = CompactionRequest()

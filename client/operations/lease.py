@@ -18,7 +18,7 @@ from ...protos.rpcs import (
     LEASE_LEASE_REVOKE,
     LEASE_LEASE_TIME_TO_LIVE,
 )
-from ..arguments import INT64_MAX, INT64_MIN, Ttl, flag, whole_number, whole_seconds
+from ..arguments import INT64_MAX, INT64_MIN, Duration, Ttl, flag, whole_number, whole_seconds
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
 from ..errors import InvalidArgument, LeaseNotFound
@@ -71,14 +71,14 @@ def grant(
     ttl: Ttl,
     *,
     id: int = 0,  # noqa: A002 (etcd's own term)
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[LeaseGrant]:
     """Grant a lease without keeping it alive."""
     return grant_lease(caller, ttl, id, timeout)
 
 
 def revoke(
-    caller: Caller, lease: LeaseLike, *, timeout: float | None = None
+    caller: Caller, lease: LeaseLike, *, timeout: Duration | None = None
 ) -> Flow[LeaseRevocation]:
     """Revoke a lease."""
     return revoke_lease(caller, lease, timeout)
@@ -87,7 +87,7 @@ def revoke(
 def revoke_lease(
     caller: Caller,
     lease: LeaseLike,
-    timeout: float | None,
+    timeout: Duration | None,
     ambiguous_failures: list[AttemptError] | None = None,
 ) -> Flow[LeaseRevocation]:
     """Revoke a lease. ``ambiguous_failures`` collects attempts that may have been applied."""
@@ -99,7 +99,7 @@ def revoke_lease(
 
 
 def time_to_live(
-    caller: Caller, lease: LeaseLike, *, keys: bool = False, timeout: float | None = None
+    caller: Caller, lease: LeaseLike, *, keys: bool = False, timeout: Duration | None = None
 ) -> Flow[LeaseTimeToLive]:
     """Read a lease's remaining time to live."""
     lease_id = to_id(lease)
@@ -113,7 +113,7 @@ def time_to_live(
     return LeaseTimeToLive(lease_id, ttl, response.grantedTTL, attached, Header.of(response.header))
 
 
-def list_(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[int, ...]]:
+def list_(caller: Caller, *, timeout: Duration | None = None) -> Flow[tuple[int, ...]]:
     """List the lease IDs."""
     response = yield from caller.invoke(LEASE_LEASE_LEASES, LeaseLeasesRequest(), timeout)
     return tuple(lease.ID for lease in response.leases)
@@ -140,7 +140,7 @@ def grant_lease(
     caller: Caller,
     ttl: Ttl,
     lease_id: int,
-    timeout: float | None,
+    timeout: Duration | None,
     ambiguous_failures: list[AttemptError] | None = None,
 ) -> Flow[LeaseGrant]:
     """Grant a lease. ``ambiguous_failures`` collects attempts that may have been applied."""
@@ -154,13 +154,12 @@ def grant_lease(
 
 
 def revoke_until_known(
-    caller: Caller, lease_id: int, timeout: float | None
+    caller: Caller, lease_id: int, timeout: Duration | None
 ) -> Flow[LeaseRevocation]:
     """Revoke a lease, retrying until the outcome is known. Raises LeaseNotFound."""
-    seconds = caller.timeout_seconds if timeout is None else timeout
     return until_known(
         lambda left, ambiguous_failures: revoke_lease(caller, lease_id, left, ambiguous_failures),
-        seconds,
+        caller.resolve_timeout(timeout),
     )
 
 

@@ -16,7 +16,7 @@ from ...balancers.api import Consistency
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ...protos.rpc import Rpc
-from ..arguments import is_text, set_numbers
+from ..arguments import Duration, is_text, set_numbers
 from ..error_handler.decision import Idempotency
 from ..errors import CallError, InvalidArgument
 from ..interceptors.caller import Caller
@@ -130,7 +130,7 @@ class Alarm:
 
 
 def status(
-    caller: Caller, endpoint: str | None = None, *, timeout: float | None = None
+    caller: Caller, endpoint: str | None = None, *, timeout: Duration | None = None
 ) -> Flow[Status]:
     """Read a member's status."""
     response = yield from _send_to(
@@ -140,7 +140,7 @@ def status(
 
 
 def hash_(
-    caller: Caller, endpoint: str | None = None, *, timeout: float | None = None
+    caller: Caller, endpoint: str | None = None, *, timeout: Duration | None = None
 ) -> Flow[Hash]:
     """Hash a member's entire store."""
     response = yield from _send_to(
@@ -154,7 +154,7 @@ def hash_kv(
     endpoint: str | None = None,
     *,
     revision: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[HashKV]:
     """Hash a member's keys up to a revision."""
     request = pb.HashKVRequest()
@@ -169,7 +169,7 @@ def defragment(caller: Caller, endpoint: str, *, timeout: float = 60.0) -> Flow[
     yield from caller.at(endpoint, rpcs.MAINTENANCE_DEFRAGMENT, pb.DefragmentRequest(), timeout)
 
 
-def alarms(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[Alarm, ...]]:
+def alarms(caller: Caller, *, timeout: Duration | None = None) -> Flow[tuple[Alarm, ...]]:
     """List the active alarms."""
     request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
     response = yield from caller.invoke(rpcs.MAINTENANCE_ALARM, request, timeout)
@@ -177,7 +177,7 @@ def alarms(caller: Caller, *, timeout: float | None = None) -> Flow[tuple[Alarm,
 
 
 def disarm(
-    caller: Caller, alarm: Alarm | None = None, *, timeout: float | None = None
+    caller: Caller, alarm: Alarm | None = None, *, timeout: Duration | None = None
 ) -> Flow[tuple[Alarm, ...]]:
     """Disarm one alarm or all alarms, and return them."""
     if alarm is not None and not isinstance(alarm, Alarm):
@@ -200,7 +200,11 @@ def disarm(
 
 
 def move_leader(
-    caller: Caller, target: MemberLike, *, endpoint: str | None = None, timeout: float | None = None
+    caller: Caller,
+    target: MemberLike,
+    *,
+    endpoint: str | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[None]:
     """Transfer leadership to another voting member."""
     request = pb.MoveLeaderRequest(targetID=id_of(target, "target"))
@@ -210,7 +214,9 @@ def move_leader(
     yield from caller.at(endpoint, rpcs.MAINTENANCE_MOVE_LEADER, request, caller.left(deadline))
 
 
-def validate_downgrade(caller: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
+def validate_downgrade(
+    caller: Caller, version: str, *, timeout: Duration | None = None
+) -> Flow[str]:
     """Validate a downgrade, and return the cluster version."""
     return (
         yield from _downgrade(
@@ -219,14 +225,14 @@ def validate_downgrade(caller: Caller, version: str, *, timeout: float | None = 
     )
 
 
-def enable_downgrade(caller: Caller, version: str, *, timeout: float | None = None) -> Flow[str]:
+def enable_downgrade(caller: Caller, version: str, *, timeout: Duration | None = None) -> Flow[str]:
     """Start a downgrade, and return the cluster version."""
     return (
         yield from _downgrade(caller, pb.DowngradeRequest.ENABLE, _check_version(version), timeout)
     )
 
 
-def cancel_downgrade(caller: Caller, *, timeout: float | None = None) -> Flow[str]:
+def cancel_downgrade(caller: Caller, *, timeout: Duration | None = None) -> Flow[str]:
     """Cancel a downgrade, and return the cluster version."""
     return (yield from _downgrade(caller, pb.DowngradeRequest.CANCEL, "", timeout))
 
@@ -235,7 +241,7 @@ def _downgrade(
     caller: Caller,
     action: pb.DowngradeRequest.DowngradeAction,
     version: str,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Flow[str]:
     request = pb.DowngradeRequest(action=action, version=version)
     kind = Idempotency.IDEMPOTENT if action == pb.DowngradeRequest.VALIDATE else None
@@ -276,7 +282,7 @@ def _send_to(
     endpoint: str | None,
     rpc: Rpc[Any, Response],
     request: Message,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Flow[Response]:
     """Send a request to the given endpoint, or to any member if ``endpoint`` is None."""
     if endpoint is None:

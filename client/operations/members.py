@@ -9,7 +9,7 @@ from typing import TypeAlias
 from ...balancers.api import Consistency
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
-from ..arguments import is_text, whole_number
+from ..arguments import Duration, is_text, whole_number
 from ..errors import InvalidArgument
 from ..interceptors.caller import Caller
 from ..runtime.flow import Flow
@@ -46,7 +46,7 @@ class Member:
 
 
 def list_(
-    caller: Caller, *, serializable: bool = False, timeout: float | None = None
+    caller: Caller, *, serializable: bool = False, timeout: Duration | None = None
 ) -> Flow[tuple[Member, ...]]:
     """List the cluster's members."""
     request = pb.MemberListRequest(linearizable=not serializable)
@@ -60,21 +60,21 @@ MemberLike: TypeAlias = Member | int
 
 
 def add(
-    caller: Caller, peer_urls: Iterable[str] | str, *, timeout: float | None = None
+    caller: Caller, peer_urls: Iterable[str] | str, *, timeout: Duration | None = None
 ) -> Flow[Member]:
     """Add a voting member."""
     return _add(caller, peer_urls, False, timeout)
 
 
 def add_learner(
-    caller: Caller, peer_urls: Iterable[str] | str, *, timeout: float | None = None
+    caller: Caller, peer_urls: Iterable[str] | str, *, timeout: Duration | None = None
 ) -> Flow[Member]:
     """Add a learner."""
     return _add(caller, peer_urls, True, timeout)
 
 
 def promote(
-    caller: Caller, member: MemberLike, *, timeout: float | None = None
+    caller: Caller, member: MemberLike, *, timeout: Duration | None = None
 ) -> Flow[tuple[Member, ...]]:
     """Promote a learner, and return all members."""
     request = pb.MemberPromoteRequest(ID=id_of(member))
@@ -83,7 +83,7 @@ def promote(
 
 
 def remove(
-    caller: Caller, member: MemberLike, *, timeout: float | None = None
+    caller: Caller, member: MemberLike, *, timeout: Duration | None = None
 ) -> Flow[tuple[Member, ...]]:
     """Remove a member, and return the remaining members."""
     request = pb.MemberRemoveRequest(ID=id_of(member))
@@ -96,7 +96,7 @@ def update(
     member: MemberLike,
     peer_urls: Iterable[str] | str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[tuple[Member, ...]]:
     """Replace a member's peer URLs, and return all members."""
     request = pb.MemberUpdateRequest(ID=id_of(member), peerURLs=_urls(peer_urls))
@@ -105,7 +105,7 @@ def update(
 
 
 def _add(
-    caller: Caller, peer_urls: Iterable[str] | str, learner: bool, timeout: float | None
+    caller: Caller, peer_urls: Iterable[str] | str, learner: bool, timeout: Duration | None
 ) -> Flow[Member]:
     request = pb.MemberAddRequest(peerURLs=_urls(peer_urls), isLearner=learner)
     response = yield from caller.invoke(rpcs.CLUSTER_MEMBER_ADD, request, timeout)

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from ...protos.rpc import Reply, Request, Rpc
 from ...protos.rpcs import KV_DELETE_RANGE, KV_PUT, KV_TXN
+from ..arguments import Duration
 from ..error_handler.request_kinds import consistency_of, idempotency_of
 from ..errors import InvalidArgument
 from ..interceptors.caller import Caller
@@ -19,7 +20,7 @@ def call(
     rpc: Rpc[Request, Reply],
     request: Request,
     endpoint: str | None,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Flow[Reply]:
     """Send a unary request, routed and retried according to its content."""
     check_request(rpc, request, streaming=False)

@@ -22,7 +22,7 @@ from ...protos.etcdserverpb import (
     TxnResponse,
 )
 from ...protos.rpcs import KV_TXN
-from ..arguments import checks_arguments, set_flags
+from ..arguments import Duration, checks_arguments, set_flags
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
 from ..error_handler.request_kinds import is_serializable, reads_only
@@ -299,7 +299,7 @@ def _checked(ops: tuple[Operation, ...]) -> tuple[Operation, ...]:
 
 
 def commit(
-    caller: Caller, txn: Txn, *, retry: Retry | None = None, timeout: float | None = None
+    caller: Caller, txn: Txn, *, retry: Retry | None = None, timeout: Duration | None = None
 ) -> Flow[TxnResult]:
     """Commit a transaction."""
     if not isinstance(txn, Txn):
@@ -331,7 +331,7 @@ def commit_until_known(caller: Caller, txn: Txn, timeout: float | None = None) -
             KV_TXN, request, seconds, TxnResult.of, kind=kind, ambiguous_failures=ambiguous_failures
         )
 
-    return until_known(attempt, caller.timeout_seconds if timeout is None else timeout)
+    return until_known(attempt, caller.resolve_timeout(timeout))
 
 
 def _read_a_key(request: TxnRequest) -> None:

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
+from ..arguments import Duration
 from ..channel.channel import MIN_POLL_SECONDS
 from ..channel.credentials import TokenRejections
 from ..channel.subchannel import Subchannel
@@ -79,7 +80,7 @@ class ServerStreamSource:
     """Chooses the endpoint of each attempt, and decides whether there is another one."""
 
     def __init__(
-        self, caller: Caller, rpc: Rpc[Any, Any], endpoint: str | None, timeout: float | None
+        self, caller: Caller, rpc: Rpc[Any, Any], endpoint: str | None, timeout: Duration | None
     ) -> None:
         self._rpc = rpc
         self._caller = caller

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ..arguments import Duration
 from ..core.service_base import ServiceBase
 from ..keys import KeyLike
 from ..operations import auth
@@ -18,7 +19,7 @@ class Auth(ServiceBase[SyncCore]):
     noted otherwise.
     """
 
-    def status(self, *, timeout: float | None = None) -> AuthStatus:
+    def status(self, *, timeout: Duration | None = None) -> AuthStatus:
         """Check whether authentication is enabled.
 
         etcd 3.4 does not have this RPC. Up to etcd 3.6, only root may call it.
@@ -31,7 +32,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         return self._core.execute(auth.status, timeout=timeout)
 
-    def enable(self, *, timeout: float | None = None) -> None:
+    def enable(self, *, timeout: Duration | None = None) -> None:
         """Enable authentication.
 
         From then on, the cluster rejects clients without a password or a client certificate,
@@ -45,7 +46,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.enable, timeout=timeout)
 
-    def disable(self, *, timeout: float | None = None) -> None:
+    def disable(self, *, timeout: Duration | None = None) -> None:
         """Disable authentication. Users, roles and permissions are kept.
 
         Args:
@@ -53,7 +54,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.disable, timeout=timeout)
 
-    def users(self, *, timeout: float | None = None) -> tuple[str, ...]:
+    def users(self, *, timeout: Duration | None = None) -> tuple[str, ...]:
         """List all users.
 
         Args:
@@ -65,7 +66,7 @@ class Auth(ServiceBase[SyncCore]):
         return self._core.execute(auth.users, timeout=timeout)
 
     def add_user(
-        self, name: str, password: str | None = None, *, timeout: float | None = None
+        self, name: str, password: str | None = None, *, timeout: Duration | None = None
     ) -> None:
         """Add a user. The user has no permissions until you call :meth:`grant_role`.
 
@@ -80,7 +81,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.add_user, name, password, timeout=timeout)
 
-    def set_password(self, name: str, password: str, *, timeout: float | None = None) -> None:
+    def set_password(self, name: str, password: str, *, timeout: Duration | None = None) -> None:
         """Change a user's password, which invalidates all of the user's tokens.
 
         Args:
@@ -93,7 +94,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.set_password, name, password, timeout=timeout)
 
-    def remove_user(self, name: str, *, timeout: float | None = None) -> None:
+    def remove_user(self, name: str, *, timeout: Duration | None = None) -> None:
         """Remove a user.
 
         Args:
@@ -105,7 +106,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.remove_user, name, timeout=timeout)
 
-    def roles_of(self, user: str, *, timeout: float | None = None) -> tuple[str, ...]:
+    def roles_of(self, user: str, *, timeout: Duration | None = None) -> tuple[str, ...]:
         """List a user's roles. Any user may list their own.
 
         Args:
@@ -120,7 +121,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         return self._core.execute(auth.roles_of, user, timeout=timeout)
 
-    def grant_role(self, user: str, role: str, *, timeout: float | None = None) -> None:
+    def grant_role(self, user: str, role: str, *, timeout: Duration | None = None) -> None:
         """Grant a role to a user. This has no effect if the user already has the role.
 
         Args:
@@ -133,7 +134,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.grant_role, user, role, timeout=timeout)
 
-    def revoke_role(self, user: str, role: str, *, timeout: float | None = None) -> None:
+    def revoke_role(self, user: str, role: str, *, timeout: Duration | None = None) -> None:
         """Revoke a role from a user.
 
         Args:
@@ -146,7 +147,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.revoke_role, user, role, timeout=timeout)
 
-    def roles(self, *, timeout: float | None = None) -> tuple[str, ...]:
+    def roles(self, *, timeout: Duration | None = None) -> tuple[str, ...]:
         """List all roles.
 
         Args:
@@ -157,7 +158,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         return self._core.execute(auth.roles, timeout=timeout)
 
-    def add_role(self, name: str, *, timeout: float | None = None) -> None:
+    def add_role(self, name: str, *, timeout: Duration | None = None) -> None:
         """Add a role. The role has no permissions until you call :meth:`grant_permission`.
 
         Args:
@@ -169,7 +170,7 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.add_role, name, timeout=timeout)
 
-    def remove_role(self, name: str, *, timeout: float | None = None) -> None:
+    def remove_role(self, name: str, *, timeout: Duration | None = None) -> None:
         """Remove a role and revoke it from all users.
 
         Args:
@@ -181,7 +182,9 @@ class Auth(ServiceBase[SyncCore]):
         """
         self._core.execute(auth.remove_role, name, timeout=timeout)
 
-    def permissions_of(self, role: str, *, timeout: float | None = None) -> tuple[Permission, ...]:
+    def permissions_of(
+        self, role: str, *, timeout: Duration | None = None
+    ) -> tuple[Permission, ...]:
         """List a role's permissions. Any user may query a role that they have.
 
         Args:
@@ -206,7 +209,7 @@ class Auth(ServiceBase[SyncCore]):
         from_key: bool = False,
         read: bool = True,
         write: bool = True,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Grant a role access to a key or a range of keys.
 
@@ -246,7 +249,7 @@ class Auth(ServiceBase[SyncCore]):
         range_end: KeyLike | None = None,
         prefix: bool = False,
         from_key: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Revoke a role's permission for a key or a range of keys.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ..arguments import Duration
 from ..core.service_base import ServiceBase
 from ..endpoints import PathLike
 from ..operations import maintenance
@@ -22,7 +23,7 @@ class Maintenance(ServiceBase[SyncCore]):
     request bypasses the balancer and never fails over to another member.
     """
 
-    def status(self, endpoint: str | None = None, *, timeout: float | None = None) -> Status:
+    def status(self, endpoint: str | None = None, *, timeout: Duration | None = None) -> Status:
         """Get a member's status.
 
         Args:
@@ -35,7 +36,7 @@ class Maintenance(ServiceBase[SyncCore]):
         """
         return self._core.execute(maintenance.status, endpoint, timeout=timeout)
 
-    def hash(self, endpoint: str | None = None, *, timeout: float | None = None) -> Hash:
+    def hash(self, endpoint: str | None = None, *, timeout: Duration | None = None) -> Hash:
         """Hash a member's entire store, including its history.
 
         To compare members with each other, use :meth:`hash_kv`.
@@ -51,7 +52,7 @@ class Maintenance(ServiceBase[SyncCore]):
         return self._core.execute(maintenance.hash_, endpoint, timeout=timeout)
 
     def hash_kv(
-        self, endpoint: str | None = None, *, revision: int = 0, timeout: float | None = None
+        self, endpoint: str | None = None, *, revision: int = 0, timeout: Duration | None = None
     ) -> HashKV:
         """Hash a member's keys up to a revision, for comparison with other members.
 
@@ -81,7 +82,7 @@ class Maintenance(ServiceBase[SyncCore]):
         """
         self._core.execute(maintenance.defragment, endpoint, timeout=timeout)
 
-    def alarms(self, *, timeout: float | None = None) -> tuple[Alarm, ...]:
+    def alarms(self, *, timeout: Duration | None = None) -> tuple[Alarm, ...]:
         """List the active alarms.
 
         Args:
@@ -93,7 +94,7 @@ class Maintenance(ServiceBase[SyncCore]):
         return self._core.execute(maintenance.alarms, timeout=timeout)
 
     def disarm(
-        self, alarm: Alarm | None = None, *, timeout: float | None = None
+        self, alarm: Alarm | None = None, *, timeout: Duration | None = None
     ) -> tuple[Alarm, ...]:
         """Disarm one alarm or all alarms.
 
@@ -107,7 +108,7 @@ class Maintenance(ServiceBase[SyncCore]):
         return self._core.execute(maintenance.disarm, alarm, timeout=timeout)
 
     def move_leader(
-        self, target: MemberLike, *, endpoint: str | None = None, timeout: float | None = None
+        self, target: MemberLike, *, endpoint: str | None = None, timeout: Duration | None = None
     ) -> None:
         """Transfer leadership to another voting member, and wait until that member is the leader.
 
@@ -124,7 +125,7 @@ class Maintenance(ServiceBase[SyncCore]):
         """
         self._core.execute(maintenance.move_leader, target, endpoint=endpoint, timeout=timeout)
 
-    def validate_downgrade(self, version: str, *, timeout: float | None = None) -> str:
+    def validate_downgrade(self, version: str, *, timeout: Duration | None = None) -> str:
         """Check whether the cluster can be downgraded, without changing anything.
 
         Args:
@@ -139,7 +140,7 @@ class Maintenance(ServiceBase[SyncCore]):
         """
         return self._core.execute(maintenance.validate_downgrade, version, timeout=timeout)
 
-    def enable_downgrade(self, version: str, *, timeout: float | None = None) -> str:
+    def enable_downgrade(self, version: str, *, timeout: Duration | None = None) -> str:
         """Start a downgrade.
 
         Afterward, replace the members' binaries one at a time. :meth:`status` reports
@@ -158,7 +159,7 @@ class Maintenance(ServiceBase[SyncCore]):
         """
         return self._core.execute(maintenance.enable_downgrade, version, timeout=timeout)
 
-    def cancel_downgrade(self, *, timeout: float | None = None) -> str:
+    def cancel_downgrade(self, *, timeout: Duration | None = None) -> str:
         """Cancel a downgrade before all members run the target version.
 
         Args:
@@ -175,7 +176,7 @@ class Maintenance(ServiceBase[SyncCore]):
         *,
         endpoint: str | None = None,
         progress: SnapshotProgress | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Snapshot:
         """Save a member's snapshot to a file.
 
@@ -208,7 +209,7 @@ class Maintenance(ServiceBase[SyncCore]):
         )
 
     def snapshot_chunks(
-        self, *, endpoint: str | None = None, timeout: float | None = None
+        self, *, endpoint: str | None = None, timeout: Duration | None = None
     ) -> Iterator[bytes]:
         """Stream a member's snapshot, for example to upload it without a temporary file.
 

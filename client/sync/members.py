@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ..arguments import Duration
 from ..core.service_base import ServiceBase
 from ..operations import members
 from ..operations.members import Member, MemberLike
@@ -19,7 +20,7 @@ class Members(ServiceBase[SyncCore]):
     """
 
     def list(
-        self, *, serializable: bool = False, timeout: float | None = None
+        self, *, serializable: bool = False, timeout: Duration | None = None
     ) -> tuple[Member, ...]:
         """List the cluster's members.
 
@@ -33,7 +34,7 @@ class Members(ServiceBase[SyncCore]):
         """
         return self._core.execute(members.list_, serializable=serializable, timeout=timeout)
 
-    def add(self, peer_urls: Iterable[str] | str, *, timeout: float | None = None) -> Member:
+    def add(self, peer_urls: Iterable[str] | str, *, timeout: Duration | None = None) -> Member:
         """Add a voting member. Start it afterward with ``--initial-cluster-state existing``.
 
         The member counts toward the quorum immediately, even before it starts. For example, a
@@ -54,7 +55,7 @@ class Members(ServiceBase[SyncCore]):
         return self._core.execute(members.add, peer_urls, timeout=timeout)
 
     def add_learner(
-        self, peer_urls: Iterable[str] | str, *, timeout: float | None = None
+        self, peer_urls: Iterable[str] | str, *, timeout: Duration | None = None
     ) -> Member:
         """Add a learner, which replicates the log but does not vote until it is promoted.
 
@@ -74,7 +75,7 @@ class Members(ServiceBase[SyncCore]):
         """
         return self._core.execute(members.add_learner, peer_urls, timeout=timeout)
 
-    def promote(self, member: MemberLike, *, timeout: float | None = None) -> tuple[Member, ...]:
+    def promote(self, member: MemberLike, *, timeout: Duration | None = None) -> tuple[Member, ...]:
         """Promote a learner to a voting member.
 
         Args:
@@ -90,7 +91,7 @@ class Members(ServiceBase[SyncCore]):
         """
         return self._core.execute(members.promote, member, timeout=timeout)
 
-    def remove(self, member: MemberLike, *, timeout: float | None = None) -> tuple[Member, ...]:
+    def remove(self, member: MemberLike, *, timeout: Duration | None = None) -> tuple[Member, ...]:
         """Remove a member permanently.
 
         Its ID cannot be reused. To rejoin, the machine must be added as a new member and start with
@@ -109,7 +110,7 @@ class Members(ServiceBase[SyncCore]):
         return self._core.execute(members.remove, member, timeout=timeout)
 
     def update(
-        self, member: MemberLike, peer_urls: Iterable[str] | str, *, timeout: float | None = None
+        self, member: MemberLike, peer_urls: Iterable[str] | str, *, timeout: Duration | None = None
     ) -> tuple[Member, ...]:
         """Replace a member's peer URLs.
 

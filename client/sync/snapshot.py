@@ -10,6 +10,7 @@ from typing import Final
 
 from ...protos.etcdserverpb import SnapshotRequest
 from ...protos.rpcs import MAINTENANCE_SNAPSHOT
+from ..arguments import Duration
 from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
 from ..runtime.waiting import run_blocking
@@ -26,7 +27,7 @@ def save(
     *,
     endpoint: str | None = None,
     progress: SnapshotProgress | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Snapshot:
     """Save a member's snapshot to a file. See ``Maintenance.snapshot``."""
     receiver = SnapshotReceiver()
@@ -50,7 +51,9 @@ def save(
     return snapshot
 
 
-def verified_chunks(core: SyncCore, endpoint: str | None, timeout: float | None) -> Iterator[bytes]:
+def verified_chunks(
+    core: SyncCore, endpoint: str | None, timeout: Duration | None
+) -> Iterator[bytes]:
     """Yield a snapshot's chunks, then raise SnapshotCorrupt if the digest does not match."""
     receiver = SnapshotReceiver()
     with closing(

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable
 
 from ....protos.rpc import Reply, Request, Rpc
+from ...arguments import Duration
 from ...runtime.flow import AttemptFailed, T
 from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
 from .core import AsyncCore
@@ -16,7 +17,7 @@ async def responses(
     rpc: Rpc[Request, Reply],
     request: Request,
     endpoint: str | None,
-    timeout: float | None,
+    timeout: Duration | None,
     convert: Callable[[Reply], T],
 ) -> AsyncGenerator[T, None]:
     """Yield the converted responses of the first endpoint that starts to send them."""

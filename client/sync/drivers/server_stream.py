@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Generator
 
 from ....protos.rpc import Reply, Request, Rpc
+from ...arguments import Duration
 from ...runtime.flow import AttemptFailed, T
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
@@ -18,7 +19,7 @@ def responses(
     rpc: Rpc[Request, Reply],
     request: Request,
     endpoint: str | None,
-    timeout: float | None,
+    timeout: Duration | None,
     convert: Callable[[Reply], T],
 ) -> ShieldedGenerator[T]:
     """Yield the converted responses of the first endpoint that starts to send them."""
@@ -30,7 +31,7 @@ def _responses(
     rpc: Rpc[Request, Reply],
     request: Request,
     endpoint: str | None,
-    timeout: float | None,
+    timeout: Duration | None,
     convert: Callable[[Reply], T],
 ) -> Generator[T, None, None]:
     core.begin()

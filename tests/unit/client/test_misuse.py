@@ -31,6 +31,7 @@ INVALID: dict[str, list[Any]] = {
     "bool": [object(), "yes", 1.5, 2**70],
     "KeyLike": [object(), 1, None, "\ud800"],
     "float | None": [object(), "1", -1, True],
+    "Duration | None": [object(), "1", -1, True],
 }
 """Invalid values by annotation. Any other annotation gets an object()."""
 TRUTHY = {("get", "serializable"), ("list", "serializable")}
