@@ -8,8 +8,8 @@ from types import ModuleType
 import pytest
 
 import etcd_pinwheel
+from etcd_pinwheel import testing
 from etcd_pinwheel.client import interceptors
-from etcd_pinwheel.server_stub import local
 from tests.support.paths import ROOT
 
 PAGES = (ROOT / "docs" / "reference").glob("*.md")
@@ -23,7 +23,7 @@ def is_alias(package: ModuleType, name: str) -> bool:
     return isinstance(value, type) and value.__name__ != name and value.__name__ in dir(package)
 
 
-@pytest.mark.parametrize("package", [etcd_pinwheel, local], ids=lambda package: package.__name__)
+@pytest.mark.parametrize("package", [etcd_pinwheel, testing], ids=lambda package: package.__name__)
 def test_every_public_name_is_in_the_reference(package: ModuleType) -> None:
     missing = [
         name
