@@ -44,12 +44,18 @@ __all__ = [
 def install() -> None:
     """Make ``import etcd3`` find this package, with its submodules, in the whole process.
 
-    It is for programs that import it in many places, and for libraries. Raises RuntimeError if
-    python-etcd3 itself was imported before: its exceptions are other classes than these.
+    Call it before anything imports ``etcd3``. If no startup code can be changed, call it from a
+    file named ``etcd3.py`` on the module search path, which then replaces itself.
+
+    Raises:
+        RuntimeError: python-etcd3 is already imported. Its exceptions are different classes.
     """
     package = sys.modules[__name__]
-    if sys.modules.setdefault("etcd3", package) is not package:
+    present = sys.modules.get("etcd3", package)
+    is_shim = getattr(present, "__dict__", None) is sys._getframe(1).f_globals
+    if present is not package and not is_shim:
         raise RuntimeError("python-etcd3 is imported already: call install() before `import etcd3`")
+    sys.modules["etcd3"] = package
     for name, module in list(sys.modules.items()):
         if name.startswith(f"{__name__}."):
             sys.modules[f"etcd3{name.removeprefix(__name__)}"] = module
