@@ -14,7 +14,9 @@ def check_threads() -> None:
     """Warn if a background thread started now would be suspended between requests."""
     uwsgi = sys.modules.get("uwsgi")  # present only in uWSGI processes
     options = getattr(uwsgi, "opt", None)
-    if isinstance(options, dict) and not runs_threads(options):
+    # uWSGI 2.0.27 and later enable threads without an option
+    has_threads = getattr(uwsgi, "has_threads", False)
+    if isinstance(options, dict) and not has_threads and not runs_threads(options):
         events.threads_stand_still()
 
 

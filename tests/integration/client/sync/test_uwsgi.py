@@ -1,4 +1,4 @@
-"""Running under uWSGI, which forks in C after import and disables threads by default."""
+"""Running under uWSGI, which forks in C after import and may disable threads."""
 
 from __future__ import annotations
 
@@ -10,12 +10,13 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.runtime.uwsgi import runs_threads
+from etcd_pinwheel.client.runtime.uwsgi import check_threads, runs_threads
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.client.web import answer_of
@@ -44,6 +45,13 @@ pytestmark = [pytest.mark.usefixtures("own_transport"), pytest.mark.release_inde
 )
 def test_options_that_let_threads_run(options: dict[Any, Any], runs: bool) -> None:
     assert runs_threads(options) == runs
+
+
+@pytest.mark.parametrize(("has_threads", "warnings"), [(0, 1), (1, 0)])
+def test_the_warning_depends_on_what_uwsgi_reports(has_threads, warnings, monkeypatch, logged):
+    monkeypatch.setitem(sys.modules, "uwsgi", SimpleNamespace(opt={}, has_threads=has_threads))
+    check_threads()
+    assert [line["event"] for line in logged] == ["threads_stand_still"] * warnings
 
 
 PAGES = """
@@ -107,10 +115,11 @@ def test_workers_get_their_own_responses(server: LocalMember, tmp_path: Path) ->
 
 
 @pytest.mark.process
-def test_it_warns_that_leases_will_expire(server: LocalMember, tmp_path: Path) -> None:
+def test_it_warns_only_if_threads_are_disabled(server: LocalMember, tmp_path: Path) -> None:
     with serving(HOLDS_A_LEASE, server, tmp_path):
         pass
-    assert "Start it with --enable-threads" in (tmp_path / "log").read_text()
+    log = (tmp_path / "log").read_text()
+    assert ("Start it with --enable-threads" in log) == ("threads support is disabled" in log)
     with serving(HOLDS_A_LEASE, server, tmp_path, "--enable-threads"):
         pass
     assert "threads_stand_still" not in (tmp_path / "log").read_text()
