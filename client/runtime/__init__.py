@@ -9,5 +9,6 @@
   synchronization primitives. ``green_threads`` and ``uwsgi`` check that threads can run.
 - Clocks: ``clock`` has one clock for timeouts and one for leases.
 
-Each ``async_*`` module is the asyncio counterpart of the module without the prefix.
+``async_loop`` finds the running event loop. Each other ``async_*`` module is the asyncio
+counterpart of the module without the prefix.
 """

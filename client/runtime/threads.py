@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import _thread
 import sys
 import threading
 from collections.abc import Callable
 from functools import partial
 
+from ..errors import InvalidArgument
 from . import reentrancy
 
 
@@ -35,6 +37,19 @@ class ClientThread(threading.Thread):
     def join(self, timeout: float | None = None) -> None:
         if self.ident is None or self.is_alive():
             super().join(timeout)
+
+
+def check_daemon_threads() -> None:
+    """Raise InvalidArgument in an isolated subinterpreter, which forbids daemon threads.
+
+    Legacy subinterpreters, such as mod_wsgi's, allow them. So does Python 3.11.
+    """
+    is_allowed = getattr(_thread, "daemon_threads_allowed", None)
+    if is_allowed is not None and not is_allowed():
+        raise InvalidArgument(
+            "Client requires daemon threads, which this subinterpreter does not allow; "
+            "use AsyncClient, or run Client in the main interpreter"
+        )
 
 
 def wait_seconds(seconds: float) -> float:

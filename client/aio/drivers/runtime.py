@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import weakref
-from asyncio import get_running_loop
 from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
 from contextvars import Context
@@ -17,6 +16,7 @@ from ...config import Config
 from ...endpoints import EndpointLike
 from ...errors import WrongEventLoop
 from ...operations.endpoint_discovery import Discovery
+from ...runtime.async_loop import get_running_loop
 from ...runtime.clock import monotonic
 from ...runtime.flow import (
     AwaitChange,

@@ -27,6 +27,7 @@ from ...runtime.flow import (
     Metadata,
 )
 from ...runtime.green_threads import check_threads
+from ...runtime.threads import check_daemon_threads
 from ...runtime.waiting import Event
 from .calls import StreamCall, UnaryCall, parsed
 from .setup import ConnectionSetup
@@ -55,8 +56,9 @@ class Http2Transport(Http2Subchannels):
         self._look_up = look_up
 
     def begin(self) -> None:
-        """Raise InvalidArgument if gevent or eventlet patched threading after the import."""
+        """Raise InvalidArgument if threads were monkey patched too late, or cannot be started."""
         check_threads()
+        check_daemon_threads()
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a subchannel; see :meth:`.Runtime.open`."""
