@@ -10,7 +10,7 @@ A :class:`Txn` is immutable: each method returns a new one. It can be an operati
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import NoReturn, Self, TypeAlias
+from typing import Final, NoReturn, Self, TypeAlias
 
 from ...balancers.api import Consistency
 from ...protos.etcdserverpb import (
@@ -35,6 +35,19 @@ from ..runtime.flow import Flow
 from .compare import Compare
 from .kv import Order, SortBy, range_request
 from .until_known import until_known
+
+MAX_DEPTH: Final = 49
+"""How many transactions may enclose an operation. protobuf parses messages up to 100 levels deep,
+and each transaction takes two, so the response to a deeper operation could not be read."""
+
+
+def check_depth(depth: int) -> None:
+    """Raise InvalidArgument if this many transactions cannot enclose an operation."""
+    if depth > MAX_DEPTH:
+        raise InvalidArgument(
+            f"transactions can be nested at most {MAX_DEPTH} levels deep; "
+            "flatten the transaction, or split it"
+        )
 
 
 class Op:
@@ -197,7 +210,11 @@ def delete(
 
 @dataclass(frozen=True, slots=True)
 class Txn:
-    """A transaction to commit, or to nest in another. A nested one yields a TxnResult."""
+    """A transaction to commit, or to nest in another. A nested one yields a TxnResult.
+
+    Transactions can be nested up to 49 levels deep, counting the outermost. The bundled server has
+    a lower limit.
+    """
 
     compares: tuple[Compare, ...] = ()
     success: tuple[Op | Txn, ...] = ()
@@ -278,15 +295,31 @@ class Txn:
 
         Returns:
             The ``TxnRequest`` message.
+
+        Raises:
+            InvalidArgument: The transaction is nested too deeply.
         """
+        return self._to_request(1)
+
+    def _to_request(self, depth: int) -> TxnRequest:
         return TxnRequest(
             compare=[compare.to_pb() for compare in self.compares],
-            success=[op.to_pb() for op in self.success],
-            failure=[op.to_pb() for op in self.failure],
+            success=_requests(self.success, depth),
+            failure=_requests(self.failure, depth),
         )
 
 
 Operation: TypeAlias = Op | Txn
+
+
+def _requests(ops: tuple[Operation, ...], depth: int) -> list[RequestOp]:
+    """Convert the operations of a branch that ``depth`` transactions enclose."""
+    if ops:
+        check_depth(depth)
+    return [
+        RequestOp(request_txn=op._to_request(depth + 1)) if isinstance(op, Txn) else op.to_pb()
+        for op in ops
+    ]
 
 
 def _checked(ops: tuple[Operation, ...]) -> tuple[Operation, ...]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final, Self, TypeAlias
 
+from ...client.operations.txn import check_depth
 from ...protos.etcdserverpb import Compare, RequestOp, TxnRequest
 from .messages import Text, delete_request, put_request, range_request
 from .utils import to_bytes
@@ -122,11 +123,14 @@ class Txn:
         self.failure = failure
 
     def build_message(self) -> TxnRequest:
-        """Return etcd's message."""
+        """Return etcd's message. Raises InvalidArgument if it is nested too deeply."""
+        return self._build_message(1)
+
+    def _build_message(self, depth: int) -> TxnRequest:
         return TxnRequest(
             compare=[each.build_message() for each in self.compare],
-            success=requests_of(self.success),
-            failure=requests_of(self.failure),
+            success=requests_of(self.success, depth),
+            failure=requests_of(self.failure, depth),
         )
 
 
@@ -146,12 +150,13 @@ class Transactions:
     txn = Txn
 
 
-def requests_of(ops: Iterable[Operation] | None) -> list[RequestOp]:
+def requests_of(ops: Iterable[Operation] | None, depth: int = 1) -> list[RequestOp]:
     """Return etcd's messages of some operations. Raises TypeError for anything else."""
-    return [] if ops is None else [_request_of(op) for op in ops]
+    return [] if ops is None else [_request_of(op, depth) for op in ops]
 
 
-def _request_of(op: Operation) -> RequestOp:
+def _request_of(op: Operation, depth: int) -> RequestOp:
+    check_depth(depth)
     match op:
         case Put():
             return RequestOp(request_put=put_request(op.key, op.value, op.lease, op.prev_kv))
@@ -160,5 +165,5 @@ def _request_of(op: Operation) -> RequestOp:
         case Delete():
             return RequestOp(request_delete_range=delete_request(op.key, op.range_end, op.prev_kv))
         case Txn():
-            return RequestOp(request_txn=op.build_message())
+            return RequestOp(request_txn=op._build_message(depth + 1))
     raise TypeError(f"an operation is like client.transactions.put(key, value), not {op!r}")
