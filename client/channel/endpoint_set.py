@@ -106,6 +106,11 @@ class EndpointSet(Generic[Setup]):
             return self._config
         return replace(self._config, endpoints=self.endpoints)
 
+    def destination(self) -> str:
+        """Return the first endpoint's URL, or the SRV domain until endpoints are discovered."""
+        endpoints = self.endpoints
+        return endpoints[0].url if endpoints else self._config.discovery_srv or ""
+
     def __str__(self) -> str:
         return ", ".join(_urls(self.endpoints)) or "endpoints yet to be found"
 

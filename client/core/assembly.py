@@ -42,7 +42,10 @@ class ClientRuntime(Runtime, Protocol):
 def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     """Build the client's channel and interceptor chain, without connecting."""
     policy = policy_of(config.balancer)
-    metrics, tracing = select_metrics(config), select_tracing(config)
+    metrics, tracing = (
+        select_metrics(config),
+        select_tracing(config, runtime.endpoint_set.destination),
+    )
     channel = Channel(
         policy.build(Random(), config.balancer_options),
         runtime,

@@ -32,7 +32,7 @@ class TelemetryInterceptor(Interceptor):
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         clock = call.clock
         record = CallRecord(call.rpc, clock())
-        span = self._begin_span(record)
+        span = self._begin_span(record, call.target)
         if span is not None:
             call.headers = override(span.metadata, call.headers)
         try:
@@ -68,10 +68,10 @@ class TelemetryInterceptor(Interceptor):
             return "wait for a member"
         return "wait for a token"
 
-    def _begin_span(self, record: CallRecord) -> CallSpan | None:
+    def _begin_span(self, record: CallRecord, target: str | None) -> CallSpan | None:
         if self._tracing is not None:
             with suppress(Exception):
-                return self._tracing.begin(record)
+                return self._tracing.begin(record, target)
         return None
 
     def _report(

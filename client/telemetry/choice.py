@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from ...extras import install
@@ -24,7 +25,7 @@ def select_metrics(config: Config) -> ClientMetrics | None:
     return metrics_in(config.metrics)
 
 
-def select_tracing(config: Config) -> Tracing | None:
+def select_tracing(config: Config, destination: Callable[[], str]) -> Tracing | None:
     """Return a client's span factory, or None if tracing is disabled. May raise ConfigError."""
     if config.tracing is False:
         return None
@@ -32,7 +33,7 @@ def select_tracing(config: Config) -> Tracing | None:
         from .spans import Tracing
     except ImportError as error:
         raise _missing("tracing", "opentelemetry-api") from error
-    return Tracing(None if config.tracing is True else config.tracing)
+    return Tracing(None if config.tracing is True else config.tracing, destination)
 
 
 def _missing(setting: str, package: str) -> ConfigError:

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from contextvars import Token
 from functools import lru_cache
 from typing import Any, Final
@@ -21,7 +22,8 @@ from opentelemetry.trace import Span, SpanKind, Status, StatusCode, TracerProvid
 
 from ... import __version__
 from ...protos.errors import Code
-from ..errors import CallError
+from ..endpoints import normalize
+from ..errors import CallError, ConfigError
 from .record import AttemptRecord, CallRecord, WaitRecord, code_of
 
 SCHEMA_URL: Final = "https://opentelemetry.io/schemas/1.45.0"
@@ -43,19 +45,28 @@ class Tracing:
 
     Args:
         provider: The tracer provider. None uses the global provider, even if it is set later.
+        destination: Returns the URL or domain to report for a call that reached no member.
     """
 
-    def __init__(self, provider: TracerProvider | None) -> None:
+    def __init__(self, provider: TracerProvider | None, destination: Callable[[], str]) -> None:
+        self._destination = destination
         self._tracer = trace.get_tracer("etcd_pinwheel", __version__, provider, SCHEMA_URL)
 
-    def begin(self, record: CallRecord) -> CallSpan:
-        """Start a call's span as a child of the current span."""
+    def begin(self, record: CallRecord, target: str | None = None) -> CallSpan:
+        """Start a call's span as a child of the current span.
+
+        ``target`` is the endpoint that the application chose for the call, if any.
+        """
+        destination = self._destination()
+        if target is not None:
+            with suppress(ConfigError):  # the call reports it; the text may contain a password
+                destination = normalize(target)
         started = time.time_ns()
         attributes = {SYSTEM: "grpc", METHOD: record.rpc.path[1:]}
         span = self._tracer.start_span(
             record.rpc.path[1:], kind=SpanKind.CLIENT, attributes=attributes, start_time=started
         )
-        return CallSpan(self._tracer, span, started)
+        return CallSpan(self._tracer, span, started, destination)
 
 
 class CallSpan:
@@ -64,10 +75,11 @@ class CallSpan:
     A call with a single step is a single span. Otherwise each attempt and wait gets a child span.
     """
 
-    def __init__(self, tracer: trace.Tracer, span: Span, started_ns: int) -> None:
+    def __init__(self, tracer: trace.Tracer, span: Span, started_ns: int, destination: str) -> None:
         self._tracer = tracer
         self._span = span
         self._started_ns = started_ns
+        self._destination = destination
         self._context = trace.set_span_in_context(span)
         carrier: dict[str, str] = {}
         propagate.inject(carrier, self._context)
@@ -89,7 +101,8 @@ class CallSpan:
         if span.is_recording():
             text = error.text if isinstance(error, CallError) else type(error).__name__
             attempts = record.attempts
-            _set_outcome(span, attempts[-1].endpoint if attempts else "", code_of(error), text)
+            endpoint = attempts[-1].endpoint if attempts else self._destination
+            _set_outcome(span, endpoint, code_of(error), text)
             if len(record.steps) > 1:
                 span.set_attribute(ATTEMPTS, len(attempts))
                 for step in record.steps:
@@ -110,8 +123,8 @@ class CallSpan:
 
 
 def _set_outcome(span: Span, endpoint: str, code: Code, text: str) -> None:
-    """Set a span's status, and its server attributes if a request was sent."""
-    attributes = {**(_server_attributes(endpoint) if endpoint else {}), STATUS_CODE: code.name}
+    """Set a span's status and server attributes."""
+    attributes = {**_server_attributes(endpoint), STATUS_CODE: code.name}
     if code is not Code.OK:
         attributes[ERROR_TYPE] = code.name
         span.set_status(Status(StatusCode.ERROR, text))
@@ -120,8 +133,8 @@ def _set_outcome(span: Span, endpoint: str, code: Code, text: str) -> None:
 
 @lru_cache
 def _server_attributes(url: str) -> Mapping[str, Any]:
-    """Return the span attributes that identify a member."""
+    """Return the span attributes that identify a member, or a domain of SRV records."""
+    if not url.startswith(("http://", "https://")):  # a Unix socket or a domain
+        return {ADDRESS: url.split("://", 1)[-1]}
     parts = urlsplit(url)
-    if parts.port is None:
-        return {ADDRESS: parts.path}  # a unix socket
     return {ADDRESS: parts.hostname or "", PORT: parts.port}

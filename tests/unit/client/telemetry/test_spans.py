@@ -17,7 +17,7 @@ from opentelemetry.semconv.attributes import error_attributes, rpc_attributes, s
 from opentelemetry.semconv.schemas import Schemas
 from opentelemetry.trace import SpanKind, StatusCode
 
-from etcd_pinwheel import TimedOut
+from etcd_pinwheel import Client, EtcdError, TimedOut
 from etcd_pinwheel.client.channel.credentials import Credentials
 from etcd_pinwheel.client.runtime.flow import Send
 from etcd_pinwheel.client.telemetry import spans
@@ -43,7 +43,7 @@ def finished() -> Callable[[], tuple[ReadableSpan, ...]]:
 
 
 def stage_with(*urls: str, **options: Any) -> ObservedStage:
-    return ObservedStage(*urls, tracing=Tracing(provider), **options)
+    return ObservedStage(*urls, tracing=Tracing(provider, lambda: A), **options)
 
 
 def headers(step: Send) -> dict[str, str]:
@@ -83,6 +83,40 @@ def test_an_answer_at_once_is_one_span(finished: Any) -> None:
     assert read.end_time - read.start_time == 1_000_000_000
     ids = f"{read.context.trace_id:032x}-{read.context.span_id:016x}"
     assert headers(sent[0])["traceparent"].startswith(f"00-{ids}-")
+
+
+@pytest.mark.parametrize(
+    ("url", "address"),
+    [
+        ("unix:///run/etcd.sock", "/run/etcd.sock"),
+        ("unix://etcd.sock", "etcd.sock"),
+        ("unix://localhost:2379", "localhost:2379"),
+        ("unixs://run/etcd:a", "run/etcd:a"),
+    ],
+)
+def test_the_address_of_a_unix_socket_is_its_path(url: str, address: str, finished: Any) -> None:
+    stage = stage_with(url)
+    stage.play(stage.get(), lambda *_: OK)
+    (read,) = finished()
+    assert read.attributes["server.address"] == address
+    assert "server.port" not in read.attributes
+
+
+def test_a_call_that_reaches_no_member_has_an_address(finished: Any, tmp_path: Any) -> None:
+    def address_of(call: Callable[..., Any], *args: Any) -> str:
+        with pytest.raises(EtcdError):
+            call(*args, timeout=0.01)
+        return finished()[-1].attributes["server.address"]
+
+    a, b, c = (str(tmp_path / name) for name in "abc")
+    with Client([f"unix://{a}", f"unix://{b}"], tracing=provider) as etcd:
+        assert address_of(etcd.get, "k") == a
+        assert address_of(etcd.maintenance.status, f"unix:{b}") == b
+        assert address_of(etcd.maintenance.status, "root:secret@host") == a
+        etcd.set_endpoints(f"unix://{c}")
+        assert address_of(etcd.get, "k") == c
+    with Client(discovery_srv="etcd.test", srv_resolver=lambda _: [], tracing=provider) as etcd:
+        assert address_of(etcd.get, "k") == "etcd.test"
 
 
 def test_each_attempt_and_pause_of_a_retried_call_is_a_span(finished: Any) -> None:
@@ -175,7 +209,9 @@ def test_a_span_ends_though_the_metrics_fail(finished: Any) -> None:
 
 
 def test_a_call_that_is_not_sampled_has_no_spans_but_sends_its_context(finished: Any) -> None:
-    stage = ObservedStage(A, tracing=Tracing(TracerProvider(ALWAYS_OFF, shutdown_on_exit=False)))
+    stage = ObservedStage(
+        A, tracing=Tracing(TracerProvider(ALWAYS_OFF, shutdown_on_exit=False), lambda: A)
+    )
     sent: list[Send] = []
     stage.play(stage.get(), lambda _, step: sent.append(step) or OK)
     assert not finished()
