@@ -31,7 +31,7 @@ from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 from ..errors import InvalidArgument
 from . import forks, reentrancy
 from .helper_threads import HelperPool, Job, here
-from .threads import ClientThread
+from .threads import ClientThread, allows_daemon_threads
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -62,12 +62,15 @@ _OTHERS: Final = tuple(
 
 
 def _main_thread() -> int | None:
-    """Return the ID of the thread that runs Python's signal handlers, or None under uWSGI.
+    """Return the ID of the thread that runs Python's signal handlers, or None if there is none.
 
     uWSGI handles signals in C and stops its workers with SIGINT. If Python's handler were
-    reinstalled, the workers would keep running until they are killed.
+    reinstalled, the workers would keep running until they are killed. An isolated subinterpreter
+    handles no signals.
     """
-    return None if "uwsgi" in sys.modules else threading.main_thread().ident
+    if "uwsgi" in sys.modules or not allows_daemon_threads():
+        return None
+    return threading.main_thread().ident
 
 
 class _State:

@@ -39,13 +39,15 @@ class ClientThread(threading.Thread):
             super().join(timeout)
 
 
-def check_daemon_threads() -> None:
-    """Raise InvalidArgument in an isolated subinterpreter, which forbids daemon threads.
+def allows_daemon_threads() -> bool:
+    """Return False in an isolated subinterpreter. Legacy ones, such as mod_wsgi's, allow them."""
+    is_allowed = getattr(_thread, "daemon_threads_allowed", None)  # new in Python 3.12
+    return is_allowed is None or bool(is_allowed())
 
-    Legacy subinterpreters, such as mod_wsgi's, allow them. So does Python 3.11.
-    """
-    is_allowed = getattr(_thread, "daemon_threads_allowed", None)
-    if is_allowed is not None and not is_allowed():
+
+def check_daemon_threads() -> None:
+    """Raise InvalidArgument if this interpreter does not allow daemon threads."""
+    if not allows_daemon_threads():
         raise InvalidArgument(
             "Client requires daemon threads, which this subinterpreter does not allow; "
             "use AsyncClient, or run Client in the main interpreter"

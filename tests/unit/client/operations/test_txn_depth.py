@@ -8,7 +8,7 @@ from etcd_pinwheel.compat.etcd3 import transactions
 from etcd_pinwheel.protos.etcdserverpb import TxnRequest, TxnResponse
 
 
-def nested(depth, wrap=Txn().then, op=None):
+def nested(depth, wrap=lambda op: Txn().then(op), op=None):
     op = put("k") if op is None else op
     for _ in range(depth):
         op = wrap(op)

@@ -5,6 +5,7 @@ import _thread
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client, InvalidArgument
+from etcd_pinwheel.client.runtime import interrupts
 
 NOWHERE = "127.0.0.1:1"
 
@@ -41,3 +42,9 @@ def test_without_daemon_threads(use, monkeypatch):
     with pytest.raises(InvalidArgument, match="subinterpreter"):
         use(etcd)
     etcd.close()
+
+
+def test_no_helper_thread_is_needed_without_daemon_threads(monkeypatch):
+    """A call from the main thread would wait forever for a helper thread that cannot start."""
+    monkeypatch.setattr(_thread, "daemon_threads_allowed", lambda: False, raising=False)
+    assert interrupts._main_thread() is None
