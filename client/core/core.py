@@ -6,7 +6,7 @@ import threading
 import warnings
 from copy import copy
 from random import Random
-from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeAlias, TypeVar, cast
 from weakref import WeakSet, WeakValueDictionary
 
 from ...protos.errors import Code
@@ -57,6 +57,19 @@ class ClientCore(Generic[AnyPump]):
         """The leases that this client has granted and not revoked."""
         self.parts: WeakSet[Any] = WeakSet()
         """The :class:`.ServiceBase` objects to rebind after a fork."""
+
+    def __copy__(self) -> Self:
+        core = object.__new__(type(self))
+        vars(core).update(vars(self))
+        return core
+
+    def __reduce__(self) -> NoReturn:
+        """Reject pickling and deep copies of every object that refers to the client."""
+        raise TypeError(
+            "cannot pickle or deep-copy an object that belongs to an etcd client, such as a lock,"
+            " queue, lease, watch or namespace; pass its name instead, and create the object from"
+            " a client in the receiving process"
+        )
 
     def within(self, prefix: bytes) -> Self:
         """Return the core of a namespace."""

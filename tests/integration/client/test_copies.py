@@ -1,13 +1,16 @@
-"""Errors survive the trip back from a process pool."""
+"""Errors survive the trip back from a process pool, and objects of a client cannot make it."""
 
 from __future__ import annotations
 
+import copy
 import multiprocessing
+import pickle
 from collections.abc import Callable
 
 import pytest
 
 from etcd_pinwheel import (
+    AsyncClient,
     Client,
     LeaseNotFound,
 )
@@ -29,3 +32,22 @@ def test_an_error_comes_back_from_a_pool(members: Callable[[str], LocalMember]) 
     ):
         pool.apply_async(put_on_no_lease, (endpoint,)).get(timeout=60)
     assert (caught.value.endpoint, caught.value.attempts) == (f"http://{endpoint}", 1)
+
+
+BOUND = {
+    "lock": lambda etcd: etcd.lock("l"),
+    "queue": lambda etcd: etcd.queue("q"),
+    "election": lambda etcd: etcd.election("e"),
+    "lease": lambda etcd: etcd.lease(5),
+    "counter": lambda etcd: etcd.counter("c"),
+    "namespace": lambda etcd: etcd.namespace("n/"),
+    "watch cache": lambda etcd: etcd.mirror("m/"),
+}
+
+
+@pytest.mark.parametrize("client_class", [Client, AsyncClient])
+@pytest.mark.parametrize("duplicate", [pickle.dumps, copy.deepcopy])
+@pytest.mark.parametrize("kind", BOUND)
+def test_objects_of_a_client_cannot_be_pickled(client_class, duplicate, kind):
+    with pytest.raises(TypeError, match=r"belongs to an etcd client.* pass its name instead"):
+        duplicate(BOUND[kind](client_class("127.0.0.1:1")))
