@@ -23,7 +23,7 @@ from ..operations import kv, raw
 from ..results import CompactResult
 from ..runtime import forks
 from ..runtime.async_signals import close_on_signal
-from ..runtime.async_waiting import closes, shielded, sleep
+from ..runtime.async_waiting import cleanup, closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import lazy
 from .drivers.core import AsyncCore
@@ -356,6 +356,7 @@ class AsyncClient(AsyncNamespace):
         return MirrorProgress.of(deleted.prev_kvs[0].value) if deleted else None
 
     @closes
+    @cleanup
     async def close(self, *, timeout: float | None = None) -> None:
         """Release what the client holds, and close its streams and connections.
 
@@ -369,12 +370,16 @@ class AsyncClient(AsyncNamespace):
         """
         allowed_seconds, now = closing_seconds(timeout), self._caller.now
         deadline = now() + allowed_seconds
-        await self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
+        try:
+            await self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
+        finally:  # a cancellation must not leave the leases renewed
+            await self._release_and_end(max(deadline - now(), 0.0))
+
+    async def _release_and_end(self, allowed_seconds: float) -> None:
         held = self._core.close(ClientClosed("the client is closed"))
         try:
             if held and not self._caller.channel.closed:
-                left = max(deadline - now(), 0.0)
-                releasing = ReleaseAll(held, left, now)
+                releasing = ReleaseAll(held, allowed_seconds, self._caller.now)
                 await self._core.share(releasing.work, releasing.workers, releasing.seconds_left)
         finally:
             await self._end()

@@ -24,7 +24,7 @@ from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseN
 from ..keys import LeaseLike
 from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
-from ..runtime.async_waiting import Event, postponable, shielded, undone_by
+from ..runtime.async_waiting import Event, cleanup, postponable, shielded, undone_by
 from ..runtime.callbacks import call_back
 from ..runtime.clock import clock_that_counts_sleep
 from ..streams.keep_alive import LossReason, Renewal, Resumed
@@ -202,6 +202,10 @@ class AsyncLease:
         except LeaseNotFound:
             self._forget()
             raise
+        except BaseException as error:
+            if not isinstance(error, Exception):  # canceled, so the caller will not try again
+                self._end_later()
+            raise
         self._forget()
         return revocation
 
@@ -244,6 +248,7 @@ class AsyncLease:
     async def __aenter__(self) -> Self:
         return await self.open()
 
+    @cleanup
     async def __aexit__(
         self,
         kind: type[BaseException] | None,

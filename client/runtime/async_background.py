@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeAlias
 
+from .async_waiting import cleanup
 from .callbacks import report
 
 Work: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
@@ -42,6 +43,7 @@ class Background:
             self._is_interrupted = True
             self._task.cancel()
 
+    @cleanup
     async def stop(self) -> None:
         """Interrupt the work and wait for it to end. The work never waits for itself."""
         self.interrupt()

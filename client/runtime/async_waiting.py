@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable
+import sys
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextlib import contextmanager
+from functools import wraps
 from inspect import isawaitable
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, Final, ParamSpec, TypeVar
 
 from .callbacks import report
 
 P = ParamSpec("P")
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
+
+GRACE_SECONDS: Final = 0.5
+"""Long enough for a write across continents, and short enough not to delay a shutdown."""
 
 
 async def sleep(seconds: float) -> None:
@@ -76,18 +82,95 @@ class Event:
         return self._is_set or await self._changed.wait(seconds)
 
 
+def cleanup(work: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+    """Let a coroutine function finish its cleanup inside a canceled anyio cancel scope.
+
+    asyncio cancels a task once. anyio, which Starlette and FastAPI use, cancels it again at every
+    ``await`` until it leaves the scope. ``Task.cancel`` can still interrupt the function.
+    """
+
+    @wraps(work)
+    async def protected(*args: P.args, **kwargs: P.kwargs) -> T:
+        with _anyio_shield():
+            return await work(*args, **kwargs)
+
+    return protected
+
+
+@contextmanager
+def _anyio_shield() -> Iterator[None]:
+    make_scope = getattr(sys.modules.get("anyio"), "CancelScope", None)
+    if make_scope is None or (task := _current_task()) is None:
+        yield
+        return
+    scope = make_scope(shield=True)
+    scope.__enter__()
+    try:
+        yield
+    finally:
+        if _current_task() is task:  # not when the garbage collector closes an abandoned coroutine
+            scope.__exit__(None, None, None)
+
+
+def _current_task() -> asyncio.Task[Any] | None:
+    try:
+        return asyncio.current_task()
+    except RuntimeError:  # no event loop is running
+        return None
+
+
 async def run_until(
     ended: Callable[[], Awaitable[object]], work: Callable[[], Awaitable[T]]
 ) -> T | None:
-    """Run ``work`` and return its result. If ``ended`` returns first, cancel it and return None."""
+    """Run ``work`` and return its result. If ``ended`` returns first, cancel it and return None.
+
+    The work has always ended when this returns or raises, however often this task is canceled.
+    """
     working, ending = asyncio.ensure_future(work()), asyncio.ensure_future(ended())
     try:
         await asyncio.wait((working, ending), return_when=asyncio.FIRST_COMPLETED)
         return working.result() if working.done() else None
     finally:
-        working.cancel()
-        ending.cancel()
-        await asyncio.wait((working, ending))
+        await _cancel_and_wait(working, ending)
+
+
+@cleanup
+async def _cancel_and_wait(*tasks: asyncio.Future[Any]) -> None:
+    """Cancel tasks and wait until they end. Further cancellations are passed on to them."""
+    canceled: asyncio.CancelledError | None = None
+    while pending := [task for task in tasks if not task.done()]:
+        for task in pending:
+            task.cancel()
+        try:
+            await asyncio.wait(pending)
+        except asyncio.CancelledError as error:
+            canceled = error
+    if canceled is not None:
+        raise canceled
+
+
+async def run_to_completion(work: Callable[[], Awaitable[T]]) -> T:
+    """Run a write. If this task is canceled, give the write a grace period to finish first.
+
+    Canceling a request does not undo it, and the request that cleans up can overtake it. A second
+    cancellation ends the grace period.
+    """
+    working = asyncio.ensure_future(work())
+    working.add_done_callback(lambda task: task.cancelled() or task.exception())  # retrieves it
+    try:
+        await asyncio.wait((working,))
+    except asyncio.CancelledError:
+        await _wait_or_cancel(working, GRACE_SECONDS)
+        raise
+    return working.result()
+
+
+@cleanup
+async def _wait_or_cancel(task: asyncio.Future[Any], seconds: float) -> None:
+    try:
+        await asyncio.wait((task,), timeout=seconds)
+    finally:
+        await _cancel_and_wait(task)
 
 
 async def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:

@@ -109,6 +109,16 @@ def run_until(ended: Callable[[], object], work: Callable[[], T]) -> T | None:
     return work()
 
 
+def run_to_completion(work: Callable[[], T]) -> T:
+    """Run ``work``. An interrupt aborts it, because Ctrl-C must take effect immediately."""
+    return work()
+
+
+def cleanup(work: Callable[P, T]) -> Callable[P, T]:
+    """Mark a function that anyio cancel scopes must not interrupt. This is a no-op for threads."""
+    return work
+
+
 @reentrancy.reentrancy_safe
 def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call an application function. Raise InvalidArgument if it returns a coroutine."""

@@ -24,7 +24,7 @@ from ..operations import kv, raw
 from ..results import CompactResult
 from ..runtime import forks
 from ..runtime.signals import close_on_signal
-from ..runtime.waiting import closes, shielded, sleep
+from ..runtime.waiting import cleanup, closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import lazy
 from .drivers.core import SyncCore
@@ -356,6 +356,7 @@ class Client(Namespace):
         return MirrorProgress.of(deleted.prev_kvs[0].value) if deleted else None
 
     @closes
+    @cleanup
     def close(self, *, timeout: float | None = None) -> None:
         """Release what the client holds, and close its streams and connections.
 
@@ -369,12 +370,16 @@ class Client(Namespace):
         """
         allowed_seconds, now = closing_seconds(timeout), self._caller.now
         deadline = now() + allowed_seconds
-        self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
+        try:
+            self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
+        finally:  # a cancellation must not leave the leases renewed
+            self._release_and_end(max(deadline - now(), 0.0))
+
+    def _release_and_end(self, allowed_seconds: float) -> None:
         held = self._core.close(ClientClosed("the client is closed"))
         try:
             if held and not self._caller.channel.closed:
-                left = max(deadline - now(), 0.0)
-                releasing = ReleaseAll(held, left, now)
+                releasing = ReleaseAll(held, allowed_seconds, self._caller.now)
                 self._core.share(releasing.work, releasing.workers, releasing.seconds_left)
         finally:
             self._end()

@@ -27,7 +27,7 @@ from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
 from ..runtime.callbacks import call_back
 from ..runtime.clock import clock_that_counts_sleep
-from ..runtime.waiting import Event, postponable, shielded, undone_by
+from ..runtime.waiting import Event, cleanup, postponable, shielded, undone_by
 from ..streams.keep_alive import LossReason, Renewal, Resumed
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
@@ -201,6 +201,10 @@ class Lease:
         except LeaseNotFound:
             self._forget()
             raise
+        except BaseException as error:
+            if not isinstance(error, Exception):  # canceled, so the caller will not try again
+                self._end_later()
+            raise
         self._forget()
         return revocation
 
@@ -243,6 +247,7 @@ class Lease:
     def __enter__(self) -> Self:
         return self.open()
 
+    @cleanup
     def __exit__(
         self,
         kind: type[BaseException] | None,

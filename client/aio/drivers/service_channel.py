@@ -20,6 +20,7 @@ from ...recipes.discovery.channel import (
 )
 from ...recipes.discovery.instance import Instance
 from ...runtime.async_background import Background
+from ...runtime.async_waiting import cleanup
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], Awaitable[None]]
 Instances: TypeAlias = Callable[[Listener, float], Awaitable[Background]]
@@ -104,15 +105,18 @@ class AsyncServiceChannel(grpc.aio.Channel):
         finally:
             self._present.end(use)
 
+    @cleanup
     async def close(self, grace: float | None = None) -> None:
         """Reject new calls. Calls in flight continue.
 
         Args:
             grace: Ignored. It exists for compatibility with ``grpc.aio.Channel``.
         """
-        if self._worker is not None:
-            await self._worker.stop()
-        self._present.close()
+        try:
+            if self._worker is not None:
+                await self._worker.stop()
+        finally:
+            self._present.close()
         if self._closing:
             await asyncio.wait(self._closing)
 

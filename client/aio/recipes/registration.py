@@ -16,7 +16,15 @@ from ...recipes.discovery.address import host_towards, is_for_others, own_host, 
 from ...recipes.discovery.instance import Instance, check_instance
 from ...recipes.discovery.layouts import Layout
 from ...runtime.async_background import Background
-from ...runtime.async_waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
+from ...runtime.async_waiting import (
+    Event,
+    cleanup,
+    result_of,
+    run_blocking,
+    shielded,
+    sleep,
+    undone_by,
+)
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
 from ..drivers.core import AsyncCore
@@ -201,6 +209,7 @@ class AsyncRegistration:
         warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=caller_stacklevel())
 
     @shielded
+    @cleanup
     async def close(self) -> None:
         """Deregister the instance, then wait ``drain`` seconds for consumers to notice.
 
@@ -209,6 +218,7 @@ class AsyncRegistration:
         if self._instance is not None and await self._end():
             await sleep(self._options.drain_seconds)
 
+    @cleanup
     async def _end(self) -> bool:
         """Deregister the instance, and return whether it was registered."""
         was_registered, self._is_ready = self.registered, False

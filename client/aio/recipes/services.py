@@ -16,7 +16,7 @@ from ...recipes.discovery.live_instances import LiveInstances
 from ...results import RangeResult
 from ...runtime import events
 from ...runtime.async_background import Background
-from ...runtime.async_waiting import run_blocking, shielded, sleep
+from ...runtime.async_waiting import cleanup, run_blocking, shielded, sleep
 from .. import lazy
 from ..drivers.core import AsyncCore
 from .live_view import AsyncChanges, AsyncLiveView
@@ -137,6 +137,7 @@ class AsyncServices(AsyncLiveView[Instance]):
         return self._core.start(forward_changes)
 
     @shielded
+    @cleanup
     async def close(self) -> None:
         """Stop watching and save the cache file. The last known instances remain readable.
 
@@ -176,9 +177,8 @@ class AsyncServices(AsyncLiveView[Instance]):
         await self._save()
 
     def _start(self) -> None:
-        if (
-            self._cache_file is not None
-        ):  # subscribe before the watch starts, so no change is missed
+        if self._cache_file is not None:
+            # Subscribe before the watch starts, so that no change is missed.
             self._watch_loop.start(partial(self._save_changes, self.changes()))
         super()._start()
 

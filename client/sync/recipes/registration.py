@@ -19,7 +19,15 @@ from ...recipes.discovery.layouts import Layout
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
-from ...runtime.waiting import Event, result_of, run_blocking, shielded, sleep, undone_by
+from ...runtime.waiting import (
+    Event,
+    cleanup,
+    result_of,
+    run_blocking,
+    shielded,
+    sleep,
+    undone_by,
+)
 from ..drivers.core import SyncCore
 from .presence import Entries, Presence
 
@@ -202,6 +210,7 @@ class Registration:
         warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=caller_stacklevel())
 
     @shielded
+    @cleanup
     def close(self) -> None:
         """Deregister the instance, then wait ``drain`` seconds for consumers to notice.
 
@@ -210,6 +219,7 @@ class Registration:
         if self._instance is not None and self._end():
             sleep(self._options.drain_seconds)
 
+    @cleanup
     def _end(self) -> bool:
         """Deregister the instance, and return whether it was registered."""
         was_registered, self._is_ready = self.registered, False

@@ -17,7 +17,7 @@ from ...recipes.discovery.live_instances import LiveInstances
 from ...results import RangeResult
 from ...runtime import events
 from ...runtime.background import Background
-from ...runtime.waiting import run_blocking, shielded, sleep
+from ...runtime.waiting import cleanup, run_blocking, shielded, sleep
 from .. import lazy
 from ..drivers.core import SyncCore
 from .live_view import Changes, LiveView
@@ -138,6 +138,7 @@ class Services(LiveView[Instance]):
         return self._core.start(forward_changes)
 
     @shielded
+    @cleanup
     def close(self) -> None:
         """Stop watching and save the cache file. The last known instances remain readable.
 
@@ -177,9 +178,8 @@ class Services(LiveView[Instance]):
         self._save()
 
     def _start(self) -> None:
-        if (
-            self._cache_file is not None
-        ):  # subscribe before the watch starts, so no change is missed
+        if self._cache_file is not None:
+            # Subscribe before the watch starts, so that no change is missed.
             self._watch_loop.start(partial(self._save_changes, self.changes()))
         super()._start()
 
