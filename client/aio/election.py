@@ -11,7 +11,15 @@ from typing import Final, Self, TypeVar, cast
 from ..arguments import patience
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
-from ..errors import ClaimLost, Compacted, EtcdError, InvalidArgument, WaitTimedOut
+from ..errors import (
+    ClaimLost,
+    Compacted,
+    EtcdError,
+    FutureRevision,
+    HistoryLost,
+    InvalidArgument,
+    WaitTimedOut,
+)
 from ..keys import KeyLike, to_bytes
 from ..operations.kv import range_
 from ..recipes.election_state import ElectionState
@@ -50,13 +58,11 @@ class AsyncElection:
     ) -> AsyncLeadership:
         """Create a candidacy. The campaign starts when you enter it with ``async with``.
 
-        Pass exactly one of ``ttl`` and ``lease``.
-
         Args:
             value: The value that observers see while this candidate leads. Empty by default.
             ttl: The TTL in seconds of a dedicated lease. If this process dies, the candidacy
-                expires within this time.
-            lease: An existing lease that is being kept alive.
+                expires within this time. The default is 60.
+            lease: An existing lease that is being kept alive, instead of ``ttl``.
             timeout: The maximum time in seconds to wait for leadership. 0 succeeds only if there is
                 no leader, and None waits indefinitely. Each request uses the client's timeout.
 
@@ -64,8 +70,7 @@ class AsyncElection:
             The unopened candidacy.
 
         Raises:
-            InvalidArgument: An argument is invalid, or not exactly one of ``ttl`` and ``lease`` is
-                set.
+            InvalidArgument: An argument is invalid, or both ``ttl`` and ``lease`` are given.
         """
         return AsyncLeadership(self._core, LockQueue.of(self.name), value, ttl, lease, timeout)
 
@@ -154,7 +159,7 @@ class AsyncLeaderWatch:
     leader.
 
     No change is duplicated or missed when the stream reconnects. If the required history has been
-    compacted, the iterator skips ahead to the current leader.
+    compacted, or the cluster is restored from a snapshot, the iterator skips to the current leader.
     """
 
     def __init__(self, core: AsyncCore, prefix: bytes) -> None:
@@ -167,6 +172,8 @@ class AsyncLeaderWatch:
         self._begun = self._closed = False
         self._has_update = False
         """Whether the latest leader has yet to be returned to the caller."""
+        self._is_unverified = False
+        """Whether the watch has resumed since the state was last compared with the store."""
 
     @property
     def leader(self) -> KeyValue | None:
@@ -274,13 +281,15 @@ class AsyncLeaderWatch:
         watch = self._watch
         if watch is None or watch.revision > self._state.revision:
             # In the second case, Ctrl-C arrived between reading a revision and applying it.
-            await self._restart(deadline)
+            await self._attempt(self._start, deadline)
+            return
+        if self._is_unverified:
+            await self._attempt(self._verify, deadline)
             return
         try:
             batch = await watch.next_batch(max(deadline - monotonic(), 0.0))
-        except Compacted:
-            self._watch = None
-            watch._end()
+        except (Compacted, HistoryLost):
+            self._drop_watch()
         except WaitTimedOut:
             raise WaitTimedOut(
                 "timed out waiting for a leader change (the watch is still open)"
@@ -288,11 +297,31 @@ class AsyncLeaderWatch:
         else:
             if batch is not None:
                 self._has_update = self._state.apply(batch)
+                self._is_unverified |= batch.is_progress
 
-    async def _restart(self, deadline: float) -> None:
-        """Restart the watch. After a transient failure, back off and let the caller retry."""
+    async def _verify(self) -> None:
+        """Compare the candidates with the store at the same revision. A mismatch means a restore.
+
+        A restored store that has caught up with its former revision resumes the watch normally.
+        """
+        read = range_(self._core.caller, self._prefix, prefix=True, revision=self.revision)
         try:
-            await self._start()
+            is_valid = self._state.matches(await self._core.run(read))
+        except (Compacted, FutureRevision):
+            is_valid = False
+        if not is_valid:
+            self._drop_watch()
+        self._is_unverified = False
+
+    def _drop_watch(self) -> None:
+        watch, self._watch = self._watch, None
+        if watch is not None:
+            watch._end()
+
+    async def _attempt(self, step: Callable[[], Awaitable[object]], deadline: float) -> None:
+        """Run a step that reads. After a transient failure, back off and let the caller retry."""
+        try:
+            await step()
         except EtcdError as error:
             if not is_temporary(error):
                 raise
@@ -307,7 +336,9 @@ class AsyncLeaderWatch:
         """Read all candidates and watch for changes after that revision."""
         caller = self._core.caller
         found = await self._core.run(range_(caller, self._prefix, prefix=True))
-        options = watch_after(caller, found.revision, self._prefix, prefix=True)
+        options = watch_after(
+            caller, found.revision, self._prefix, prefix=True, notify_resumed=True
+        )
         watch = AsyncWatch(self._core, options)
         await watch.open()
         earlier, self._watch = self._watch, watch

@@ -34,6 +34,10 @@ class ElectionState:
         self.revision = revision
         return self._choose_leader()
 
+    def matches(self, candidates: Iterable[KeyValue]) -> bool:
+        """Return whether a range read at :attr:`revision` found the same candidates."""
+        return set(map(_version, candidates)) == set(map(_version, self._candidates.values()))
+
     def apply(self, batch: WatchBatch) -> bool:
         """Apply the events of one revision, and return whether the leader changed.
 
@@ -56,5 +60,6 @@ class ElectionState:
         return is_first or _version(before) != _version(self._leader)
 
 
-def _version(leader: KeyValue | None) -> tuple[int, int] | None:
-    return (leader.create_revision, leader.mod_revision) if leader else None
+def _version(leader: KeyValue | None) -> tuple[bytes, bytes, int] | None:
+    """Identify one write of a key. A restored store reuses revisions, so they are not enough."""
+    return (leader.key, leader.value, leader.mod_revision) if leader else None

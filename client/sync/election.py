@@ -12,7 +12,15 @@ from typing import Final, Self, TypeVar, cast
 from ..arguments import patience
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
-from ..errors import ClaimLost, Compacted, EtcdError, InvalidArgument, WaitTimedOut
+from ..errors import (
+    ClaimLost,
+    Compacted,
+    EtcdError,
+    FutureRevision,
+    HistoryLost,
+    InvalidArgument,
+    WaitTimedOut,
+)
 from ..keys import KeyLike, to_bytes
 from ..operations.kv import range_
 from ..recipes.election_state import ElectionState
@@ -51,13 +59,11 @@ class Election:
     ) -> Leadership:
         """Create a candidacy. The campaign starts when you enter it with ``with``.
 
-        Pass exactly one of ``ttl`` and ``lease``.
-
         Args:
             value: The value that observers see while this candidate leads. Empty by default.
             ttl: The TTL in seconds of a dedicated lease. If this process dies, the candidacy
-                expires within this time.
-            lease: An existing lease that is being kept alive.
+                expires within this time. The default is 60.
+            lease: An existing lease that is being kept alive, instead of ``ttl``.
             timeout: The maximum time in seconds to wait for leadership. 0 succeeds only if there is
                 no leader, and None waits indefinitely. Each request uses the client's timeout.
 
@@ -65,8 +71,7 @@ class Election:
             The unopened candidacy.
 
         Raises:
-            InvalidArgument: An argument is invalid, or not exactly one of ``ttl`` and ``lease`` is
-                set.
+            InvalidArgument: An argument is invalid, or both ``ttl`` and ``lease`` are given.
         """
         return Leadership(self._core, LockQueue.of(self.name), value, ttl, lease, timeout)
 
@@ -155,7 +160,7 @@ class LeaderWatch:
     leader.
 
     No change is duplicated or missed when the stream reconnects. If the required history has been
-    compacted, the iterator skips ahead to the current leader.
+    compacted, or the cluster is restored from a snapshot, the iterator skips to the current leader.
     """
 
     def __init__(self, core: SyncCore, prefix: bytes) -> None:
@@ -168,6 +173,8 @@ class LeaderWatch:
         self._begun = self._closed = False
         self._has_update = False
         """Whether the latest leader has yet to be returned to the caller."""
+        self._is_unverified = False
+        """Whether the watch has resumed since the state was last compared with the store."""
 
     @property
     def leader(self) -> KeyValue | None:
@@ -275,13 +282,15 @@ class LeaderWatch:
         watch = self._watch
         if watch is None or watch.revision > self._state.revision:
             # In the second case, Ctrl-C arrived between reading a revision and applying it.
-            self._restart(deadline)
+            self._attempt(self._start, deadline)
+            return
+        if self._is_unverified:
+            self._attempt(self._verify, deadline)
             return
         try:
             batch = watch.next_batch(max(deadline - monotonic(), 0.0))
-        except Compacted:
-            self._watch = None
-            watch._end()
+        except (Compacted, HistoryLost):
+            self._drop_watch()
         except WaitTimedOut:
             raise WaitTimedOut(
                 "timed out waiting for a leader change (the watch is still open)"
@@ -289,11 +298,31 @@ class LeaderWatch:
         else:
             if batch is not None:
                 self._has_update = self._state.apply(batch)
+                self._is_unverified |= batch.is_progress
 
-    def _restart(self, deadline: float) -> None:
-        """Restart the watch. After a transient failure, back off and let the caller retry."""
+    def _verify(self) -> None:
+        """Compare the candidates with the store at the same revision. A mismatch means a restore.
+
+        A restored store that has caught up with its former revision resumes the watch normally.
+        """
+        read = range_(self._core.caller, self._prefix, prefix=True, revision=self.revision)
         try:
-            self._start()
+            is_valid = self._state.matches(self._core.run(read))
+        except (Compacted, FutureRevision):
+            is_valid = False
+        if not is_valid:
+            self._drop_watch()
+        self._is_unverified = False
+
+    def _drop_watch(self) -> None:
+        watch, self._watch = self._watch, None
+        if watch is not None:
+            watch._end()
+
+    def _attempt(self, step: Callable[[], object], deadline: float) -> None:
+        """Run a step that reads. After a transient failure, back off and let the caller retry."""
+        try:
+            step()
         except EtcdError as error:
             if not is_temporary(error):
                 raise
@@ -308,7 +337,9 @@ class LeaderWatch:
         """Read all candidates and watch for changes after that revision."""
         caller = self._core.caller
         found = self._core.run(range_(caller, self._prefix, prefix=True))
-        options = watch_after(caller, found.revision, self._prefix, prefix=True)
+        options = watch_after(
+            caller, found.revision, self._prefix, prefix=True, notify_resumed=True
+        )
         watch = Watch(self._core, options)
         watch.open()
         earlier, self._watch = self._watch, watch
