@@ -354,8 +354,13 @@ def commit(
     )
 
 
-def commit_until_known(caller: Caller, txn: Txn, timeout: float | None = None) -> Flow[TxnResult]:
-    """Commit an idempotent transaction, and retry until its outcome is known."""
+def commit_until_known(
+    caller: Caller,
+    txn: Txn,
+    timeout: float | None = None,
+    unanswered: list[AttemptError] | None = None,
+) -> Flow[TxnResult]:
+    """Commit an idempotent transaction, and retry as :func:`until_known` does."""
     request = txn.to_request()
 
     def attempt(seconds: float, ambiguous_failures: list[AttemptError]) -> Flow[TxnResult]:
@@ -364,7 +369,7 @@ def commit_until_known(caller: Caller, txn: Txn, timeout: float | None = None) -
             KV_TXN, request, seconds, TxnResult.of, kind=kind, ambiguous_failures=ambiguous_failures
         )
 
-    return until_known(attempt, caller.resolve_timeout(timeout))
+    return until_known(attempt, caller.resolve_timeout(timeout), unanswered)
 
 
 def _read_a_key(request: TxnRequest) -> None:

@@ -20,12 +20,16 @@ TimedCall: TypeAlias = Callable[[float, list[AttemptError]], Flow[T]]
 """Makes a call with a timeout in seconds. The list collects attempts that may have been applied."""
 
 
-def until_known(attempt: TimedCall[T], seconds: float) -> Flow[T]:
+def until_known(
+    attempt: TimedCall[T], seconds: float, unanswered: list[AttemptError] | None = None
+) -> Flow[T]:
     """Retry an idempotent call until its outcome is known or ``seconds`` have passed.
 
     If an attempt may have been applied, a later one that is rejected or not sent does not prove
     that nothing changed, so OutcomeUnknown is raised. LeaseNotFound is raised unchanged, because
     whatever was applied is gone with the lease.
+
+    After a success, ``unanswered`` has the earlier attempts that may still be applied.
     """
     ambiguous_failures: list[AttemptError] = []
     attempts, elapsed_seconds = 0, 0.0
@@ -33,7 +37,7 @@ def until_known(attempt: TimedCall[T], seconds: float) -> Flow[T]:
     while True:
         new_failures: list[AttemptError] = []
         try:
-            return (yield from attempt(seconds, new_failures))
+            result = yield from attempt(seconds, new_failures)
         except CallError as error:
             ambiguous_failures += new_failures
             attempts += error.attempts
@@ -46,6 +50,10 @@ def until_known(attempt: TimedCall[T], seconds: float) -> Flow[T]:
                         ambiguous_failures[-1], error, attempts, elapsed_seconds
                     ) from error
                 raise
+        else:
+            if unanswered is not None:
+                unanswered += ambiguous_failures + new_failures
+            return result
         yield Sleep(delay)
         elapsed_seconds += delay
 

@@ -27,7 +27,7 @@ from typing import Final
 from ..arguments import flag, whole_number
 from ..errors import InvalidArgument
 from ..keys import KeyLike, prefix_end, to_bytes
-from ..operations.compare import create_revision, lease, mod_revision
+from ..operations.compare import create_revision, mod_revision
 from ..operations.txn import Op, Txn, delete, get, put
 from ..results import KeyValue, RangeResult, TxnResult
 
@@ -120,10 +120,23 @@ def changed(response: TxnResult, known: KeyValue) -> KeyValue | None:
     return _same_claim(_ranges(response)[-1], known)
 
 
-def leave(key: bytes, lease_id: int, fence: int | None) -> Txn:
-    """Delete a claim. Pass None for ``fence`` if it is unknown whether the claim was created."""
-    own = lease(key) == lease_id if fence is None else create_revision(key) == fence
-    return Txn().when(own).then(delete(key))
+def leave(key: bytes, fence: int) -> Txn:
+    """Delete a claim, unless its key has been deleted or re-created."""
+    return Txn().when(create_revision(key) == fence).then(delete(key))
+
+
+def find(key: bytes) -> Txn:
+    """Read a claim that may have been created. :func:`found_on` parses the result.
+
+    The deletion never runs. It sends the transaction through Raft, behind a write that is already
+    proposed, whereas a read could overtake that write.
+    """
+    return Txn().when(create_revision(key) < 0).then(delete(key)).otherwise(get(key))
+
+
+def found_on(response: TxnResult, lease_id: int) -> KeyValue | None:
+    """Return the claim after :func:`find`, or None if the lease has no such key."""
+    return next((kv for kv in _ranges(response)[-1] if kv.lease == lease_id), None)
 
 
 @dataclass(frozen=True, slots=True)

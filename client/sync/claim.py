@@ -12,7 +12,8 @@ The lifecycle of a claim::
 If the wait ends early (timeout, Ctrl-C, task cancellation or loss), the claim leaves the queue
 before the error is raised. A claim that owns its lease revokes it, which also undoes the effect of
 any lost or delayed request. A claim on the caller's lease deletes its key instead. If either step
-fails, it is retried in the background until the client is closed.
+fails, it is retried in the background until the client is closed. sweeper.py deletes a key that
+reappears afterward.
 
 runtime/interrupts.py explains how ``shielded``, ``postponable`` and ``undone_by`` handle signals.
 """
@@ -23,6 +24,7 @@ import math
 import sys
 import warnings
 from collections.abc import Callable
+from functools import partial
 from random import Random
 from types import TracebackType
 from typing import Final, Self
@@ -35,16 +37,18 @@ from ..errors import (
     ClientClosed,
     Compacted,
     EtcdError,
+    HistoryLost,
     InvalidArgument,
     WaitTimedOut,
 )
 from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare, create_revision
+from ..operations.lease import to_ttl
 from ..operations.txn import commit
 from ..recipes.lock_queue import LockQueue, Position
 from ..results import KeyValue
 from ..runtime.clock import monotonic
-from ..runtime.waiting import postponable, shielded, sleep, undone_by
+from ..runtime.waiting import cleanup, postponable, shielded, sleep, undone_by
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
 from ..streams import watch_machine as _watch_machine  # noqa: F401
@@ -58,6 +62,8 @@ from .lease import Lease, LeaseLoss, check_lease
 from .loss import LossSignal
 from .watch import Watch
 
+DEFAULT_TTL_SECONDS: Final = 60
+"""The TTL of clientv3's sessions."""
 FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_SHOWN_BYTES: Final = 100
 """The maximum number of bytes of the holder's value in an error message."""
@@ -81,6 +87,8 @@ class Claim:
         lease: Lease | None,
         timeout: float | None,
     ) -> None:
+        if ttl is None and lease is None:
+            ttl = DEFAULT_TTL_SECONDS
         check_lease(ttl, lease)
         self._core = core
         self._queue = queue
@@ -89,8 +97,8 @@ class Claim:
         self._wait_seconds = math.inf if allowed_seconds is None else allowed_seconds
         self._has_own_lease = lease is None
         """Whether the lease is granted for this claim and revoked with it."""
-        self._lease = lease or Lease(core, open_until_known(core.caller, ttl or 0))
-        self._key = ClaimKey(core, queue, self._lease)
+        self._lease = lease or Lease(core, open_until_known(core.caller, to_ttl(ttl or 0)))
+        self._key = ClaimKey(core, queue, self._lease, is_shared=lease is not None)
         self._holds = False
         """Whether the claim was ever acquired. It may have been lost or released since."""
         self._lost: ClaimLoss | None = None
@@ -147,6 +155,7 @@ class Claim:
         self._lost = ClaimLoss(self._key.name, self._lease.lost, self._on_loss)
         self._raise_if_lost()
         joined = self._key.create(self._value)
+        self._key.on_missing = partial(self._lost.end, LossReason.DELETED)
         self._deletion = KeyDeletion(self._core, joined.own, self._on_deleted)
         self._deletion.start(joined.revision)
         if not joined.holds:
@@ -171,8 +180,8 @@ class Claim:
                 if len(position.ahead) < self._queue.limit:
                     return
                 self._wait_for_room(position)
-            except Compacted:
-                pass  # the history was compacted while the watch was disconnected, so reread
+            except (Compacted, HistoryLost):
+                pass  # the watch cannot resume after a compaction or a restore, so reread
             except EtcdError as error:
                 if not is_temporary(error):
                     raise
@@ -190,7 +199,9 @@ class Claim:
         queue, ahead = self._queue, {kv.key for kv in position.ahead}
         keys = queue.rivals if len(ahead) > 1 else tuple(ahead)
         deletions = [WatchFilter.NOPUT]
-        options = watch_after(self._core.caller, position.revision, *keys, filters=deletions)
+        options = watch_after(
+            self._core.caller, position.revision, *keys, filters=deletions, notify_resumed=True
+        )
         watch = Watch(self._core, options)
         try:
             watch.open()
@@ -199,7 +210,7 @@ class Claim:
             while len(ahead) >= queue.limit:
                 batch = watch.next_batch(self._seconds_left())
                 self._raise_if_lost()
-                if batch is None:
+                if batch is None or batch.is_progress:  # a restore may have changed the queue
                     return
                 ahead -= {event.key for event in batch.events}
         except WaitTimedOut:
@@ -282,6 +293,7 @@ class Claim:
     ) -> None:
         self._leave(raises=kind is None and not self._has_own_lease)
 
+    @cleanup
     def _leave(self, *, raises: bool) -> None:
         """Leave the queue, and propagate a failure only if ``raises`` is true.
 
@@ -302,10 +314,16 @@ class Claim:
         if self._key.is_gone:
             return
         self._stop()
-        if self._has_own_lease:
-            self._lease._end(timeout)
-        else:
-            self._key.delete(timeout)
+        try:
+            if self._has_own_lease:
+                self._lease._end(timeout)
+            else:
+                self._key.delete(timeout)
+        except EtcdError:
+            raise
+        except BaseException:  # canceled or interrupted, so the caller will not try again
+            self._leave_later()
+            raise
         self._key.mark_gone()
 
     @postponable

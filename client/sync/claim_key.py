@@ -1,74 +1,42 @@
 # Generated from client/aio/claim_key.py by client/regenerate.py: edit that file instead.
-"""The lifecycle of a claim's key, from its reservation in the client to its deletion."""
+"""The creation of a claim's key, and changes of its value."""
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import replace
-from typing import Final
+from functools import partial
 
-from ..errors import ClientClosed, InvalidArgument, NoSpace, NotSent, Refused
-from ..operations import kv
-from ..operations.txn import Txn, commit_until_known
+from ..error_handler.classification import AttemptError
+from ..errors import InvalidArgument, NotSent, Refused
+from ..operations.txn import commit_until_known
 from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
 from ..results import KeyValue, TxnResult
-from ..runtime.clock import monotonic
-from ..runtime.waiting import sleep
+from ..runtime.waiting import run_to_completion
 from .drivers.core import SyncCore
 from .lease import Lease
-from .release import retry_while
-
-POLL_SECONDS: Final = 0.05
+from .reserved_key import ReservedKey
 
 
-class ClaimKey:
-    """A claim's key, with guaranteed cleanup.
+class ClaimKey(ReservedKey):
+    """A claim's key in the queue of a lock or an election.
 
-    On a lease that stays alive, a leaked key would acquire the lock once its predecessors leave. A
-    failed deletion is therefore retried in the background.
-
-    The key is named after its lease, so the server cannot distinguish two claims on the same lease.
-    The client therefore reserves each key name for one claim at a time.
+    Revoking a dedicated lease removes the key for good. On a shared lease, a delayed request or a
+    snapshot restore can bring a deleted key back, so such keys are reported to the sweeper.
     """
 
-    def __init__(self, core: SyncCore, queue: LockQueue, lease: Lease) -> None:
-        self.current: KeyValue | None = None
-        """The key as last read, or None if it is not known to exist."""
-        self.is_gone = False
-        """Whether the claim is known to have left the queue."""
-        self._core = core
+    def __init__(self, core: SyncCore, queue: LockQueue, lease: Lease, *, is_shared: bool) -> None:
+        """``is_shared`` is true if the lease outlives the claim."""
+        super().__init__(core, lease, queue.key_of)
         self._queue = queue
-        self._lease = lease
-        self._may_exist = False
-        """Whether there may be a key to delete."""
-        self._is_deleting = False
-        """Whether a background deletion is in progress."""
-        self._reservation: list[bytes] = []
-        """The reserved name, if any. Whichever thread pops it frees the name."""
-
-    @property
-    def name(self) -> bytes:
-        return self._queue.key_of(self._lease.id)
+        self._sweeper = core.sweeper if is_shared else None
+        self._unconfirmed: bytes | None = None
+        """The value in a request to create the key that may still be applied."""
 
     def reserve(self) -> None:
-        """Reserve the key name, after finishing any pending deletion by an earlier claim.
-
-        Raises InvalidArgument if the earlier claim is still in use.
-        """
-        name, claims = self._core.caller.full_key(self.name), self._core.claims
-        earlier = claims.get(name)
-        if isinstance(earlier, ClaimKey) and earlier._is_deleting:
-            earlier._finish_deletion()
-        if claims.setdefault(name, self) is not self:
+        """Reserve the key name. Raise InvalidArgument if an earlier claim still uses it."""
+        if not self.try_reserve():
             problem = f"this lease already has a claim on {self._queue.name!r}"
             raise InvalidArgument(f"{problem}; pass a different lease, or ttl")
-        self._reservation.append(name)
-        self._may_exist = True
-
-    def free(self) -> None:
-        """Free the key name for another claim on the same lease."""
-        with suppress(IndexError):  # not reserved, or another thread is freeing it
-            self._core.claims.pop(self._reservation.pop(), None)
 
     def create(self, value: bytes) -> Joined:
         """Join the queue by creating the key. Raises LeaseNotFound if the lease is gone.
@@ -78,19 +46,52 @@ class ClaimKey:
         """
         try:
             while True:
-                joined = Joined.of(self._commit(self._queue.join(self._lease.id, value)))
-                self.current = own = joined.own
-                if (own.value, own.lease) == (value, self._lease.id) or self.set_value(value):
-                    return replace(joined, own=self.current)
+                joined = self._join(value)
+                own = joined.own
+                if (own.value, own.lease) == (value, self.lease.id) or self.set_value(value):
+                    return replace(joined, own=self.current or own)
                 self.current = None  # the existing key was deleted in the meantime
         except (NotSent, Refused):
             self._may_exist = self.current is not None
             raise
 
+    def _join(self, value: bytes) -> Joined:
+        """Create the key, or read the existing one."""
+        request = partial(self._send_join, value)
+        while True:
+            # On a shared lease, the deletion after a cancellation must not overtake this request.
+            response = run_to_completion(request) if self._sweeper else request()
+            joined = Joined.of(response)
+            if response.succeeded:
+                return joined
+            if not self._is_revived(joined.own):
+                self._record(joined.own.value, joined.own.create_revision)
+                return joined
+            # Its old position would put this claim ahead of the lock's present holder.
+            self._commit(leave(self.name, joined.own.create_revision))
+            self.current = None
+
+    def _send_join(self, value: bytes) -> TxnResult:
+        unanswered: list[AttemptError] = []
+        before, self._unconfirmed = self._unconfirmed, value
+        txn = self._queue.join(self.lease.id, value)
+        try:
+            response = self._core.run(commit_until_known(self._core.caller, txn, None, unanswered))
+        except (NotSent, Refused):
+            self._unconfirmed = before
+            raise
+        if not unanswered:
+            self._unconfirmed = before
+        self.current = Joined.of(response).own
+        if response.succeeded:
+            self._record(value, self.current.create_revision)
+        return response
+
     def set_value(self, value: bytes, timeout: float | None = None) -> bool:
         """Update the value exactly once. Return False if the key no longer exists."""
-        known, lease_id = self.current, self._lease.id
+        known, lease_id = self.current, self.lease.id
         while known is not None:
+            self._record(value, known.create_revision)  # first, because the response may be lost
             response = self._commit(change(known, lease_id, value), timeout)
             known = changed(response, known)
             if known and (response.succeeded or (known.value, known.lease) == (value, lease_id)):
@@ -98,73 +99,18 @@ class ClaimKey:
                 return True
         return False
 
-    def delete(self, timeout: float | None) -> None:
-        """Leave the queue by deleting the key. On failure, raise and retry in the background."""
-        if not self._may_exist:
-            return
-        try:
-            self._delete(timeout)
-        except BaseException:
-            self.delete_later()
-            raise
+    # Cooperation with the sweeper
 
-    def delete_later(self) -> None:
-        """Delete the key in the background, unless that is in progress or unnecessary."""
-        if self._is_deleting or not self._reservation:
-            return
-        self._is_deleting = True
-        try:
-            self._core.backlog.add(self._delete_with_retries)
-        except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
-            self._is_deleting = False
-            self.free()
+    def _record(self, value: bytes, create_revision: int) -> None:
+        if self._sweeper is not None:
+            self._sweeper.log_of(self.lease).add(self._full_name, value, create_revision)
 
-    def _delete_with_retries(self) -> None:
-        def attempt() -> bool:
-            self._delete(None)
-            return True
+    def _is_revived(self, found: KeyValue) -> bool:
+        """Return whether a key is an earlier claim of this client."""
+        if self._sweeper is None:
+            return False
+        return replace(found, key=self._full_name) in self._sweeper.log_of(self.lease)
 
-        deleted = retry_while(lambda: not self.is_gone, attempt)
-        self._is_deleting = False
-        self.free()
-        self.is_gone = self.is_gone or bool(deleted)
-
-    def _end_on_close(self, seconds: float) -> None:
-        """Delete the key as the client closes, unless closing revokes the key's lease."""
-        if self._lease in self._core.leases or self.is_gone or not self._may_exist:
-            return
-        self._delete(seconds)
-        self.is_gone = self.current is not None  # otherwise an in-flight request may create it
-
-    def mark_gone(self) -> None:
-        """Record that the claim left the queue, by key deletion or lease revocation."""
-        self.free()
-        self.is_gone = True
-
-    def _finish_deletion(self) -> None:
-        """Complete a pending background deletion now, or wait for it.
-
-        Without a fence, the deletion is conditional on the lease alone, so a delayed request would
-        delete the next claim's key. The only safe option then is to wait, up to the call timeout.
-        """
-        if self.current is not None:
-            if not self.is_gone:
-                self.delete(None)
-                self.mark_gone()
-            return
-        deadline = monotonic() + self._core.caller.timeout_seconds
-        while self._is_deleting and monotonic() < deadline:
-            sleep(POLL_SECONDS)
-
-    def _delete(self, timeout: float | None) -> None:
-        fence = self.current.create_revision if self.current else None
-        try:
-            self._commit(leave(self.name, self._lease.id, fence), timeout)
-        except NoSpace:
-            # Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete.
-            # That is safe: the key is named after the lease and reserved for this claim.
-            deletion = kv.delete(self._core.caller, self.name, timeout=timeout, retry="safe")
-            self._core.run(deletion)
-
-    def _commit(self, txn: Txn, timeout: float | None = None) -> TxnResult:
-        return self._core.run(commit_until_known(self._core.caller, txn, timeout))
+    def _on_freed(self) -> None:
+        if self._sweeper is not None and self._unconfirmed is not None:
+            self._sweeper.expect_late_write(self.lease, self._full_name, self._unconfirmed)

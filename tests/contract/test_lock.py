@@ -23,6 +23,13 @@ def test_mutual_exclusion(etcd):
     assert rival.holder() is None
 
 
+def test_default_ttl(etcd):
+    assert etcd.lock("l").holder() is None
+    with etcd.lock("l", value="me"), etcd.semaphore("s", 2), etcd.election("e").campaign():
+        assert etcd.lock("l").holder().value == b"me"
+        assert granted_ttls(etcd, "") == {60}
+
+
 def test_waiters_acquire_in_arrival_order(etcd, background):
     def wait_for_turn(name):
         with etcd.lock("l", ttl=TTL) as lock:

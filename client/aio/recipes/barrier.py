@@ -4,19 +4,30 @@ from __future__ import annotations
 
 import json
 from contextlib import suppress
+from functools import partial
 from types import TracebackType
 from typing import Self
 
 from ...arguments import patience
-from ...errors import ClaimLost, InvalidArgument, LeaseNotFound, WaitTimedOut
+from ...errors import (
+    ClaimLost,
+    ClientClosed,
+    EtcdError,
+    InvalidArgument,
+    LeaseNotFound,
+    WaitTimedOut,
+)
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
 from ...operations.compare import mod_revision, version
-from ...operations.txn import Txn, put
+from ...operations.txn import Txn, commit_until_known, put
+from ...recipes.lock_queue import leave
 from ...recipes.mirroring.contents import MirroredKeys
-from ...runtime.async_waiting import shielded, undone_by
+from ...runtime.async_waiting import cleanup, run_to_completion, shielded, undone_by
 from ...runtime.clock import monotonic
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
+from ..lease import AsyncLease
+from ..release import retry_while
 from .mirror import AsyncMirror
 
 
@@ -31,9 +42,12 @@ class AsyncBarrier:
         self._core = core
         self._kv = AsyncKV(core)
         self.name = to_bytes(name, "name")
+        self._last_hold: tuple[LeaseLike | None, int] | None = None
+        """The lease and the revision with which this object closed the barrier."""
 
+    @undone_by(lambda barrier, has_closed: has_closed and barrier._undo_hold())
     async def hold(self, *, lease: LeaseLike | None = None) -> bool:
-        """Close the barrier.
+        """Close the barrier. If this call is canceled after closing it, it opens the barrier again.
 
         Args:
             lease: A lease or lease ID. The barrier also opens when this lease ends. With None, it
@@ -43,11 +57,63 @@ class AsyncBarrier:
             True if this call closed the barrier, False if it was already closed.
         """
         closing = Txn().when(version(self.name) == 0).then(put(self.name, lease=lease))
-        return (await self._kv.commit(closing, retry="exactly_once")).succeeded
+        has_closed = False
 
+        async def close() -> None:
+            nonlocal has_closed
+            result = await self._kv.commit(closing, retry="exactly_once")
+            if has_closed := result.succeeded:
+                self._last_hold = lease, result.revision
+
+        if isinstance(lease, AsyncLease):
+            # After a restore, the new key can have the same revision as one that was released.
+            self._core.sweeper.in_use[self._full_name] = self
+        try:
+            await run_to_completion(close)
+        except BaseException:
+            if has_closed:
+                await self._undo_hold()
+            raise
+        finally:
+            if isinstance(lease, AsyncLease) and self._last_hold is None:
+                self._core.sweeper.in_use.pop(self._full_name, None)
+        return has_closed
+
+    @cleanup
+    async def _undo_hold(self) -> None:
+        """Open the barrier, unless another client has closed it since. Retry in the background."""
+        assert self._last_hold is not None
+        core, undoing = self._core, leave(self.name, self._last_hold[1])
+
+        async def undo(seconds: float | None = None) -> None:
+            await core.run(commit_until_known(core.caller, undoing, seconds))
+            self._note_release()
+
+        try:
+            await undo(core.backlog.timeout_seconds)
+        except BaseException as error:
+            with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
+                core.backlog.add(partial(retry_while, lambda: True, undo))
+            if not isinstance(error, EtcdError):
+                raise
+
+    @cleanup
     async def release(self) -> None:
         """Open the barrier and unblock all waiters."""
-        await self._kv.delete(self.name, retry="exactly_once")
+        await run_to_completion(partial(self._kv.delete, self.name, retry="exactly_once"))
+        self._note_release()
+
+    def _note_release(self) -> None:
+        """Have the key deleted again if a snapshot restore brings it back on a live lease."""
+        (lease, revision), self._last_hold = self._last_hold or (None, 0), None
+        if isinstance(lease, AsyncLease):
+            sweeper = self._core.sweeper
+            sweeper.log_of(lease).add(self._full_name, b"", revision)
+            sweeper.in_use.pop(self._full_name, None)
+
+    @property
+    def _full_name(self) -> bytes:
+        return self._core.caller.full_key(self.name)
 
     @shielded
     async def wait(self, *, timeout: float | None = None) -> None:
@@ -157,6 +223,7 @@ class AsyncDoubleBarrier:
         finally:
             await self._release()
 
+    @cleanup
     async def _release(self) -> None:
         try:
             await self._lease.__aexit__(None, None, None)

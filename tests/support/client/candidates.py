@@ -174,7 +174,28 @@ class Candidate:
     def request(self) -> Request | None:
         """Its own request that waits for an answer."""
         requests = self.core.runtime.requests
-        return next((each for each in requests if each.task is self._work), None)
+        return next((each for each in requests if self._is_own(each.task)), None)
+
+    def _is_own(self, task: Any) -> bool:
+        if task in self.core.runtime.background or task in self._sweeping:
+            return False
+        return self._work is not None and self._work in (task, self.loop.parents[task])
+
+    @property
+    def _sweeping(self) -> list[Any]:
+        return [each._task for each in self.core._running]
+
+    def sweep(self, seconds: float) -> None:
+        """Let the client's sweeper work for some time."""
+        end = self.loop.now + seconds
+        while True:
+            self.work()
+            if reads := [
+                each for each in self.core.runtime.requests if each.task in self._sweeping
+            ]:
+                self.core.answer(reads[0])
+            elif not self.loop.skip_pause(end - self.loop.now):
+                return
 
     @property
     def background(self) -> list[Request]:

@@ -22,6 +22,8 @@ from etcd_pinwheel.protos.etcdserverpb import (
     LeaseGrantResponse,
     LeaseRevokeRequest,
     LeaseRevokeResponse,
+    LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse,
     PutResponse,
     RangeRequest,
     RangeResponse,
@@ -68,6 +70,9 @@ class Store:
             self._check_lease(request.ID)
             self.revoke(request.ID)
             return LeaseRevokeResponse(header=self.header())
+        if isinstance(request, LeaseTimeToLiveRequest):
+            keys = [key for key, kv in self.keys.items() if kv.lease == request.ID]
+            return LeaseTimeToLiveResponse(ID=request.ID, TTL=1, grantedTTL=1, keys=keys)
         assert isinstance(request, TxnRequest)
         return self.txn(request)
 
@@ -173,6 +178,8 @@ class StoreCall:
         self.channel = self
         self.closed = None
         self.kinds: list[Idempotency | None] = []
+        self.ambiguous_failures: list[AttemptError] | None = None
+        """The list in which the latest call collects attempts that may have been applied."""
 
     def retry_of(self, retry: Any) -> str:
         return "safe"
@@ -196,6 +203,7 @@ class StoreCall:
         ambiguous_failures: list[AttemptError] | None = None,
     ) -> Generator[Message, Any, Any]:
         self.kinds.append(kind)
+        self.ambiguous_failures = ambiguous_failures
         reply = yield request
         return reply if then is None else then(reply)
 

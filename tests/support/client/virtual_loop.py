@@ -24,6 +24,8 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         self.now = 0.0
         self.random = Random(0)
         """The source of the client's jitter, after ``seed_jitter``."""
+        self.parents: dict[asyncio.Task[Any], asyncio.Task[Any] | None] = {}
+        """The task that created each task."""
         self._until = 0.0
         self._errors: list[BaseException] = []
         self._unfinished: set[asyncio.Task[Any]] = set()
@@ -37,6 +39,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
     def create_task(self, *args: Any, **kwargs: Any) -> asyncio.Task[Any]:
         task = super().create_task(*args, **kwargs)
         self._unfinished.add(task)
+        self.parents[task] = asyncio.current_task(self)
         task.add_done_callback(self._unfinished.discard)
         return task
 
@@ -77,6 +80,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
                 task.cancel()
             self.settle()
         self.now = 0.0
+        self.parents.clear()
         self.random.seed(0)
 
     def has_nothing_to_do(self, seconds: float | None) -> None:

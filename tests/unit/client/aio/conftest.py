@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from etcd_pinwheel.client.aio import claim, claim_key, election, lock, watch
+from etcd_pinwheel.client.aio import claim, election, lock, sweeper, watch
 from tests.support.client.virtual_loop import seed_jitter
 
 
@@ -15,7 +15,7 @@ from tests.support.client.virtual_loop import seed_jitter
 def virtual_time() -> Iterator[None]:
     """Make locks and elections use the event loop's clock, which may be virtual."""
     with pytest.MonkeyPatch.context() as patch:
-        for module in (claim, claim_key, election, lock, watch):
+        for module in (claim, election, lock, sweeper, watch):
             patch.setattr(module, "monotonic", lambda: asyncio.get_running_loop().time())
         seed_jitter(patch)
         yield

@@ -69,6 +69,7 @@ def test_a_key_that_may_not_exist_is_deleted_in_the_background(lost_response: bo
     if lost_response:
         one.advance(answered=False)
     one.cancel()
+    one.cancel()  # again, which abandons the request
     one.cancel()  # and again, while it leaves the queue
     assert isinstance(one.ended_by, asyncio.CancelledError)
     assert (KEY in store.keys) is lost_response
@@ -155,8 +156,8 @@ def test_the_next_claim_on_the_lease_deletes_the_key_of_the_last_one() -> None:
 
 
 @pytest.mark.parametrize("in_flight", [True, False])
-def test_the_next_claim_waits_while_a_key_that_may_not_exist_is_deleted(in_flight: bool) -> None:
-    """The deletion is conditional on the lease alone, so it would delete the next claim's key."""
+def test_deleting_a_key_that_may_not_exist_spares_the_next_claim(in_flight: bool) -> None:
+    """The background deletion reads the key first, and finds that of the next claim."""
     store = Store()
     one, other = on_one_lease(store, 2)
     one.waits = other.waits = True
@@ -170,9 +171,9 @@ def test_the_next_claim_waits_while_a_key_that_may_not_exist_is_deleted(in_fligh
     other.start()
     for _ in range(5):
         other.advance()
-    assert not other.is_leading
+    assert other.is_leading
     one.work()
-    settle([other])
+    one.sweep(200)
     assert other.is_leading
     assert KEY in store.keys
 

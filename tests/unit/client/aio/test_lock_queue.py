@@ -31,6 +31,8 @@ from etcd_pinwheel.client.recipes.lock_queue import (
     Position,
     change,
     changed,
+    find,
+    found_on,
     holder_among,
     leave,
     prefix_of,
@@ -129,9 +131,11 @@ def test_a_key_created_again_is_another_claim() -> None:
     assert not join(store, 1).holds
     assert look(store, first).own is None
     assert changed(commit(store, change(first, 1, b"w")), first) is None
-    commit(store, leave(first.key, 1, first.create_revision))
+    commit(store, leave(first.key, first.create_revision))
     assert first.key in store.keys, "only the claim with this fence is deleted"
-    commit(store, leave(first.key, 1, None))
+    assert found_on(commit(store, find(first.key)), 2) is None
+    second = found_on(commit(store, find(first.key)), 1)
+    commit(store, leave(first.key, second.create_revision))
     assert first.key not in store.keys
 
 
@@ -196,7 +200,7 @@ def test_each_value_is_written_once_despite_duplicates(
 ) -> None:
     store = Store()
     candidate, late = Candidate(store, 1, own_lease=False), []
-    key = ClaimKey(candidate.core, QUEUE, candidate.given)  # type: ignore[arg-type]
+    key = ClaimKey(candidate.core, QUEUE, candidate.given, is_shared=False)
     candidate.run(key.reserve())
     candidate.run(key.create(b"first"))
     repeatedly(candidate, counts, late)

@@ -341,7 +341,6 @@ def test_proclaiming_without_the_key_raises_claim_lost() -> None:
 @pytest.mark.parametrize(
     ("ttl", "lease", "timeout", "text"),
     [
-        (None, None, None, "give either ttl"),
         (5, object(), None, "give either ttl"),
         (None, 4711, None, "kept-alive lease"),
         (5, None, -1.0, "timeout"),

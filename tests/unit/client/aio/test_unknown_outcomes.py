@@ -43,7 +43,7 @@ def revoking(call: Caller) -> Flow[Any]:
 WRITES: list[Callable[[Caller], Flow[Any]]] = [
     entering,
     lambda call: commit_until_known(call, change(OWN, 1, b"two")),
-    lambda call: commit_until_known(call, leave(OWN.key, 1, OWN.create_revision)),
+    lambda call: commit_until_known(call, leave(OWN.key, OWN.create_revision)),
     lambda call: open_until_known(call, 10)(),
     revoking,
 ]

@@ -1,0 +1,163 @@
+"""A key that the client reserves for one claim at a time, and deletes reliably."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+
+from ..errors import ClientClosed, NoSpace
+from ..operations import kv
+from ..operations.txn import Txn, commit_until_known
+from ..recipes.lock_queue import find, found_on, leave
+from ..results import KeyValue, TxnResult
+from .drivers.core import AsyncCore
+from .lease import AsyncLease
+from .release import retry_while
+
+
+class ReservedKey:
+    """A key on a lease, with guaranteed cleanup.
+
+    On a lease that stays alive, a leaked key would hold a lock forever. A failed deletion is
+    therefore retried in the background.
+
+    A lock's key is named after its lease, so the server cannot distinguish two claims on the same
+    lease. The client therefore reserves the name from before the key is created until it is gone.
+    Every deletion is conditional on the create revision, so a delayed one spares the next claim.
+    """
+
+    def __init__(self, core: AsyncCore, lease: AsyncLease, name_of: Callable[[int], bytes]) -> None:
+        """``name_of`` returns the key for a lease ID."""
+        self.current: KeyValue | None = None
+        """The key as last read, or None if it is not known to exist."""
+        self.is_gone = False
+        """Whether the claim is known to have left the queue."""
+        self.lease = lease
+        self.on_missing: Callable[[], None] = lambda: None
+        """Called when a snapshot restore has removed :attr:`current`."""
+        self._core = core
+        self._name_of = name_of
+        self._may_exist = False
+        """Whether there may be a key to delete."""
+        self._is_deleting = False
+        """Whether a background deletion is in progress."""
+        self._reservation: list[bytes] = []
+        """The reserved name, if any. Whichever thread pops it frees the name."""
+
+    @property
+    def name(self) -> bytes:
+        return self._name_of(self.lease.id)
+
+    @property
+    def _full_name(self) -> bytes:
+        return self._core.caller.full_key(self.name)
+
+    # Reserving
+
+    async def try_reserve(self) -> bool:
+        """Reserve the name, after finishing a pending deletion. Return False if it is in use."""
+        while (earlier := self._reserve_or_find()) is not self:
+            if earlier._is_deleting and not earlier.is_gone:
+                await earlier.delete(None)
+                earlier.mark_gone()
+            elif self._core.claims.get(self._full_name) is earlier and not earlier.is_gone:
+                return False
+            else:
+                earlier.free()
+        return True
+
+    def _reserve_or_find(self) -> ReservedKey:
+        """Reserve the name if it is free, and return the object that has it."""
+        name = self._full_name
+        owner: ReservedKey = self._core.claims.setdefault(name, self)
+        if owner is self:
+            self._reservation.append(name)
+            self._may_exist = True
+        return owner
+
+    def free(self) -> None:
+        """Free the name for another claim on the same lease."""
+        with suppress(IndexError):  # not reserved, or another thread is freeing it
+            self._core.claims.pop(self._reservation.pop(), None)
+            self._on_freed()
+
+    def _on_freed(self) -> None: ...
+
+    def mark_gone(self) -> None:
+        """Record that the claim left the queue, by key deletion or lease revocation."""
+        self.is_gone = True
+        self.free()
+
+    # Deleting
+
+    async def delete(self, timeout: float | None) -> None:
+        """Delete the key. On failure, raise and retry in the background."""
+        if not self._may_exist:
+            return
+        try:
+            await self._delete(timeout)
+        except BaseException:
+            self.delete_later()
+            raise
+
+    def delete_later(self) -> None:
+        """Delete the key in the background, unless that is in progress or unnecessary."""
+        if not self._is_deleting and self._reservation:
+            self._start_deleting()
+
+    def delete_leftover(self, found: KeyValue) -> bool:
+        """Delete a key that nothing owns, in the background. Return False if the name is in use."""
+        self.current, self._is_deleting = found, True
+        if self._reserve_or_find() is not self:
+            return False
+        self._start_deleting()
+        return True
+
+    def _start_deleting(self) -> None:
+        self._is_deleting = True
+        try:
+            self._core.backlog.add(self._delete_with_retries)
+        except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
+            self.free()
+            self._is_deleting = False
+
+    async def _delete_with_retries(self) -> None:
+        async def attempt() -> bool:
+            await self._delete(None)
+            return True
+
+        if await retry_while(lambda: not self.is_gone, attempt):
+            self.is_gone = True
+        self.free()
+        self._is_deleting = False
+
+    async def _end_on_close(self, seconds: float) -> None:
+        """Delete the key as the client closes, unless closing revokes the key's lease."""
+        if self.lease in self._core.leases or self.is_gone or not self._may_exist:
+            return
+        await self._delete(seconds)
+        self.is_gone = self.current is not None  # otherwise an in-flight request may create it
+
+    async def _delete(self, timeout: float | None) -> None:
+        try:
+            if known := self.current or await self._find(timeout):
+                await self._commit(leave(self.name, known.create_revision), timeout)
+        except NoSpace:
+            # Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete.
+            # That is safe while the name is reserved for this claim.
+            if self._has_name:
+                deletion = kv.delete(self._core.caller, self.name, timeout=timeout, retry="safe")
+                await self._core.run(deletion)
+
+    async def _find(self, timeout: float | None) -> KeyValue | None:
+        """Read the key after a request to create it got no response."""
+        found = found_on(await self._commit(find(self.name), timeout), self.lease.id)
+        return found if self._has_name else None
+
+    @property
+    def _has_name(self) -> bool:
+        """Whether no later claim has the name. If one does, an existing key belongs to it."""
+        return not self.is_gone and self._core.claims.get(self._full_name, self) is self
+
+    async def _commit(self, txn: Txn, timeout: float | None = None) -> TxnResult:
+        return await self._core.run(commit_until_known(self._core.caller, txn, timeout))

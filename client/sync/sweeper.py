@@ -1,0 +1,180 @@
+# Generated from client/aio/sweeper.py by client/regenerate.py: edit that file instead.
+"""Removal of claims that reappear on a shared lease after the client released them.
+
+Nothing owns such a key, and the lease is still renewed, so it would block a lock or a job forever.
+There are two causes:
+
+* A request to create the key got no response, and is applied after the key was deleted. etcd keeps
+  no trace of a deleted key that the request could test, so the sweeper rereads the key for a while.
+* The cluster is restored from a snapshot that has the key. A restore with ``--bump-revision`` looks
+  like a restart, so the sweeper checks the lease's keys after every reconnection.
+
+All reads are linearizable, because a lagging member also has keys that were deleted.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable, Hashable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+from weakref import WeakKeyDictionary, WeakValueDictionary
+
+from ..error_handler.retry_modes import is_temporary
+from ..errors import ClientClosed, EtcdError, LeaseNotFound
+from ..operations.kv import range_
+from ..operations.lease import time_to_live
+from ..recipes.claim_log import ClaimLog
+from ..results import KeyValue
+from ..runtime import events
+from ..runtime.clock import monotonic
+from ..runtime.waiting import Condition, postponable
+from .drivers.core import SyncCore
+from .lease import Lease
+from .reserved_key import ReservedKey
+
+LATE_WRITE_DELAYS_SECONDS: Final = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2, *[5.0] * 23)
+"""The delays between reads of a key that a delayed request may create: two minutes in all."""
+RETRY_SECONDS: Final = 1.0
+
+
+@dataclass(order=True, slots=True)
+class _Check:
+    """A check that runs once for each of its delays."""
+
+    due: float
+    subject: Hashable = field(compare=False)
+    """A newer check with the same subject replaces this one."""
+    lease: Lease = field(compare=False)
+    run: Callable[[], bool] = field(compare=False)
+    """Returns False if the check was inconclusive and must be repeated."""
+    delays: Iterator[float] = field(compare=False)
+
+
+class Sweeper:
+    """A client's background checks for leftover claims. All keys include the namespace prefix.
+
+    Its worker runs only while a check is scheduled.
+    """
+
+    def __init__(self, core: SyncCore) -> None:
+        """``core`` must be the client's own, without a namespace."""
+        self.in_use: WeakValueDictionary[bytes, object] = WeakValueDictionary()
+        """Keys to spare although they are not reserved, each with its owner."""
+        self._core = core
+        self._logs: WeakKeyDictionary[Lease, ClaimLog] = WeakKeyDictionary()
+        self._changed = Condition()
+        self._schedule: list[_Check] = []
+        self._latest: dict[Hashable, _Check] = {}
+        self._is_running = False
+
+    def log_of(self, lease: Lease) -> ClaimLog:
+        """Return the log of claims on a lease. Those that are not in use are deleted if found."""
+        log = self._logs.get(lease)
+        if log is None:
+            log = self._logs.setdefault(lease, ClaimLog())
+            lease._on_resume(partial(self._add, lease, lease, partial(self._sweep, lease), (0.0,)))
+        return log
+
+    def expect_late_write(self, lease: Lease, key: bytes, value: bytes) -> None:
+        """Delete a key if a request that got no response creates it later."""
+        check = partial(self._remove_late_write, lease, key, value)
+        self._add((key, value), lease, check, LATE_WRITE_DELAYS_SECONDS)
+
+    # Checks
+
+    def _sweep(self, lease: Lease) -> bool:
+        """Delete the lease's revived claims, and report its claims that no longer exist."""
+        core, log = self._core, self._logs[lease]
+        held = [key for key, owner in core.claims.copy().items() if owner.lease is lease]
+        attached = core.run(time_to_live(core.caller, lease.id, keys=True))
+        is_conclusive = True
+        for key in dict.fromkeys([*held, *log.candidates(attached.keys)]):
+            owner = core.claims.get(key)
+            expected = owner and owner.current  # before the read, which may precede a new key
+            found = self._read(key, lease)
+            if owner and expected:
+                if found and found.create_revision == expected.create_revision:
+                    continue
+                if owner.current is expected:
+                    owner.on_missing()
+            if found and found in log:
+                is_conclusive &= key not in self.in_use and self._delete(found, lease)
+        return is_conclusive
+
+    def _remove_late_write(self, lease: Lease, key: bytes, value: bytes) -> bool:
+        if key not in self._core.claims:  # otherwise a new claim takes the key over
+            found = self._read(key, lease)
+            if found and found.value == value:
+                self._delete(found, lease)
+        return True
+
+    def _read(self, key: bytes, lease: Lease) -> KeyValue | None:
+        found = self._core.run(range_(self._core.caller, key))
+        return found[0] if found.kvs and found[0].lease == lease.id else None
+
+    def _delete(self, found: KeyValue, lease: Lease) -> bool:
+        """Start deleting a key. Return False if a claim has reserved its name."""
+        return ReservedKey(self._core, lease, lambda _: found.key).delete_leftover(found)
+
+    # Scheduling
+
+    @postponable
+    def _add(
+        self,
+        subject: Hashable,
+        lease: Lease,
+        run: Callable[[], bool],
+        delays: tuple[float, ...],
+    ) -> None:
+        check = _Check(monotonic() + delays[0], subject, lease, run, iter(delays[1:]))
+        with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
+            self._core.begin()  # before taking a mutex, whose holder does not exist after a fork
+            with self._changed:
+                self._latest[subject] = check
+                heapq.heappush(self._schedule, check)
+                self._changed.notify_all()
+                if not self._is_running:
+                    self._core.start(self._work)
+                    self._is_running = True
+
+    def _work(self) -> None:
+        while (check := self._next_due()) is not None:
+            delay = self._run(check)
+            with self._changed:
+                if delay is not None:
+                    check.due = monotonic() + delay
+                    heapq.heappush(self._schedule, check)
+                elif self._latest.get(check.subject) is check:
+                    del self._latest[check.subject]
+
+    def _next_due(self) -> _Check | None:
+        """Wait for the next check. Return None, which ends the worker, if there is none."""
+        with self._changed:
+            while self._schedule:
+                if (left := self._schedule[0].due - monotonic()) > 0:
+                    self._changed.wait(left)
+                    continue
+                check = heapq.heappop(self._schedule)
+                if self._latest.get(check.subject) is check:
+                    return check
+            self._is_running = False
+            return None
+
+    def _run(self, check: _Check) -> float | None:
+        """Run a check. Return the delay until its next run, or None if it is finished."""
+        if check.lease.lost:
+            return None
+        try:
+            return next(check.delays, None) if check.run() else RETRY_SECONDS
+        except (ClientClosed, LeaseNotFound):
+            return None
+        except EtcdError as error:
+            if is_temporary(error):
+                return RETRY_SECONDS
+            events.recipe_failing(f"cleanup of claims on lease {check.lease.id:x}", str(error))
+        except Exception as error:
+            events.unexpected_error(error)
+        return None
