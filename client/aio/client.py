@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 from ...lazy import lazy_attributes
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
-from ..arguments import flag, revision, seconds, whole_number
+from ..arguments import Duration, flag, revision, seconds, whole_number
 from ..channel.endpoint_view import EndpointView
 from ..config import Config, Settings, resolve_config
 from ..endpoints import Endpoint, EndpointLike, PathLike
@@ -147,7 +147,7 @@ class AsyncClient(AsyncNamespace):
         return cls(config=Config.from_toml(path, **settings))
 
     async def compact(
-        self, revision: int, *, physical: bool = False, timeout: float | None = None
+        self, revision: int, *, physical: bool = False, timeout: Duration | None = None
     ) -> CompactResult:
         """Discard the history before a revision. Reading it then raises Compacted.
 
@@ -171,7 +171,7 @@ class AsyncClient(AsyncNamespace):
         request: Request,
         *,
         endpoint: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Response:
         """Send any unary RPC through the interceptor chain, and return the protobuf response.
 
@@ -205,7 +205,7 @@ class AsyncClient(AsyncNamespace):
         request: Request,
         *,
         endpoint: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncGenerator[Response, None]:
         """Send one request on any streaming RPC, and iterate over the protobuf responses.
 
@@ -253,7 +253,7 @@ class AsyncClient(AsyncNamespace):
         """
         self._runtime.set_endpoints(endpoints)
 
-    async def sync_endpoints(self, *, timeout: float | None = None) -> tuple[Endpoint, ...]:
+    async def sync_endpoints(self, *, timeout: Duration | None = None) -> tuple[Endpoint, ...]:
         """Replace the endpoints with the cluster's voting members, or with the DNS SRV records.
 
         Learners and members that have not started are left out. Existing endpoints keep their TLS
@@ -336,7 +336,7 @@ class AsyncClient(AsyncNamespace):
         )
 
     async def stop_mirror(
-        self, dest_prefix: KeyLike = "", *, timeout: float | None = None
+        self, dest_prefix: KeyLike = "", *, timeout: Duration | None = None
     ) -> lazy.MirrorProgress | None:
         """Permanently stop the mirror into this cluster, wherever it runs.
 
@@ -357,7 +357,7 @@ class AsyncClient(AsyncNamespace):
 
     @closes
     @cleanup
-    async def close(self, *, timeout: float | None = None) -> None:
+    async def close(self, *, timeout: Duration | None = None) -> None:
         """Release what the client holds, and close its streams and connections.
 
         Leases from :meth:`lease` are revoked, locks are released and candidacies withdrawn,
@@ -368,23 +368,27 @@ class AsyncClient(AsyncNamespace):
             timeout: Seconds to spend on releasing if etcd does not respond. None means 2, and 0
                 leaves everything to expire.
         """
-        allowed_seconds, now = closing_seconds(timeout), self._caller.now
-        deadline = now() + allowed_seconds
+        allowed_seconds = closing_seconds(timeout)
+        deadline = self._caller.now() + allowed_seconds
         try:
             await self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
         finally:  # a cancellation must not leave the leases renewed
-            await self._release_and_end(max(deadline - now(), 0.0))
+            await self._release_and_end(deadline)
 
-    async def _release_and_end(self, allowed_seconds: float) -> None:
+    async def _release_and_end(self, deadline: float) -> None:
         held = self._core.close(ClientClosed("the client is closed"))
+        leases = [each for each in held if each in self._core.leases]
+        claims = [each for each in held if each not in self._core.leases]
+        now, share = self._caller.now, self._core.share
         try:
-            if held and not self._caller.channel.closed:
-                releasing = ReleaseAll(held, allowed_seconds, self._caller.now)
-                await self._core.share(releasing.work, releasing.workers, releasing.seconds_left)
+            for group in (claims, leases):  # a job whose lease ends first would use up an attempt
+                if group and not self._caller.channel.closed:
+                    releasing = ReleaseAll(group, max(deadline - now(), 0.0), now)
+                    await share(releasing.work, releasing.workers, releasing.seconds_left)
         finally:
             await self._end()
 
-    def close_on_signal(self, number: int = signal.SIGTERM, *, drain: float = 1.0) -> None:
+    def close_on_signal(self, number: int = signal.SIGTERM, *, drain: Duration = 1.0) -> None:
         """Close the client when the process gets a signal, then let the process exit as usual.
 
         Service registrations are removed first. Locks and leases follow after ``drain``. Call it

@@ -3,8 +3,12 @@
 import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+
+from etcd_pinwheel import Interceptor
+from etcd_pinwheel.client.runtime.flow import Sleep
 
 pytestmark = pytest.mark.process
 
@@ -51,6 +55,26 @@ def test_closing_the_client_is_no_attempt(etcd, direct, shares_lease):
     etcd.queue("jobs", max_attempts=1).take(**how).open()
     etcd.close(timeout=SOON)
     assert_unused(direct)
+
+
+class SlowTransactions(Interceptor):
+    """Lets a lease revocation overtake a transaction that starts at the same time."""
+
+    def intercept(self, call, proceed):
+        if call.rpc.path.endswith("Txn"):
+            yield Sleep(0.3)
+        return (yield from proceed(call))
+
+
+def test_closing_returns_the_job_before_it_revokes_the_lease(server, connect, direct):
+    direct.queue("jobs").put("x")
+    etcd = connect([server.endpoint], interceptors=[SlowTransactions()])
+    etcd.queue("jobs", max_attempts=1).take(ttl=600).open()
+    with ThreadPoolExecutor(1) as pool:
+        waiting_worker = pool.submit(assert_unused, direct)
+        etcd.close(timeout=SOON)
+        assert direct.queue("jobs").failed.count() == 0
+        waiting_worker.result()
 
 
 @pytest.mark.release_independent
