@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from datetime import datetime
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Final, Self
 
 from ...arguments import Duration, Ttl, patience
 from ...errors import InvalidArgument, PermissionDenied
@@ -29,7 +29,7 @@ from ...recipes.job_rules import (
     json_value,
 )
 from ...recipes.lock_queue import prefix_of
-from ...runtime.async_waiting import shielded, undone_by
+from ...runtime.async_waiting import cleanup, shielded, undone_by
 from ...runtime.clock import monotonic
 from ..drivers.cancellation import Cancellation
 from ..drivers.core import AsyncCore
@@ -37,6 +37,10 @@ from ..kv import AsyncKV
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .job_claim import AsyncJobClaim
 from .job_dedup import look_up
+
+MAX_FREE_CANCELLATIONS: Final = 10
+"""The uncounted attempts after which canceling a job counts as a failure. Some timeouts look like a
+shutdown, and a job that always hangs must still reach the dead-letter queue."""
 
 
 class AsyncJobQueue:
@@ -198,7 +202,8 @@ class AsyncJob:
 
     A shutdown returns the job at once and does not use up an attempt. That covers task
     cancellation, KeyboardInterrupt, SystemExit and closing the client. To limit a job's run time,
-    put the timeout inside the block, where it raises an ordinary exception.
+    put the timeout inside the block, where it raises an ordinary exception. A job that is
+    canceled more than ten times in a row is treated as failing.
     """
 
     def __init__(
@@ -370,6 +375,7 @@ class AsyncJob:
         self._cancellation = self._cancellation or Cancellation()
         return await self.open()
 
+    @cleanup
     async def __aexit__(
         self,
         kind: type[BaseException] | None,
@@ -398,6 +404,9 @@ class AsyncJob:
             raise InvalidArgument(f"this worker no longer holds the job: {self!r}")
 
     def _is_canceled(self, error: BaseException) -> bool:
+        taken = self._claim.taken
+        if taken and taken.withdrawn and taken.withdrawn.version >= MAX_FREE_CANCELLATIONS:
+            return False
         return self._cancellation is not None and self._cancellation.is_shutdown(error)
 
     @shielded

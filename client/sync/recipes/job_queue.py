@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 from datetime import datetime
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Final, Self
 
 from ...arguments import Duration, Ttl, patience
 from ...errors import InvalidArgument, PermissionDenied
@@ -31,13 +31,17 @@ from ...recipes.job_rules import (
 )
 from ...recipes.lock_queue import prefix_of
 from ...runtime.clock import monotonic
-from ...runtime.waiting import shielded, undone_by
+from ...runtime.waiting import cleanup, shielded, undone_by
 from ..drivers.cancellation import Cancellation
 from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease, LeaseLoss, check_lease
 from .job_claim import JobClaim
 from .job_dedup import look_up
+
+MAX_FREE_CANCELLATIONS: Final = 10
+"""The uncounted attempts after which canceling a job counts as a failure. Some timeouts look like a
+shutdown, and a job that always hangs must still reach the dead-letter queue."""
 
 
 class JobQueue:
@@ -197,7 +201,8 @@ class Job:
 
     A shutdown returns the job at once and does not use up an attempt. That covers task
     cancellation, KeyboardInterrupt, SystemExit and closing the client. To limit a job's run time,
-    put the timeout inside the block, where it raises an ordinary exception.
+    put the timeout inside the block, where it raises an ordinary exception. A job that is
+    canceled more than ten times in a row is treated as failing.
     """
 
     def __init__(
@@ -369,6 +374,7 @@ class Job:
         self._cancellation = self._cancellation or Cancellation()
         return self.open()
 
+    @cleanup
     def __exit__(
         self,
         kind: type[BaseException] | None,
@@ -397,6 +403,9 @@ class Job:
             raise InvalidArgument(f"this worker no longer holds the job: {self!r}")
 
     def _is_canceled(self, error: BaseException) -> bool:
+        taken = self._claim.taken
+        if taken and taken.withdrawn and taken.withdrawn.version >= MAX_FREE_CANCELLATIONS:
+            return False
         return self._cancellation is not None and self._cancellation.is_shutdown(error)
 
     @shielded

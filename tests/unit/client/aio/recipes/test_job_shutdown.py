@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from etcd_pinwheel import ClientClosed
-from etcd_pinwheel.client.aio.recipes.job_claim import SUSPICIOUS_REFUNDS
+from etcd_pinwheel.client.aio.recipes.job_queue import MAX_FREE_CANCELLATIONS
 from etcd_pinwheel.protos.etcdserverpb import TxnRequest
 from tests.support.client.job_scene import BROKEN, HOUR, new_scene
 from tests.support.client.store_streams import TTL
@@ -108,11 +108,11 @@ def test_awaiting_something_canceled_is_an_attempt(scene):
     assert scene.folders == FAILED
 
 
-def test_a_job_that_is_always_interrupted_is_reported(scene, logged):
-    for _ in range(SUSPICIOUS_REFUNDS + 1):
-        assert logged == []
+def test_a_job_that_is_always_canceled_fails_in_the_end(scene):
+    for _ in range(MAX_FREE_CANCELLATIONS + 1):
+        assert scene.folders != FAILED
         cancel(scene, scene.begin(hang(scene.queue(1))))
-    assert [line["event"] for line in logged] == ["recipe_failing"]
+    assert scene.folders == FAILED
 
 
 def test_a_canceled_acknowledgment_is_no_attempt(scene):
