@@ -28,7 +28,7 @@ from random import Random
 from types import TracebackType
 from typing import Final, Self
 
-from ..arguments import seconds
+from ..arguments import Duration, Ttl, seconds
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import (
@@ -82,9 +82,9 @@ class AsyncClaim:
         core: AsyncCore,
         queue: LockQueue,
         value: KeyLike,
-        ttl: int | None,
+        ttl: Ttl | None,
         lease: AsyncLease | None,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         if ttl is None and lease is None:
             ttl = DEFAULT_TTL_SECONDS
@@ -308,7 +308,7 @@ class AsyncClaim:
                 self._leave_later()
 
     @shielded
-    async def _release(self, timeout: float | None) -> None:
+    async def _release(self, timeout: Duration | None) -> None:
         """Leave the queue, whether or not the claim is held."""
         if self._key.is_gone:
             return

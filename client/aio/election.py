@@ -8,7 +8,7 @@ from random import Random
 from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
-from ..arguments import patience
+from ..arguments import Duration, Ttl, patience
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import (
@@ -52,9 +52,9 @@ class AsyncElection:
         self,
         value: KeyLike = b"",
         *,
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         lease: AsyncLease | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncLeadership:
         """Create a candidacy. The campaign starts when you enter it with ``async with``.
 
@@ -79,7 +79,7 @@ class AsyncElection:
         work: Callable[[AsyncLeadership], Awaitable[T]],
         value: KeyLike = b"",
         *,
-        ttl: int = 10,
+        ttl: Ttl = 10,
     ) -> T:
         """Wait for leadership, run a function as the leader, and then resign.
 
@@ -113,7 +113,7 @@ class AsyncElection:
             finally:
                 await leadership.__aexit__(None, None, None)
 
-    async def _campaign_with_retries(self, value: KeyLike, ttl: int) -> AsyncLeadership:
+    async def _campaign_with_retries(self, value: KeyLike, ttl: Ttl) -> AsyncLeadership:
         """Campaign until this client leads, retrying indefinitely during an outage."""
         backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         while True:
@@ -125,7 +125,7 @@ class AsyncElection:
                     raise
             await sleep(backoff.next_seconds())
 
-    async def leader(self, *, timeout: float | None = None) -> KeyValue | None:
+    async def leader(self, *, timeout: Duration | None = None) -> KeyValue | None:
         """Read the current leader.
 
         Args:
@@ -206,7 +206,7 @@ class AsyncLeaderWatch:
         """Close the watch and end any iteration over it. This method is idempotent."""
         self._end()
 
-    async def next_leader(self, timeout: float | None = None) -> KeyValue | None:
+    async def next_leader(self, timeout: Duration | None = None) -> KeyValue | None:
         """Wait for the next change of the leader or its value.
 
         The first call returns the current leader immediately.
@@ -256,7 +256,7 @@ class AsyncLeaderWatch:
             self._watch._end()
 
     @undone_by(lambda leaders, update: leaders._push_back(update))
-    async def _next(self, timeout: float | None) -> tuple[KeyValue | None] | None:
+    async def _next(self, timeout: Duration | None) -> tuple[KeyValue | None] | None:
         """Wait for the next leader and return it in a tuple, or return None once closed.
 
         A caller that read ``leader`` separately could be interrupted before it got the value.

@@ -7,7 +7,7 @@ from functools import partial
 from types import TracebackType
 from typing import Self
 
-from ..arguments import flag, seconds
+from ..arguments import Duration, Ttl, flag, seconds
 from ..errors import ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare
@@ -80,9 +80,9 @@ class AsyncLock:
         core: AsyncCore,
         queue: LockQueue,
         value: KeyLike,
-        ttl: int | None,
+        ttl: Ttl | None,
         lease: AsyncLease | None,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         self._core = core
         self._queue = queue
@@ -99,7 +99,7 @@ class AsyncLock:
 
     # Acquiring
 
-    async def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+    async def acquire(self, blocking: bool = True, timeout: Duration | None = None) -> bool:
         """Acquire the lock, like ``threading.Lock.acquire``.
 
         Args:
@@ -214,7 +214,7 @@ class AsyncLock:
         """The signal that reports whether the lock was lost, and why."""
         return self._claim.lost
 
-    async def holder(self, *, timeout: float | None = None) -> KeyValue | None:
+    async def holder(self, *, timeout: Duration | None = None) -> KeyValue | None:
         """Read the lock's current holder.
 
         Args:
@@ -228,7 +228,7 @@ class AsyncLock:
         """
         return await read_holder(self._core, self._queue.prefix, timeout)
 
-    async def locked(self, *, timeout: float | None = None) -> bool:
+    async def locked(self, *, timeout: Duration | None = None) -> bool:
         """Check whether any client currently holds the lock.
 
         Args:
@@ -245,7 +245,7 @@ class AsyncLock:
     # Releasing
 
     @shielded
-    async def release(self, *, timeout: float | None = None) -> None:
+    async def release(self, *, timeout: Duration | None = None) -> None:
         """Release the lock to the next waiter, as leaving ``async with`` does.
 
         Calling this twice is safe, unless another thread or task may acquire this object in
@@ -307,7 +307,7 @@ class AsyncLeadership(AsyncClaim):
     """
 
     @shielded
-    async def proclaim(self, value: KeyLike, *, timeout: float | None = None) -> None:
+    async def proclaim(self, value: KeyLike, *, timeout: Duration | None = None) -> None:
         """Change the value that observers see.
 
         Args:
@@ -327,7 +327,7 @@ class AsyncLeadership(AsyncClaim):
             self.lost.end(LossReason.DELETED)
             self.lost.check()
 
-    async def resign(self, *, timeout: float | None = None) -> None:
+    async def resign(self, *, timeout: Duration | None = None) -> None:
         """Hand leadership to the next candidate, as leaving ``async with`` does.
 
         This method is idempotent.
@@ -344,7 +344,7 @@ class AsyncLeadership(AsyncClaim):
         await self._release(timeout)
 
 
-async def read_holder(core: AsyncCore, prefix: bytes, timeout: float | None) -> KeyValue | None:
+async def read_holder(core: AsyncCore, prefix: bytes, timeout: Duration | None) -> KeyValue | None:
     """Read the key of a lock's holder or an election's leader, or None if there is none."""
     oldest = range_(
         core.caller,

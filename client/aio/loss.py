@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from ..arguments import patience
+from ..arguments import Duration, patience
 from ..runtime.async_waiting import Event, shielded
 from ..runtime.callbacks import call_all
 from ..streams.keep_alive import LossReason
@@ -43,7 +43,7 @@ class AsyncLossSignal:
         return self.is_set()
 
     @shielded
-    async def wait(self, timeout: float | None = None) -> bool:
+    async def wait(self, timeout: Duration | None = None) -> bool:
         """Wait for a loss.
 
         Args:

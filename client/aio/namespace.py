@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from datetime import datetime
 from typing import Any, TypeVar, Unpack, overload
 
-from ..arguments import Duration, Ttl, flag, in_seconds, required_seconds, whole_number
+from ..arguments import Duration, Ttl, flag, required_seconds, whole_number
 from ..endpoints import PathLike
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
@@ -405,8 +405,7 @@ class AsyncNamespace(AsyncKV):
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
         queue = lazy.LockQueue.of(name, shared=shared)
-        ttl_seconds, wait_seconds = in_seconds(ttl), in_seconds(timeout)
-        return lazy.AsyncLock(self._core, queue, _identity(value), ttl_seconds, lease, wait_seconds)
+        return lazy.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def semaphore(
         self,
@@ -436,8 +435,7 @@ class AsyncNamespace(AsyncKV):
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
         queue = lazy.LockQueue.of(name, limit=limit)
-        ttl_seconds, wait_seconds = in_seconds(ttl), in_seconds(timeout)
-        return lazy.AsyncLock(self._core, queue, _identity(value), ttl_seconds, lease, wait_seconds)
+        return lazy.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def barrier(self, name: KeyLike) -> lazy.AsyncBarrier:
         """Create a handle for a distributed barrier.
@@ -465,7 +463,7 @@ class AsyncNamespace(AsyncKV):
             A barrier for use in ``async with``.
         """
         number, prefix = whole_number("count", count, 1), lazy.prefix_of(name, ".barrier")
-        return lazy.AsyncDoubleBarrier(self._core, prefix, number, to_ttl(ttl), in_seconds(timeout))
+        return lazy.AsyncDoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
 
     def queue(
         self,

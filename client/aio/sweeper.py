@@ -87,7 +87,11 @@ class AsyncSweeper:
     async def _sweep(self, lease: AsyncLease) -> bool:
         """Delete the lease's revived claims, and report its claims that no longer exist."""
         core, log = self._core, self._logs[lease]
-        held = [key for key, owner in core.claims.copy().items() if owner.lease is lease]
+        held = [
+            key
+            for key, owner in core.claims.copy().items()
+            if isinstance(owner, ReservedKey) and owner.lease is lease
+        ]
         attached = await core.run(time_to_live(core.caller, lease.id, keys=True))
         is_conclusive = True
         for key in dict.fromkeys([*held, *log.candidates(attached.keys)]):

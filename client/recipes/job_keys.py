@@ -202,7 +202,7 @@ class JobKeys:
     def _later_at(self, milliseconds: int) -> bytes:
         return b"%s%0*d-" % (self.later, _TIME_DIGITS, milliseconds)
 
-    def _claim_of(self, job: KeyValue) -> bytes:
+    def claim_of(self, job: KeyValue) -> bytes:
         return self.claims + self.id_of(job)
 
     def note_of(self, job_id: bytes) -> bytes:
@@ -236,7 +236,7 @@ class JobKeys:
         jobs = [kv for kv in head if kv.key.startswith(self.jobs)]
         return Outlook(
             claims.revision,
-            tuple(job for job in jobs if self._claim_of(job) not in claimed),
+            tuple(job for job in jobs if self.claim_of(job) not in claimed),
             has_more=head.more and len(jobs) == len(head),
             next_due=min((self._due_of(kv.key) for kv in head), default=math.inf),
         )
@@ -278,7 +278,7 @@ class JobKeys:
         job may come first. Checking this in the transaction saves a request. It is the only
         condition that can become true again, so the caller must withdraw a claim that failed on it.
         """
-        claim, job_id = self._claim_of(job), self.id_of(job)
+        claim, job_id = self.claim_of(job), self.id_of(job)
         keys = claim, job.key, self.note_of(job_id), self._withdrawn_of(job_id)
         reads = [get(key) for key in keys]
         txn = Txn().when(version(claim) == 0, mod_revision(job.key) == job.mod_revision)
@@ -293,7 +293,7 @@ class JobKeys:
         If the claim has not been applied yet, rewriting the job makes it fail. Either way the job's
         version grows by one without an attempt, which ``withdrawn/`` compensates for.
         """
-        claim, discount = self._claim_of(job), put(self._withdrawn_of(self.id_of(job)))
+        claim, discount = self.claim_of(job), put(self._withdrawn_of(self.id_of(job)))
         is_unchanged = mod_revision(job.key) == job.mod_revision
         prevent = Txn().when(is_unchanged).then(put(job.key, ignore_value=True), discount)
         return Txn().when(value(claim) == worker).then(delete(claim), discount).otherwise(prevent)

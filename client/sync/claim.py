@@ -29,7 +29,7 @@ from random import Random
 from types import TracebackType
 from typing import Final, Self
 
-from ..arguments import seconds
+from ..arguments import Duration, Ttl, seconds
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import (
@@ -83,9 +83,9 @@ class Claim:
         core: SyncCore,
         queue: LockQueue,
         value: KeyLike,
-        ttl: int | None,
+        ttl: Ttl | None,
         lease: Lease | None,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         if ttl is None and lease is None:
             ttl = DEFAULT_TTL_SECONDS
@@ -309,7 +309,7 @@ class Claim:
                 self._leave_later()
 
     @shielded
-    def _release(self, timeout: float | None) -> None:
+    def _release(self, timeout: Duration | None) -> None:
         """Leave the queue, whether or not the claim is held."""
         if self._key.is_gone:
             return

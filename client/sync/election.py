@@ -9,7 +9,7 @@ from random import Random
 from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
-from ..arguments import patience
+from ..arguments import Duration, Ttl, patience
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import (
@@ -53,9 +53,9 @@ class Election:
         self,
         value: KeyLike = b"",
         *,
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         lease: Lease | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Leadership:
         """Create a candidacy. The campaign starts when you enter it with ``with``.
 
@@ -80,7 +80,7 @@ class Election:
         work: Callable[[Leadership], T],
         value: KeyLike = b"",
         *,
-        ttl: int = 10,
+        ttl: Ttl = 10,
     ) -> T:
         """Wait for leadership, run a function as the leader, and then resign.
 
@@ -114,7 +114,7 @@ class Election:
             finally:
                 leadership.__exit__(None, None, None)
 
-    def _campaign_with_retries(self, value: KeyLike, ttl: int) -> Leadership:
+    def _campaign_with_retries(self, value: KeyLike, ttl: Ttl) -> Leadership:
         """Campaign until this client leads, retrying indefinitely during an outage."""
         backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         while True:
@@ -126,7 +126,7 @@ class Election:
                     raise
             sleep(backoff.next_seconds())
 
-    def leader(self, *, timeout: float | None = None) -> KeyValue | None:
+    def leader(self, *, timeout: Duration | None = None) -> KeyValue | None:
         """Read the current leader.
 
         Args:
@@ -207,7 +207,7 @@ class LeaderWatch:
         """Close the watch and end any iteration over it. This method is idempotent."""
         self._end()
 
-    def next_leader(self, timeout: float | None = None) -> KeyValue | None:
+    def next_leader(self, timeout: Duration | None = None) -> KeyValue | None:
         """Wait for the next change of the leader or its value.
 
         The first call returns the current leader immediately.
@@ -257,7 +257,7 @@ class LeaderWatch:
             self._watch._end()
 
     @undone_by(lambda leaders, update: leaders._push_back(update))
-    def _next(self, timeout: float | None) -> tuple[KeyValue | None] | None:
+    def _next(self, timeout: Duration | None) -> tuple[KeyValue | None] | None:
         """Wait for the next leader and return it in a tuple, or return None once closed.
 
         A caller that read ``leader`` separately could be interrupted before it got the value.

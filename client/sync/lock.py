@@ -8,7 +8,7 @@ from functools import partial
 from types import TracebackType
 from typing import Self
 
-from ..arguments import flag, seconds
+from ..arguments import Duration, Ttl, flag, seconds
 from ..errors import ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare
@@ -81,9 +81,9 @@ class Lock:
         core: SyncCore,
         queue: LockQueue,
         value: KeyLike,
-        ttl: int | None,
+        ttl: Ttl | None,
         lease: Lease | None,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         self._core = core
         self._queue = queue
@@ -100,7 +100,7 @@ class Lock:
 
     # Acquiring
 
-    def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+    def acquire(self, blocking: bool = True, timeout: Duration | None = None) -> bool:
         """Acquire the lock, like ``threading.Lock.acquire``.
 
         Args:
@@ -215,7 +215,7 @@ class Lock:
         """The signal that reports whether the lock was lost, and why."""
         return self._claim.lost
 
-    def holder(self, *, timeout: float | None = None) -> KeyValue | None:
+    def holder(self, *, timeout: Duration | None = None) -> KeyValue | None:
         """Read the lock's current holder.
 
         Args:
@@ -229,7 +229,7 @@ class Lock:
         """
         return read_holder(self._core, self._queue.prefix, timeout)
 
-    def locked(self, *, timeout: float | None = None) -> bool:
+    def locked(self, *, timeout: Duration | None = None) -> bool:
         """Check whether any client currently holds the lock.
 
         Args:
@@ -246,7 +246,7 @@ class Lock:
     # Releasing
 
     @shielded
-    def release(self, *, timeout: float | None = None) -> None:
+    def release(self, *, timeout: Duration | None = None) -> None:
         """Release the lock to the next waiter, as leaving ``with`` does.
 
         Calling this twice is safe, unless another thread or task may acquire this object in
@@ -308,7 +308,7 @@ class Leadership(Claim):
     """
 
     @shielded
-    def proclaim(self, value: KeyLike, *, timeout: float | None = None) -> None:
+    def proclaim(self, value: KeyLike, *, timeout: Duration | None = None) -> None:
         """Change the value that observers see.
 
         Args:
@@ -328,7 +328,7 @@ class Leadership(Claim):
             self.lost.end(LossReason.DELETED)
             self.lost.check()
 
-    def resign(self, *, timeout: float | None = None) -> None:
+    def resign(self, *, timeout: Duration | None = None) -> None:
         """Hand leadership to the next candidate, as leaving ``with`` does.
 
         This method is idempotent.
@@ -345,7 +345,7 @@ class Leadership(Claim):
         self._release(timeout)
 
 
-def read_holder(core: SyncCore, prefix: bytes, timeout: float | None) -> KeyValue | None:
+def read_holder(core: SyncCore, prefix: bytes, timeout: Duration | None) -> KeyValue | None:
     """Read the key of a lock's holder or an election's leader, or None if there is none."""
     oldest = range_(
         core.caller,

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from ..arguments import patience
+from ..arguments import Duration, patience
 from ..runtime.callbacks import call_all
 from ..runtime.waiting import Event, shielded
 from ..streams.keep_alive import LossReason
@@ -44,7 +44,7 @@ class LossSignal:
         return self.is_set()
 
     @shielded
-    def wait(self, timeout: float | None = None) -> bool:
+    def wait(self, timeout: Duration | None = None) -> bool:
         """Wait for a loss.
 
         Args:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from typing import Any, TypeVar, Unpack, overload
 
-from ..arguments import Duration, Ttl, flag, in_seconds, required_seconds, whole_number
+from ..arguments import Duration, Ttl, flag, required_seconds, whole_number
 from ..endpoints import PathLike
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
@@ -404,8 +404,7 @@ class Namespace(KV):
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
         queue = lazy.LockQueue.of(name, shared=shared)
-        ttl_seconds, wait_seconds = in_seconds(ttl), in_seconds(timeout)
-        return lazy.Lock(self._core, queue, _identity(value), ttl_seconds, lease, wait_seconds)
+        return lazy.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def semaphore(
         self,
@@ -435,8 +434,7 @@ class Namespace(KV):
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
         queue = lazy.LockQueue.of(name, limit=limit)
-        ttl_seconds, wait_seconds = in_seconds(ttl), in_seconds(timeout)
-        return lazy.Lock(self._core, queue, _identity(value), ttl_seconds, lease, wait_seconds)
+        return lazy.Lock(self._core, queue, _identity(value), ttl, lease, timeout)
 
     def barrier(self, name: KeyLike) -> lazy.Barrier:
         """Create a handle for a distributed barrier.
@@ -464,7 +462,7 @@ class Namespace(KV):
             A barrier for use in ``with``.
         """
         number, prefix = whole_number("count", count, 1), lazy.prefix_of(name, ".barrier")
-        return lazy.DoubleBarrier(self._core, prefix, number, to_ttl(ttl), in_seconds(timeout))
+        return lazy.DoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
 
     def queue(
         self,

@@ -8,7 +8,7 @@ from functools import partial
 from types import TracebackType
 from typing import Self
 
-from ...arguments import patience
+from ...arguments import Duration, patience
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -116,7 +116,7 @@ class AsyncBarrier:
         return self._core.caller.full_key(self.name)
 
     @shielded
-    async def wait(self, *, timeout: float | None = None) -> None:
+    async def wait(self, *, timeout: Duration | None = None) -> None:
         """Wait until the barrier is open. A barrier that no client has closed is open.
 
         Args:
@@ -155,7 +155,7 @@ class AsyncDoubleBarrier:
     """
 
     def __init__(
-        self, core: AsyncCore, prefix: bytes, count: int, ttl: int, timeout: float | None
+        self, core: AsyncCore, prefix: bytes, count: int, ttl: int, timeout: Duration | None
     ) -> None:
         self._kv = AsyncKV(core)
         self._count = count

@@ -9,7 +9,7 @@ from functools import partial
 from types import TracebackType
 from typing import Self
 
-from ...arguments import patience
+from ...arguments import Duration, patience
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -117,7 +117,7 @@ class Barrier:
         return self._core.caller.full_key(self.name)
 
     @shielded
-    def wait(self, *, timeout: float | None = None) -> None:
+    def wait(self, *, timeout: Duration | None = None) -> None:
         """Wait until the barrier is open. A barrier that no client has closed is open.
 
         Args:
@@ -156,7 +156,7 @@ class DoubleBarrier:
     """
 
     def __init__(
-        self, core: SyncCore, prefix: bytes, count: int, ttl: int, timeout: float | None
+        self, core: SyncCore, prefix: bytes, count: int, ttl: int, timeout: Duration | None
     ) -> None:
         self._kv = KV(core)
         self._count = count

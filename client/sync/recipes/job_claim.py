@@ -37,7 +37,7 @@ from ...recipes.job_rules import WORKER_LOST, RetryRules
 from ...results import KeyValue, TxnResult
 from ...runtime import events
 from ...runtime.clock import monotonic
-from ...runtime.waiting import shielded, sleep
+from ...runtime.waiting import cleanup, shielded, sleep
 from ...streams.lease import open_until_known
 from ...streams.watch import watch_after
 from ..drivers.core import SyncCore
@@ -53,8 +53,6 @@ DUE_JOBS: Final = 32
 """Due jobs to move per transaction. Each uses two of etcd's 128 operations."""
 CLOCK_SECONDS: Final = 10.0
 """Interval at which a waiting worker checks for wall-clock jumps. This sends no request."""
-SUSPICIOUS_REFUNDS: Final = 10
-"""Uncounted attempts of one job after which each further shutdown logs a warning."""
 
 
 class JobClaim:
@@ -82,6 +80,8 @@ class JobClaim:
         """Transaction that undoes the last claim, or None if that claim can have no effect."""
         self._on_close: Txn | None = None
         """Transaction to commit if the client closes, or None if the claim is not registered."""
+        self._last_claim: tuple[bytes, bytes] | None = None
+        """The key and value of the last claim that was sent."""
 
     # Claiming
 
@@ -168,6 +168,7 @@ class JobClaim:
         assert self.lease is not None
         worker = new_worker_id(self._worker)  # unique, so a late withdrawal undoes no other claim
         self._withdrawal = self._keys.withdraw(job, worker)
+        self._last_claim = self._keys.claim_of(job), worker
         self._set_on_close(self._withdrawal)
         try:
             response = self._commit(self._keys.claim(job, worker, self.lease.id, now))
@@ -192,6 +193,7 @@ class JobClaim:
     def _withdraw_last(self) -> None:
         if self._withdrawal is not None:
             self._commit(self._withdrawal)
+            self._note_release()
             self._forget_withdrawal()
 
     def _fail_if_exhausted(self, taken: Taken) -> bool:
@@ -203,24 +205,27 @@ class JobClaim:
         except RequestTooLarge as error:  # an extra attempt is better than a stalled queue
             self._report_unmoved(error)
             return False
+        self._note_release()
         return True
 
     def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
         """Wait until a job is added, is released or becomes due."""
         keys, free_at = self._keys, outlook.next_due
-        options = watch_after(self._core.caller, outlook.revision, keys.prefix, prefix=True)
+        options = watch_after(
+            self._core.caller, outlook.revision, keys.prefix, prefix=True, notify_resumed=True
+        )
         with Watch(self._core, options) as watch:
             while (seconds := free_at - time.time()) > 0:
                 left = deadline - monotonic()
                 try:
-                    event = watch.next_event(min(seconds, left, CLOCK_SECONDS))
+                    batch = watch.next_batch(min(seconds, left, CLOCK_SECONDS))
                 except WaitTimedOut:
                     if left > min(seconds, CLOCK_SECONDS):
                         continue
                     raise WaitTimedOut(f"timed out waiting for a job in {self._name}") from None
-                if event is None:
+                if batch is None or batch.is_progress:  # a restore may have changed the queue
                     return
-                free_at = min(free_at, keys.frees_at(event))
+                free_at = min(free_at, *map(keys.frees_at, batch.events))
 
     # Releasing
 
@@ -264,16 +269,8 @@ class JobClaim:
 
     def refund(self) -> None:
         """Release the job because the worker is shutting down, and do not count the attempt."""
-        taken = self.taken
-        assert taken is not None
-        if taken.withdrawn and taken.withdrawn.version >= SUSPICIOUS_REFUNDS:
-            job_id = self._keys.id_of(taken.job).decode(errors="replace")
-            events.recipe_failing(
-                f"queue {self._name}",
-                f"job {job_id} keeps being interrupted, which does not count toward max_attempts; "
-                "if a timeout cancels it, move the timeout inside the job's block",
-            )
-        self.release(self._keys.refund(taken))
+        assert self.taken is not None
+        self.release(self._keys.refund(self.taken))
 
     def release(self, move: Txn | None = None) -> None:
         """Release the job, in the background if necessary. ``move`` optionally relocates it."""
@@ -288,6 +285,7 @@ class JobClaim:
         """Undo a claim that the application has not seen, even if its outcome is unknown."""
         self._release_with([] if self._withdrawal is None else [self._withdrawal])
 
+    @cleanup
     def _release_with(self, candidates: list[Txn]) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
@@ -316,7 +314,14 @@ class JobClaim:
 
     def _finish(self) -> None:
         self._set_on_close(None)
+        self._note_release()
         self._end_lease()
+
+    def _note_release(self) -> None:
+        """Have the claim deleted again if a snapshot restore brings it back on a live lease."""
+        if self._dedicated_ttl is None and self.lease is not None and self._last_claim is not None:
+            key, worker = self._last_claim
+            self._core.sweeper.log_of(self.lease).add(self._core.caller.full_key(key), worker)
 
     def _end_lease(self) -> None:
         if self._dedicated_ttl is not None and self.lease is not None:

@@ -1,0 +1,126 @@
+"""Locks, elections, barriers and jobs across a real snapshot restore."""
+
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from etcd_pinwheel import Client, LossReason, WaitTimedOut
+from etcd_pinwheel.server_stub.local import FaultProxy
+from tests.support.real_etcds import ETCDUTL, since
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.process, pytest.mark.release_independent, since("3.5")]
+
+TTL = 600
+"""Long enough that no key disappears by expiring."""
+SOON = 30
+RESTORES = {
+    "plain": (),
+    "bumped": ("--bump-revision=1000000", "--mark-compacted"),
+    "new cluster ID": ("--initial-cluster-token=restored",),
+}
+
+
+class Backup:
+    """A snapshot of a member."""
+
+    def __init__(self, member, make, path):
+        self._member, self._path = member, path
+        bundled = (sys.executable, "-m", "etcd_pinwheel.server_stub")
+        self._tool = (ETCDUTL, "snapshot") if make == "etcd" else bundled
+
+    def save(self):
+        with Client(self._member.endpoint, timeout=SOON) as client:
+            client.maintenance.snapshot(self._path)
+
+    def restore(self, *flags):
+        member = self._member
+        member.kill()
+        shutil.rmtree(member.data_dir / "data")
+        identity = (
+            "--name=",
+            "--data-dir=",
+            "--initial-advertise-peer-urls=",
+            "--initial-cluster=",
+        )
+        own = [flag for flag in member.command_line() if flag.startswith(identity)]
+        command = [*self._tool, "restore", self._path, *own, *flags]
+        subprocess.run(command, check=True, capture_output=True, timeout=60)
+        member.start()
+
+
+@pytest.fixture
+def backup(own_server, make, tmp_path):
+    return Backup(own_server, make, tmp_path / "backup.db")
+
+
+@pytest.mark.parametrize("restore", RESTORES)
+def test_released_claims_are_deleted_and_held_ones_are_checked(
+    own_server, connect, backup, restore
+):
+    client = connect(own_server.endpoint, timeout=SOON)
+    etcd = client.namespace("app/")
+    lease = client.lease(TTL).open()
+    etcd.put(f"workers/{lease.id:x}", "alive", lease=lease)
+    etcd.queue("mails").put("hello")
+    kept, barrier = etcd.lock("kept", lease=lease).open(), etcd.barrier("gate")
+    with (
+        etcd.lock("door", lease=lease),
+        etcd.semaphore("pool", 2, lease=lease),
+        etcd.election("boss").campaign("a", lease=lease) as leadership,
+        etcd.queue("mails").take(lease=lease),
+    ):
+        leadership.proclaim("b")
+        barrier.hold(lease=lease)
+        backup.save()
+        barrier.release()
+    later = etcd.lock("later", lease=lease).open()
+
+    backup.restore(*RESTORES[restore])
+
+    assert later.lost.wait(SOON)
+    with Client(own_server.endpoint, timeout=SOON) as other:
+        expected = {b"app/workers/%x" % lease.id, b"app/" + kept.key}
+        assert wait_until(
+            lambda: set(other.leases.time_to_live(lease.id, keys=True).keys) == expected, SOON
+        )
+        with other.namespace("app/").queue("mails").take(ttl=TTL, timeout=SOON) as job:
+            assert job.text == "hello"
+    assert later.lost.reason is LossReason.DELETED
+    assert not kept.lost.is_set()
+    assert not lease.lost.is_set()
+
+
+@pytest.mark.parametrize("restore", ["plain", "bumped", "caught up"])
+def test_an_observer_recovers(own_server, connect, backup, restore):
+    backup.save()
+    with FaultProxy(own_server.endpoint) as proxy:
+        election = connect(proxy.endpoint, timeout=SOON).election("e")
+        with election.observe() as leaders, election.campaign("a", ttl=TTL):
+            assert leaders.next_leader(SOON) is None
+            assert leaders.next_leader(SOON).value == b"a"
+            proxy.refuse()
+            proxy.cut()
+            backup.restore(*RESTORES.get(restore, ()))
+            with Client(own_server.endpoint, timeout=SOON) as other:
+                for _ in range(10 if restore == "caught up" else 0):
+                    other.put("unrelated", "")
+                proxy.heal()
+                assert leaders.next_leader(SOON) is None
+                assert leaders.leader is None
+                with other.election("e").campaign("b", ttl=TTL):
+                    assert leaders.next_leader(SOON).value == b"b"
+
+
+def test_an_observer_repeats_nothing_after_an_ordinary_reconnection(proxy, connect, direct):
+    election = connect(proxy.endpoint, timeout=SOON).election("e")
+    with direct.election("e").campaign("a", ttl=TTL) as leadership, election.observe() as leaders:
+        assert leaders.next_leader(SOON).value == b"a"
+        proxy.cut()
+        leadership.proclaim("b")
+        leadership.proclaim("c")
+        assert [leaders.next_leader(SOON).value for _ in range(2)] == [b"b", b"c"]
+        with pytest.raises(WaitTimedOut):
+            leaders.next_leader(0.1)
