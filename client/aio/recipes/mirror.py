@@ -4,30 +4,42 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from ...recipes.mirroring.contents import MirroredKeys
 from ...results import KeyValue
 from .live_view import AsyncLiveView
 
 V = TypeVar("V")
+T = TypeVar("T")
 
 
 class AsyncMirror(AsyncLiveView[V]):
     """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
     Create it with :meth:`AsyncClient.mirror` and use it in ``async with``. The mapping's keys are
-    strings that include the prefix, as the client's ``get`` accepts them.
+    strings that include the prefix, as the client's ``get`` accepts them. Lookups also accept
+    bytes, as in ``event.key in mirror``.
     """
 
     _contents: MirroredKeys[V]
 
+    if TYPE_CHECKING:  # the inherited methods accept bytes, because the contents do
+
+        def __getitem__(self, key: str | bytes) -> V: ...
+
+        @overload
+        def get(self, key: str | bytes, /) -> V | None: ...
+        @overload
+        def get(self, key: str | bytes, /, default: V | T) -> V | T: ...
+        def get(self, key: str | bytes, /, default: Any = None) -> Any: ...
+
     @property
     def invalid(self) -> Mapping[str, Exception]:
         """The decoding error of each key with an invalid value. It keeps its last valid value."""
-        return MappingProxyType(dict(self._contents.invalid))
+        return MappingProxyType(self._contents.invalid.copy())
 
-    def kv(self, key: str) -> KeyValue | None:
+    def kv(self, key: str | bytes) -> KeyValue | None:
         """Look up a key's metadata in the cache.
 
         Args:
@@ -36,4 +48,5 @@ class AsyncMirror(AsyncLiveView[V]):
         Returns:
             The key with its revisions and lease, or None if it does not exist.
         """
-        return self._contents.kvs.get(key)
+        found: KeyValue | None = self._contents.kvs.get(key)
+        return found

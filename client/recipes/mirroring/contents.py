@@ -10,6 +10,7 @@ from ...keys import text_of
 from ...results import KeyValue
 from ...streams.watch import EventType, WatchBatch
 from .changes import Change, ChangeKind
+from .key_dict import KeyDict
 
 V = TypeVar("V")
 
@@ -60,10 +61,10 @@ class MirroredKeys(Generic[V]):
 
     def __init__(self, decode: Callable[[bytes], V]) -> None:
         self._decode = decode
-        self.values: dict[str, V] = {}
+        self.values: dict[str, V] = KeyDict()
         self.revision = 0
-        self.kvs: dict[str, KeyValue] = {}
-        self.invalid: dict[str, Exception] = {}
+        self.kvs: KeyDict[KeyValue] = KeyDict()
+        self.invalid: KeyDict[Exception] = KeyDict()
         """The error for each key whose current value could not be decoded."""
 
     @property

@@ -1,0 +1,28 @@
+"""The bytes keys of results and events work wherever a key can be looked up."""
+
+import pytest
+
+from tests.support.contract import DEADLINE
+
+
+def test_watch_cache_lookups(etcd):
+    for key, value in [("t/é", "1"), (b"t/\xff", "2"), ("t/bad", "x")]:
+        etcd.put(key, value)
+    with etcd.mirror("t/", values=int) as mirror:
+        for key, value in [("t/é".encode(), 1), (b"t/\xff", 2)]:
+            assert key in mirror
+            assert key in mirror.keys()  # noqa: SIM118
+            assert mirror[key] == mirror.get(key) == value
+            assert mirror.kv(key) == etcd.get(key)
+        assert b"t/bad" in mirror.invalid
+        assert mirror.invalid[b"t/bad"] is mirror.invalid.get(b"t/bad")
+        assert (b"t/none" in mirror, mirror.get(b"t/none", 0)) == (False, 0)
+        with pytest.raises(KeyError, match="b't/none'"):
+            mirror[b"t/none"]
+        assert {type(key) for key in mirror} == {str}
+
+
+def test_party_lookups(etcd):
+    with etcd.party("p", value="me") as party:
+        party.wait_for(len, timeout=DEADLINE)
+        assert party[party.key.encode()] == "me"
