@@ -9,6 +9,7 @@ from typing import Any, overload
 
 from ..protos import etcdserverpb as pb
 from ..protos import mvccpb
+from .revision_check import track_store_revisions
 
 _new = object.__new__
 
@@ -84,7 +85,8 @@ class KeyValue:
     keys-only reads, so 0 is not meaningful there."""
     revision: int = field(default=0, repr=False, compare=False)
     """The store's revision at the time of the read, even for a historical read. In a watch event,
-    it equals ``mod_revision``. A watch that starts at ``revision + 1`` misses no later change."""
+    it equals ``mod_revision``. A watch that starts at ``revision + 1`` misses no later change.
+    For a compare-and-swap, use ``mod_revision`` instead."""
 
     def __post_init__(self) -> None:
         if not self.revision:
@@ -130,6 +132,7 @@ class KeyValue:
 
 
 _KeyValueDraft = _draft_of(KeyValue)
+track_store_revisions(KeyValue)
 
 
 @dataclass(frozen=True, slots=True)

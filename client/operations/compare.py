@@ -14,6 +14,7 @@ from typing import Any, NoReturn, TypeAlias
 from ...protos.etcdserverpb import Compare as ComparePb
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
+from ..revision_check import warn_if_store_revision
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +105,8 @@ class Comparable:
 
     def _compare(self, operator: str, operand: Operand) -> Compare:
         right = self._right_side(operand)
+        if operator in ("==", "!=") and self._target in ("mod_revision", "create_revision"):
+            warn_if_store_revision(self._target, self._key, right)
         return Compare(self._target, self._key, self._range_end, operator, right)
 
     def _right_side(self, operand: Any) -> int | bytes:
@@ -156,6 +159,9 @@ def mod_revision(
     key: KeyLike, range_end: KeyLike | None = None, *, prefix: bool = False, from_key: bool = False
 ) -> Comparable:
     """Refer to the revision that last modified a key in a transaction condition.
+
+    For a compare-and-swap, write ``mod_revision(key) == kv.mod_revision``. Testing for equality
+    with ``kv.revision``, the store's revision, emits a ``RuntimeWarning`` if the two differ.
 
     Args:
         key: The key, or the start of the range.
