@@ -31,7 +31,7 @@ from .config_sources.schema import (
 )
 from .config_sources.source import Source
 from .config_sources.srv import SrvResolver
-from .endpoints import Endpoint, PathLike, Tls, check_zone, parse_endpoints
+from .endpoints import Endpoint, PathLike, Tls, check_zone, parse_endpoints, reject_credentials
 from .error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry_setting
 from .error_handler.retry_policy import RetryPolicyLike, to_retry_policy
 from .errors import ConfigError, InvalidArgument
@@ -158,6 +158,7 @@ class Config:
         for name in ("discovery_srv", "discovery_srv_name"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
                 raise ConfigError(name, "must be a non-empty string")
+        reject_credentials("discovery_srv", self.discovery_srv or "")
         if self.srv_resolver is not None and not callable(self.srv_resolver):
             raise ConfigError("srv_resolver", "must be callable")
         for name in ("balancer_options", "grpc_options"):

@@ -137,6 +137,7 @@ def _checked_labels(labels: Any) -> dict[str, str]:
 EndpointLike: TypeAlias = str | Endpoint | Mapping[str, Any]
 
 _SCHEME = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://|unixs?:")
+_CREDENTIALS: Final = re.compile(r"[^/@:]+:.*@")
 _UNIX: Final = ("unix:", "unixs:")
 
 
@@ -153,14 +154,21 @@ def split_endpoints(text: str) -> list[str]:
     # Check all parts first: a comma in a password would put half of it in another part's error.
     for part in parts:
         if not part.startswith(_UNIX):
-            _reject_credentials("endpoints", part)
+            reject_credentials("endpoints", part)
     return parts
 
 
-def _reject_credentials(field: str, endpoint: str) -> None:
+def reject_credentials(field: str, endpoint: str) -> None:
+    """Raise ConfigError if an address contains credentials, without repeating them."""
     if "@" in endpoint:
         fix = "set username and password, or use a single etcd://user:password@host URL"
         raise ConfigError(field, f"an endpoint cannot contain credentials; {fix}")
+
+
+def _redacted(value: object) -> str:
+    """Return a value's repr, or only its type if it may be a URL object with a password."""
+    text = repr(value)
+    return type(value).__name__ if "@" in text or "?" in text else text
 
 
 def parse_endpoints(
@@ -178,7 +186,8 @@ def parse_endpoints(
     elif isinstance(given, Iterable):
         entries = given
     else:
-        raise ConfigError("endpoints", f"must be a string or a list of strings; got {given!r}")
+        problem = f"must be a string or a list of strings; got {_redacted(given)}"
+        raise ConfigError("endpoints", problem)
     endpoints = [_parse(f"endpoints[{i}]", entry, has_tls) for i, entry in enumerate(entries)]
     if not endpoints:
         raise ConfigError("endpoints", "at least one endpoint is required")
@@ -238,7 +247,7 @@ def _from_mapping(given: Mapping[str, Any]) -> Endpoint:
 def normalize(url: str) -> str:
     """Return an endpoint's normalized URL, such as ``http://10.0.0.1:2379``."""
     if not is_text(url):
-        _reject_credentials("url", repr(url))
+        reject_credentials("url", repr(url))
         problem = f"must be a valid string, such as https://10.0.0.1:2379; got {url!r}"
         raise ConfigError("url", problem)
     text = url.strip()
@@ -247,7 +256,7 @@ def normalize(url: str) -> str:
     if is_connection_url(text):
         fix = "pass it alone, as the endpoints of a new client or to Config.from_url"
         raise ConfigError("url", f"a connection URL is not a single endpoint; {fix}")
-    _reject_credentials("url", text)
+    reject_credentials("url", text)
     if "?" in text.rstrip("?"):  # not echoed: a parameter may be a password
         raise ConfigError("url", "an endpoint cannot have parameters; use an etcd:// URL for them")
     if not _has_scheme(text):
@@ -304,6 +313,8 @@ def _host_and_port(url: str, text: str) -> str:
 def _normalize_unix(text: str) -> str:
     scheme, _, path = text.partition(":")
     path = path.removeprefix("//")
+    if _CREDENTIALS.match(path):  # any other path may contain an @
+        reject_credentials("url", path)
     if not path:
         raise ConfigError("url", f"must have a socket path; got {text!r}")
     return f"{scheme}://{path}"

@@ -23,6 +23,7 @@ _TABLE: Final = "etcd_pinwheel"
 _TOOL_TABLES: Final = (_TABLE, "etcd-pinwheel")
 _KEYS: Final = (*NAMES, POLICY_TABLES)
 _URL: Final = re.compile(r"\w\w:/")  # Path turns "://" into ":/", and "C:/" is a drive
+_CREDENTIALS: Final = re.compile(r"[^/\\@:]{2,}:.*@")
 _IMPORT_PATH: Final = re.compile(r"[\w.]+:[^\W\d][\w.]*")
 
 
@@ -33,7 +34,8 @@ def read_file(path: PathLike) -> Source:
         ConfigError: The file cannot be read, is not TOML, or has an unknown setting.
     """
     name = os.fspath(path)
-    if _URL.search(name):  # not echoed: it may have a password
+    is_url = _URL.search(name) or (_CREDENTIALS.match(name) and not os.path.exists(name))
+    if is_url:  # not echoed: it may have a password
         raise ConfigError("config", "must be the path of a TOML file; pass a URL as endpoints")
     document = _load(name)
     title, settings = _client_table(name, document)

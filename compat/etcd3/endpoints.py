@@ -105,7 +105,10 @@ def addresses(host: str | Iterable[str], port: int | str) -> list[tuple[str, int
     ``port`` is for those that have none.
     """
     is_one = isinstance(host, str) or not isinstance(host, Iterable)  # or an ip_address
-    names = _RESOLVER.sub("", str(host)).split(",") if is_one else map(str, host)
+    names = _RESOLVER.sub("", str(host)).split(",") if is_one else list(map(str, host))
+    for name in names:  # first, because a comma in a password would put half of it in an error
+        if not name.strip().startswith("unix:"):
+            endpoints.reject_credentials("host", name)
     found: list[tuple[str, int | str]] = []
     for name in filter(None, map(str.strip, names)):
         if whole := _WITH_PORT.fullmatch(name):
