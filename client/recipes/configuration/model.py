@@ -8,13 +8,16 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import reduce
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, TypeAlias, TypeVar, cast, get_origin
 
-from ...errors import SettingsError
-from ..mirroring.decoding import adapter
+from ...errors import InvalidArgument, SettingsError
+from ..mirroring.decoding import adapter, is_typed_dict
 from .values import Section, below, is_reference, name_with_dots
 
 M = TypeVar("M")
+
+Values: TypeAlias = Mapping[str, Any] | object
+"""The settings to publish: a mapping, or an instance of the model."""
 
 _UNKNOWN: Final = ("extra_forbidden", "unexpected_keyword_argument")
 """pydantic's error types for fields that a model or dataclass does not declare."""
@@ -50,6 +53,34 @@ class StoredModel:
     def __init__(self, model: type[Any]) -> None:
         self._adapter = None if model in (Section, dict) else adapter(model)
         self._may_have_dots = model is not Section
+        self._class = get_origin(model) or model
+
+    def stored_values(self, given: Any) -> Mapping[str, Any]:
+        """Return a mapping, or an instance of the model, as the values of a release.
+
+        Raises InvalidArgument for any other object, and for an instance that cannot be stored.
+        """
+        if self.is_instance(given):
+            from .instances import values_of_instance  # it needs pydantic, as a model does
+
+            assert self._adapter is not None
+            return values_of_instance(self._adapter, given)
+        if not isinstance(given, Mapping):
+            accepted = "an instance of the model that was passed to releases()"
+            raise InvalidArgument(
+                f"values must be a mapping or {accepted}; got {type(given).__name__}"
+            )
+        if is_typed_dict(self._class):
+            from .instances import values_of_typed_dict
+
+            return dict(values_of_typed_dict(given))
+        return given
+
+    def is_instance(self, given: Any) -> bool:
+        """Return whether an object is an instance of the model, other than a mapping."""
+        if isinstance(given, Mapping) or not isinstance(self._class, type):
+            return False
+        return self._class in type(given).__mro__  # isinstance() rejects a TypedDict class
 
     def check(self, values: Mapping[str, Any]) -> None:
         """Raise SettingsError if the model rejects the values."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from dataclasses import is_dataclass
-from typing import Any, TypeAlias, TypeVar, cast, get_origin, is_typeddict
+from typing import Any, TypeAlias, TypeVar, cast, get_origin
 
 from ....extras import install
 from ...errors import InvalidArgument
@@ -47,8 +47,13 @@ def needs_validation(wanted: Any) -> bool:
     """Return whether decoding to this type requires pydantic validation."""
     is_model = isinstance(wanted, type) and hasattr(wanted, "__pydantic_validator__")
     return (
-        is_model or is_dataclass(wanted) or is_typeddict(wanted) or get_origin(wanted) is not None
+        is_model or is_dataclass(wanted) or is_typed_dict(wanted) or get_origin(wanted) is not None
     )
+
+
+def is_typed_dict(wanted: Any) -> bool:
+    """Return whether a type is a TypedDict. ``typing.is_typeddict`` misses typing_extensions'."""
+    return isinstance(wanted, type) and issubclass(wanted, dict) and hasattr(wanted, "__total__")
 
 
 def adapter(wanted: Any) -> Any:

@@ -7,11 +7,11 @@ import getpass
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from ...errors import InvalidArgument, SettingsError
+from ...errors import SettingsError
 from ...keys import prefix_end, text_of
 from ...operations.compare import mod_revision
 from ...operations.txn import Txn, put
-from ...recipes.configuration.model import StoredModel
+from ...recipes.configuration.model import StoredModel, Values
 from ...recipes.configuration.release import (
     Canary,
     Layer,
@@ -130,7 +130,7 @@ class Releases:
 
     def publish(
         self,
-        values: Mapping[str, Any],
+        values: Values,
         *,
         author: str | None = None,
         comment: str = "",
@@ -140,8 +140,13 @@ class Releases:
 
         This ends all canaries. The release lists them in ``ended_trials``.
 
+        An instance of the model is stored as JSON, under the aliases that the model reads. Fields
+        that were never set on a pydantic model are left out, so inherited settings still apply. A
+        dataclass has all of its fields stored. Secrets must be ``secret://`` references.
+
         Args:
-            values: The complete settings for this application and environment.
+            values: The complete settings for this application and environment, as a mapping or
+                an instance of the model.
             author: The author to record. None uses this process's user name.
             comment: A description of the change.
             based_on: The number of the release that the change is based on. Nothing is published
@@ -152,13 +157,14 @@ class Releases:
 
         Raises:
             SettingsError: The values fail validation, or ``based_on`` is not the active release.
-            InvalidArgument: ``values`` is not a JSON-serializable mapping, or is too large.
+            InvalidArgument: ``values`` cannot be stored as JSON, is too large, or is an instance
+                that holds a secret in plaintext.
         """
         return self._add(values, author, comment, based_on, Pointer.publish)
 
     def start_trial(
         self,
-        values: Mapping[str, Any],
+        values: Values,
         *,
         labels: Mapping[str, str] | None = None,
         percent: float = 100,
@@ -169,7 +175,8 @@ class Releases:
         """Publish a canary release, which only some instances use.
 
         Args:
-            values: The complete settings for this application and environment.
+            values: The complete settings for this application and environment, as a mapping or
+                an instance of the model. See :meth:`publish`.
             labels: Labels that an instance must all have to take part. None matches every instance.
             percent: The percentage of matching instances that take part, above 0 and up to 100.
                 The selection is deterministic.
@@ -278,7 +285,7 @@ class Releases:
 
     def _add(
         self,
-        values: Mapping[str, Any],
+        given: Values,
         author: str | None,
         comment: str,
         based_on: int | None,
@@ -291,8 +298,9 @@ class Releases:
         ``is_new=False`` allows unknown names, because the model may have changed since the values
         were first published.
         """
-        if not isinstance(values, Mapping):
-            raise InvalidArgument(f"values must be a mapping; got {type(values).__name__}")
+        values = self._model.stored_values(given)
+        if self._model.is_instance(given):
+            self._check_references_kept(values)
         self._check_values(values, is_new=is_new)
         while True:
             pointer, revision = self._pointer()
@@ -345,6 +353,15 @@ class Releases:
             except SettingsError as error:
                 text = f"validation failed for environment {env!r}: {error}"
                 raise SettingsError(text) from None
+
+    def _check_references_kept(self, values: Mapping[str, Any]) -> None:
+        """Raise InvalidArgument if the values would replace a secret reference with plaintext."""
+        from ...recipes.configuration.instances import check_references_kept
+
+        parts = layers(self._layer.app, self._layer.env, self._inherits)
+        releases = ReleaseReader(self._kv, parts).read_active()
+        active = (releases[each][1] for each in parts if each in releases)
+        check_references_kept(merged([self._defaults, *active]), values)
 
     def _other_envs(self) -> list[str]:
         start = f"{self._layer.prefix.removesuffix(f'{DEFAULT_ENV}/')}"

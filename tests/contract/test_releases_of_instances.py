@@ -1,0 +1,32 @@
+"""Publishing an instance of the model of an application's settings."""
+
+import pytest
+from pydantic import BaseModel
+
+from etcd_pinwheel import InvalidArgument
+
+
+class Pool(BaseModel):
+    size: int = 1
+    name: str = "default"
+    password: str = ""
+
+
+def test_an_instance_keeps_inherited_settings(etcd):
+    etcd.releases("app", Pool).publish(Pool(name="shared"))
+    releases = etcd.releases("app", Pool, env="prod")
+    assert releases.publish(Pool(size=2)).values == {"size": 2}
+    assert releases.start_trial(Pool(size=3), labels={"canary": "yes"}).values == {"size": 3}
+    with etcd.settings("app", Pool, env="prod") as settings:
+        assert settings.current == Pool(size=2, name="shared")
+
+
+def test_a_resolved_secret_is_not_published(etcd):
+    etcd.releases("app", Pool).publish(Pool(password="secret://db"))
+    releases = etcd.releases("app", Pool, env="prod")
+    with etcd.settings("app", Pool, env="prod", resolve=lambda _: "hunter2") as settings:
+        changed = settings.current.model_copy(update={"size": 2})
+    with pytest.raises(InvalidArgument, match="password is a secret:// reference") as caught:
+        releases.publish(changed)
+    assert "hunter2" not in str(caught.value)
+    assert releases.history() == ()
