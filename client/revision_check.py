@@ -1,19 +1,16 @@
-"""A warning for a compare-and-swap that uses ``kv.revision`` in place of ``kv.mod_revision``.
+"""Detection of a compare-and-swap that uses ``kv.revision`` in place of ``kv.mod_revision``.
 
 ``kv.revision`` is the store's revision at the time of the read. It equals ``kv.mod_revision`` only
 if no other key was written in between, so the mistake passes tests and fails in production.
 
 The revision stays an exact ``int``, because serializers such as PyYAML's reject subclasses. To
 recognize it in a condition, this module remembers the last one that the application accessed.
-Reads cost nothing extra. If another thread accesses a revision in between, the warning is missed.
+Reads cost nothing extra. If another thread accesses a revision in between, the mistake is missed.
 """
 
 from __future__ import annotations
 
-import warnings
 from typing import Any
-
-from .runtime.stacklevel import caller_stacklevel
 
 _last_access: list[tuple[bytes, int] | None] = [None]
 """The key and ``revision`` last accessed on a KeyValue whose ``mod_revision`` is different."""
@@ -38,14 +35,8 @@ def forget_store_revision() -> None:
     _last_access[0] = None
 
 
-def warn_if_store_revision(target: str, key: bytes, operand: object) -> None:
-    """Warn if a key's ``target`` is tested for equality with the revision of a read of that key."""
+def is_store_revision(key: bytes, number: object) -> bool:
+    """Return whether a number is the ``revision`` of a read in which the key was older."""
     last = _last_access[0]
     # Identity tells it apart from an equal number of another origin, unless Python caches the int.
-    if last is not None and last[0] == key and last[1] is operand:
-        warnings.warn(
-            f"{target}({key!r}) cannot equal kv.revision ({operand}), which is the store's "
-            f"revision at the time of the read; compare it with kv.{target}",
-            RuntimeWarning,
-            stacklevel=caller_stacklevel(),
-        )
+    return last is not None and last[0] == key and last[1] is number

@@ -8,13 +8,15 @@ one of :func:`version`, :func:`create_revision`, :func:`mod_revision`, :func:`va
 
 from __future__ import annotations
 
+import warnings
 from dataclasses import dataclass
 from typing import Any, NoReturn, TypeAlias
 
 from ...protos.etcdserverpb import Compare as ComparePb
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
-from ..revision_check import warn_if_store_revision
+from ..revision_check import is_store_revision
+from ..runtime.stacklevel import caller_stacklevel
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,8 +107,14 @@ class Comparable:
 
     def _compare(self, operator: str, operand: Operand) -> Compare:
         right = self._right_side(operand)
-        if operator in ("==", "!=") and self._target in ("mod_revision", "create_revision"):
-            warn_if_store_revision(self._target, self._key, right)
+        tests_revision = operator in ("==", "!=") and self._target.endswith("_revision")
+        if tests_revision and is_store_revision(self._key, right):
+            warnings.warn(
+                f"{self!r} is compared with kv.revision ({right!r}), which is the store's revision "
+                f"at the time of the read; compare it with kv.{self._target}",
+                RuntimeWarning,
+                stacklevel=caller_stacklevel(),
+            )
         return Compare(self._target, self._key, self._range_end, operator, right)
 
     def _right_side(self, operand: Any) -> int | bytes:

@@ -15,8 +15,8 @@ class KeyDict(dict[str, V]):
     __slots__ = ()
 
     def __missing__(self, key: object) -> V:
-        if isinstance(key, bytes) and key in self:
-            return self[_as_text(key)]
+        if isinstance(key, bytes) and (name := text_of(key)) in self:
+            return self[name]
         raise KeyError(key)
 
     def __contains__(self, key: object) -> bool:
