@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 LAUNCHER = """
 import _interpreters, sys
 interpreter = _interpreters.create(sys.argv[1])
-failure = _interpreters.exec(interpreter, f"import sys; sys.path[:] = {sys.path!r}\\n{sys.argv[2]}")
+failure = _interpreters.exec(interpreter, sys.argv[2])
 _interpreters.destroy(interpreter)
 print(failure.formatted if failure else "works")
 """
