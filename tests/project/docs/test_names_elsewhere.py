@@ -61,6 +61,7 @@ def test_our_names_run(tmp_path: Path) -> None:
         names = {"put": etcd_pinwheel.put, "version": etcd_pinwheel.version, "etcd": etcd}
         names |= {"key": "a/1", "end": "b", "prefix": "a/", "value": "v", "name": "name"}
         names |= {"ifs": [], "ops": [], "others": [], "lease": lease, "path": tmp_path / "saved"}
+        names |= {"keys": ["a/1", "a/2"], "items": {"a/1": "v"}, "old": "v"}
         names["function"] = lambda _: "new"
         for code in columns()["Client"]:
             assert eval(f"etcd.{code}", names) is not None, code
