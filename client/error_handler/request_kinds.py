@@ -19,6 +19,10 @@ _SERVED_LOCALLY: Final = frozenset(
     }
 )
 
+MAX_SMALL_READS: Final = 16
+"""The latency of a longer read-only transaction, such as a batch of ``get_many``, reflects its
+size. Hedging it would duplicate large responses and make a healthy member look slow."""
+
 STREAM: Final = PickInfo(RequestKind.STREAM)
 _WRITE: Final = PickInfo(RequestKind.WRITE, is_small=True)
 _ADMINISTRATIVE_WRITE: Final = PickInfo(RequestKind.WRITE)
@@ -41,7 +45,7 @@ def pick_info_of(rpc: Rpc[Any, Any], request: Any, need: Consistency) -> PickInf
         if not reads_only(request):
             return _WRITE
         ops = (*request.success, *request.failure)
-        is_small = bool(ops) and all(
+        is_small = 0 < len(ops) <= MAX_SMALL_READS and all(
             op.request_range.key and not op.request_range.range_end for op in ops
         )
     elif need is _QUORUM and rpc not in READ_ONLY:
