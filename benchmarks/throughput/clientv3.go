@@ -52,6 +52,10 @@ func call(etcd *clientv3.Client, operation, key string) error {
 		_, err := etcd.Put(ctx, key, value)
 		return err
 	}
+	if operation == "delete" {
+		_, err := etcd.Delete(ctx, key)
+		return err
+	}
 	found, err := etcd.Get(ctx, key)
 	if err == nil && (len(found.Kvs) != 1 || string(found.Kvs[0].Value) != value) {
 		return fmt.Errorf("%q has another value", key)
