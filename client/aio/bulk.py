@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterable, Callable, Iterable, Mapping
 from typing import Final, TypeVar
 
+from ..arguments import Duration
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
@@ -29,7 +30,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.GetManyResult:
         """Read any number of keys at one revision.
 
@@ -90,7 +91,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.PutManyResult:
         """Write any number of keys. Each batch is atomic, but the whole operation is not.
 
@@ -148,7 +149,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.DeleteManyResult:
         """Delete any number of keys. Each batch is atomic, but the whole operation is not.
 

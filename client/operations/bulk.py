@@ -17,6 +17,7 @@ from ...protos.errors import TOO_MANY_OPS
 from ...protos.etcdserverpb import TxnRequest, TxnResponse
 from ...protos.rpcs import KV_TXN
 from .. import arguments
+from ..arguments import Duration
 from ..bulk_results import DeleteManyResult, GetManyResult, PutManyResult
 from ..error_handler.decision import Idempotency
 from ..error_handler.retry_modes import Retry
@@ -67,7 +68,7 @@ class BulkOperation(Generic[Result]):
         given: Any,
         batch_size: int,
         concurrency: int,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         self._batch_size = arguments.whole_number("batch_size", batch_size, 1, 2**31)
         self._concurrency = arguments.whole_number("concurrency", concurrency, 1, MAX_CONCURRENCY)
@@ -188,7 +189,7 @@ class GetMany(BulkOperation[GetManyResult]):
         serializable: bool,
         batch_size: int | None,
         concurrency: int,
-        timeout: float | None,
+        timeout: Duration | None,
         max_receive_bytes: int | None = None,
     ) -> None:
         self._requested_revision = arguments.revision("revision", revision)
@@ -310,7 +311,7 @@ class _BulkWrite(BulkOperation[Result]):
         retry: Retry | None,
         batch_size: int | None,
         concurrency: int,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         self._retry = caller.retry_of(retry)
         if batch_size is None:  # an exactly-once write needs one operation for its marker

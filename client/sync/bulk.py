@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeVar
 
+from ..arguments import Duration
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
@@ -30,7 +31,7 @@ class Bulk(Configurable[SyncCore]):
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.GetManyResult:
         """Read any number of keys at one revision.
 
@@ -89,7 +90,7 @@ class Bulk(Configurable[SyncCore]):
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.PutManyResult:
         """Write any number of keys. Each batch is atomic, but the whole operation is not.
 
@@ -147,7 +148,7 @@ class Bulk(Configurable[SyncCore]):
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.DeleteManyResult:
         """Delete any number of keys. Each batch is atomic, but the whole operation is not.
 
