@@ -16,7 +16,8 @@ T = TypeVar("T")
 class GetManyResult(Mapping[bytes, KeyValue]):
     """The result of ``get_many``: a read-only mapping of the keys that exist, in input order.
 
-    Lookups accept ``str`` and bytes. Iteration yields bytes.
+    Lookups accept ``str`` and bytes. Iteration yields bytes. Each value's ``revision`` is the
+    revision that was read, even if the store had moved on.
     """
 
     revision: int
