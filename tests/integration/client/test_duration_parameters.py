@@ -34,6 +34,8 @@ ARGUMENTS = {
     "address": "127.0.0.1:1",
     "condition": lambda _: False,
     "function": lambda _: b"",
+    "items": {"k": "v"},
+    "keys": ["k"],
     "path": "snapshot.db",
     "peer_urls": "http://127.0.0.1:1",
     "request": RangeRequest(key=b"k"),
