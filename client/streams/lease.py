@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
-from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
+from ...protos.rpc import Rpc
+from ...protos.rpcs import LEASE_LEASE_GRANT, LEASE_LEASE_KEEP_ALIVE, LEASE_LEASE_TIME_TO_LIVE
 from ..error_handler.classification import AttemptError
 from ..errors import LeaseLost, PermissionDenied, Unauthenticated
 from ..interceptors.caller import Caller
@@ -14,12 +15,14 @@ from ..operations.lease import LeaseGrant as LeaseGrant
 from ..operations.lease import grant_lease, lease_not_found, time_to_live, to_chosen_id, to_ttl
 from ..operations.until_known import until_known
 from ..runtime.clock import clock_that_counts_sleep
-from ..runtime.flow import Flow
+from ..runtime.flow import Flow, Send
 from .keep_alive import LossReason, Renewal
 
 # Pickles from earlier releases look for these two classes here
 from ..operations.lease import LeaseRevocation as LeaseRevocation  # isort: skip
 from ..operations.lease import LeaseTimeToLive as LeaseTimeToLive  # isort: skip
+
+_Result = TypeVar("_Result", LeaseGrant, LeaseTimeToLive)
 
 Opening: TypeAlias = Callable[[], Flow[tuple[LeaseGrant, Renewal]]]
 """A factory for the flow that opens a lease. It can be called again after a failure."""
@@ -48,8 +51,8 @@ def open_lease(
 
     ``ambiguous_failures`` collects the failed attempts that may still have granted a lease.
     """
-    requested_at = clock_that_counts_sleep()
-    granted = yield from grant_lease(caller, ttl, lease_id, timeout, ambiguous_failures)
+    flow = grant_lease(caller, ttl, lease_id, timeout, ambiguous_failures)
+    granted, requested_at = yield from _with_send_time(flow, LEASE_LEASE_GRANT)
     return granted, Renewal.granted(granted.id, granted.ttl, requested_at)
 
 
@@ -68,12 +71,36 @@ def keep_alive(caller: Caller, lease: LeaseLike, *, timeout: float | None = None
     """Return an opening that adopts an existing lease."""
 
     def opening() -> Flow[tuple[LeaseGrant, Renewal]]:
-        requested_at = clock_that_counts_sleep()
-        found = yield from time_to_live(caller, lease, timeout=timeout)
+        flow = time_to_live(caller, lease, timeout=timeout)
+        found, requested_at = yield from _with_send_time(flow, LEASE_LEASE_TIME_TO_LIVE)
         renewal = Renewal(found.id, found.granted_ttl, requested_at + found.ttl, requested_at)
         return LeaseGrant(found.id, found.granted_ttl, found.header), renewal
 
     return opening
+
+
+def _with_send_time(flow: Flow[_Result], rpc: Rpc[Any, Any]) -> Flow[tuple[_Result, float]]:
+    """Run a call about a lease, and also return the send time of the attempt that succeeded.
+
+    If the deadline counted from the start of the call, a lease that is granted after an outage
+    would be lost at once. The start is the fallback for a response that an interceptor provides.
+    """
+    started_at = clock_that_counts_sleep()
+    send_times: dict[int, float] = {}
+    try:
+        step = next(flow)
+        while True:
+            sent_at = clock_that_counts_sleep()
+            try:
+                response = yield step
+            except BaseException as error:
+                step = flow.throw(error.with_traceback(None))
+            else:
+                if isinstance(step, Send) and step.rpc is rpc:
+                    send_times.setdefault(response.ID, sent_at)
+                step = flow.send(response)
+    except StopIteration as stop:
+        return stop.value, send_times.get(stop.value.id, started_at)
 
 
 def renewed_ttl(renewal: Renewal) -> int:

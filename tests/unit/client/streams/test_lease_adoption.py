@@ -1,7 +1,11 @@
-"""``keep_alive()`` takes over a lease that was granted earlier."""
+"""The first deadline of a lease that is granted, or taken over by ``keep_alive()``."""
 
+import pytest
+
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.client.streams import lease
-from etcd_pinwheel.protos.etcdserverpb import LeaseTimeToLiveResponse
+from etcd_pinwheel.protos.errors import NO_LEADER
+from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse
 from tests.support.client.scene import A, Scene
 
 
@@ -13,3 +17,21 @@ def test_the_deadline_follows_the_remaining_ttl_and_renewal_is_due_at_once(monke
     grant, renewal = scene.play(lease.keep_alive(scene.call, 7)(), lambda _: response)
     assert (grant.id, grant.ttl) == (7, 60)
     assert (renewal.deadline, renewal.next_send) == (requested_at + 2, requested_at)
+
+
+@pytest.mark.parametrize(
+    ("opening", "response"),
+    [
+        (lease.lease, LeaseGrantResponse(ID=7, TTL=7)),
+        (lease.keep_alive, LeaseTimeToLiveResponse(ID=7, TTL=7, grantedTTL=60)),
+    ],
+)
+def test_the_deadline_counts_from_the_attempt_that_succeeded(monkeypatch, opening, response):
+    """A call that outlasts the TTL must not return a lease that already counts as lost."""
+    scene = Scene("round_robin", A)
+    scene.attempt_seconds = 3.0
+    monkeypatch.setattr(lease, "clock_that_counts_sleep", lambda: scene.now)
+    failure = AttemptFailed(NO_LEADER.code, NO_LEADER.text)
+    flow = opening(scene.call, 7, timeout=60)()
+    _, renewal = scene.script(flow, failure, failure, failure, response)
+    assert renewal.deadline == pytest.approx(scene.now - 3.0 + 7)
