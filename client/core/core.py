@@ -35,8 +35,8 @@ _WatchKey: TypeAlias = tuple[bool, str, Metadata]
 class ClientCore(Generic[AnyPump]):
     """A client's caller, its shared streams, and the leases and locks that it holds.
 
-    All leases share one stream. Watches share one stream for each combination of options that
-    applies to a whole stream. A namespace or a view has a shallow copy with its own caller.
+    All leases share one pump. Watches share one stream for each combination of options that applies
+    to a whole stream. A namespace or a view has a shallow copy with its own caller.
     """
 
     def __init__(self, runtime: Runtime, caller: Caller) -> None:
@@ -50,7 +50,7 @@ class ClientCore(Generic[AnyPump]):
         self._view_watches: WeakValueDictionary[_WatchKey, AnyPump] = WeakValueDictionary()
         """The streams of views with their own metadata, which may differ for every request."""
         self._keep_alive: list[AnyPump] = []
-        """The keep-alive stream, once it is needed. It is in a list so that copies share it."""
+        """The keep-alive pump, once it is needed. It is in a list so that copies share it."""
         self.claims: dict[bytes, Any] = {}
         """The locks and candidacies that may have a key, by its full key."""
         self.leases: set[Any] = set()
@@ -141,7 +141,7 @@ class ClientCore(Generic[AnyPump]):
             return cast("WatchMachine", pump.machine), pump
 
     def for_leases(self) -> tuple[KeepAliveMachine, AnyPump]:
-        """Return the state machine and the pump of the keep-alive stream."""
+        """Return the state machine and the pump of the keep-alive streams."""
         from ..streams.keep_alive import KeepAliveMachine
 
         with self._lock:

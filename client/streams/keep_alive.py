@@ -1,39 +1,57 @@
-"""The state machine that renews leases on a shared stream and detects lease loss.
+"""The state machine that renews leases on shared streams and detects lease loss.
 
 It performs no I/O. See stream.py.
 
-A lease is renewed after a third of its TTL. The client tracks a local deadline: the send time of
-the last *acknowledged* renewal plus the TTL in its response. The server counts from when the
-renewal arrived, so the local deadline is never later than the server's, however long the response
-takes. ``now`` includes system sleep but timers do not, so deadlines are checked every second.
+Rule 1: deadlines. A lease is due after a third of its TTL. The client tracks a local deadline: the
+send time of the last *acknowledged* renewal plus the TTL in its response. The server counts from
+when the renewal arrived, so the local deadline is never later than the server's, however long the
+response takes. A lease is lost only when its deadline passes. ``now`` includes system sleep but
+timers do not, so deadlines are checked every second.
 
-If a renewal gets no response within a sixth of the TTL, the stream is reopened, on another endpoint
-if possible, and all leases are renewed there. This detects a half-open connection while there is
-still time to retry, instead of when TCP gives up after 15 minutes. A lease is lost only when its
-deadline passes.
+Rule 2: order. Due leases wait in a backlog, and the earliest deadline is sent first. They use the
+main stream, and extra streams while that cannot keep up (see renewal_streams.py).
 
-Since 3.4.42, 3.5.28, 3.6.9 and 3.7.0, etcd ends the whole stream if a renewed lease has a key that
-the user may not write. etcd responds in order, so the denied request is the oldest outstanding one.
-That lease is retried after all the others until its deadline, because the user may regain the
-permission.
+Rule 3: silence. A stream that owes a response and is silent for a sixth of the shortest TTL is
+canceled. The main stream is reopened, on another endpoint if possible, and all leases are renewed.
+This detects a half-open connection while there is still time to retry, instead of when TCP gives up
+after 15 minutes. A slow stream that keeps responding is never canceled, but a lease that has waited
+on it for a sixth of its TTL is due again, for another stream.
+
+Rule 4: probes. An extra stream may be on a hung member, or held back by a limit on concurrent
+streams. Until it responds, it gets only one request, for a lease that stays in the backlog.
+
+Rule 5: denials. Since 3.4.42, 3.5.28, 3.6.9 and 3.7.0, etcd ends the whole stream if a renewed
+lease has a key that the user may not write. etcd responds in order, so the denied request is the
+oldest outstanding one. That lease is retried after all the others until its deadline, because the
+user may regain the permission.
 """
 
 from __future__ import annotations
 
 import heapq
-from collections import deque
-from dataclasses import dataclass, field
+from collections import Counter
+from dataclasses import dataclass
 from enum import StrEnum
-from itertools import count
+from itertools import chain, count
 from random import Random
-from typing import Final
+from typing import Final, NamedTuple, TypeAlias
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import PermissionDenied, TimedOut, Unauthenticated
-from .stream import Actions, Notify, Phase, StreamMachine
+from .renewal_streams import RenewalStream, Request, StreamDemand
+from .stream import (
+    Actions,
+    CancelStream,
+    Notify,
+    OnExtraStream,
+    OpenStream,
+    Phase,
+    SendMessage,
+    StreamMachine,
+)
 
 _NEVER: Final = float("inf")
 MIN_RESPONSE_SECONDS: Final = 0.5
@@ -41,6 +59,8 @@ MAX_RESPONSE_SECONDS: Final = 30.0
 UNKNOWN_TTL_RESPONSE_SECONDS: Final = 2.0
 CHECK_SECONDS: Final = 1.0
 """The interval between deadline checks, which bounds how late a loss is noticed after sleep."""
+
+_Actions: TypeAlias = Actions[LeaseKeepAliveRequest]
 
 
 class LossReason(StrEnum):
@@ -76,6 +96,7 @@ class Renewal:
     deadline: float = _NEVER
     """The time at which the lease counts as lost. It only moves forward."""
     next_send: float = 0.0
+    """The time at which the lease is due. Infinite while it is in the backlog."""
     once: bool = False
     is_over: bool = False
     """Whether the lease is lost, or its single renewal has completed."""
@@ -86,13 +107,15 @@ class Renewal:
     """The TTL in the last response."""
     attempts: int = 0
     """The number of requests that the server may have applied, with or without a response."""
-    stream_attempts: int = 0
-    """The number of those requests that were sent on the current stream."""
     added_at: float = 0.0
-    response_deadline: float = _NEVER
-    """The time at which to abandon the stream. Infinite while no response is outstanding."""
-    is_interrupted: bool = False
-    """Whether the lease has been without a stream since its last response."""
+    sent_at: float = -_NEVER
+    """The send time of the latest request."""
+    renewed_at: float = -_NEVER
+    """The send time of the latest acknowledged request."""
+    scheduled_at: float = _NEVER
+    """The time of this renewal's valid entry in the machine's schedule."""
+    streams_seen: int = 0
+    """The number of streams that had responded when this lease was added or last acknowledged."""
 
     @classmethod
     def granted(cls, lease_id: int, ttl_seconds: int, sent_at: float) -> Renewal:
@@ -100,70 +123,91 @@ class Renewal:
         return cls(lease_id, ttl_seconds, sent_at + ttl_seconds, sent_at + ttl_seconds / 3)
 
     @property
-    def due(self) -> float:
-        """The next time at which the machine must act on this renewal."""
-        return min(self.deadline, self.next_send, self.response_deadline)
-
-    @property
     def response_timeout_seconds(self) -> float:
-        """The time to wait for a response before abandoning the stream."""
+        """The time to wait for a response before trying another stream."""
         if self.ttl_seconds is None:
             return UNKNOWN_TTL_RESPONSE_SECONDS
         return min(max(self.ttl_seconds / 6, MIN_RESPONSE_SECONDS), MAX_RESPONSE_SECONDS)
 
-    def sent(self, now: float) -> None:
-        self.attempts += 1
-        self.stream_attempts += 1
-        self.next_send = _NEVER
-        self.response_deadline = min(self.response_deadline, now + self.response_timeout_seconds)
-
     def record_response(self, ttl_seconds: int, sent_at: float) -> None:
+        """Record the response to a request that was sent at ``sent_at``."""
         self.ttl_seconds = self.renewed_ttl_seconds = ttl_seconds
         known = self.deadline if self.deadline != _NEVER else 0.0
         self.deadline = max(known, sent_at + ttl_seconds)
+        self.renewed_at = sent_at
         self.next_send = sent_at + ttl_seconds / 3
-        self.response_deadline = _NEVER
-
-    def interrupted(self, *, maybe_applied: bool) -> None:
-        """Record that the stream was lost. The next stream starts by renewing every lease.
-
-        ``maybe_applied`` is whether the server may have applied the unacknowledged requests.
-        """
-        if not maybe_applied:
-            self.attempts -= self.stream_attempts
-        self.stream_attempts = 0
-        self.next_send = self.response_deadline = _NEVER
-        self.is_interrupted = True
+        if self.sent_at > sent_at:  # a later request is still in flight
+            self.next_send = max(self.next_send, self.sent_at + self.response_timeout_seconds)
 
 
 @dataclass(frozen=True, slots=True)
 class Resumed:
     """The subject of a Notify that the cluster may have been restored from a snapshot.
 
-    It follows a lease's first response after a reconnection, and a revision that went backward.
+    It follows a lease's first response after any new stream has responded, and a revision that went
+    backward.
     """
 
     renewal: Renewal
 
 
-@dataclass(slots=True)
-class _Schedule:
-    """A heap of renewals by due time. An entry is stale if its renewal's due time has changed."""
+class _Entry(NamedTuple):
+    """A renewal in the backlog. The leading fields are its sort key."""
 
-    _heap: list[tuple[float, int, Renewal]] = field(default_factory=list)
-    _order: count[int] = field(default_factory=count)
+    is_denied: bool
+    deadline: float
+    order: int
+    added_at: float
+    renewal: Renewal
 
-    def put(self, renewal: Renewal, time: float) -> None:
-        heapq.heappush(self._heap, (time, next(self._order), renewal))
 
-    def first_time(self) -> float | None:
-        return self._heap[0][0] if self._heap else None
+class _Backlog:
+    """The due renewals that are not sent yet, by deadline."""
 
-    def pop_until(self, now: float) -> list[Renewal]:
-        due = []
-        while self._heap and self._heap[0][0] <= now:
-            due.append(heapq.heappop(self._heap)[2])
-        return due
+    def __init__(self) -> None:
+        self._entries: dict[Renewal, _Entry] = {}
+        self._heap: list[_Entry] = []
+        """The entries, including discarded ones."""
+        self._order = count()
+
+    def __len__(self) -> int:
+        return len(self._entries)
+
+    def add(self, renewal: Renewal, now: float, *, is_denied: bool) -> None:
+        """Add a renewal, unless it is already waiting."""
+        if renewal in self._entries:
+            return
+        # A single renewal has no known deadline, but its caller is waiting
+        deadline = min(
+            renewal.deadline,
+            renewal.added_at + UNKNOWN_TTL_RESPONSE_SECONDS if renewal.once else _NEVER,
+        )
+        entry = _Entry(is_denied, deadline, next(self._order), now, renewal)
+        self._entries[renewal] = entry
+        heapq.heappush(self._heap, entry)
+
+    def discard(self, renewal: Renewal) -> None:
+        """Remove a renewal if it is waiting."""
+        if self._entries.pop(renewal, None) and len(self._heap) > 2 * len(self._entries):
+            self._heap = sorted(self._entries.values())
+
+    def first(self) -> Renewal:
+        """Return the most urgent renewal. The backlog must not be empty."""
+        while self._entries.get(self._heap[0].renewal) is not self._heap[0]:
+            heapq.heappop(self._heap)
+        return self._heap[0].renewal
+
+    def required_rate(self, now: float) -> float:
+        """Return the renewals per second at which none waits longer than its response timeout.
+
+        A renewal that has used up most of that time gets a further quarter of it.
+        """
+        rate = 0.0
+        for entry in self._entries.values():
+            if not entry.is_denied:
+                timeout = entry.renewal.response_timeout_seconds
+                rate += 1 / max(entry.added_at + timeout - now, timeout / 4)
+        return rate
 
 
 class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveResponse]):
@@ -173,44 +217,68 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         super().__init__(random, linger_seconds=linger_seconds)
         self._renewals: dict[int, list[Renewal]] = {}
         """Invariant: no empty lists."""
-        self._unanswered: dict[int, deque[float]] = {}
-        """The send times of outstanding requests on this stream, by lease, oldest first. The server
-        responds in order, so a response belongs to its lease's oldest request."""
         self._denied: dict[int, PermissionDenied] = {}
         """Leases whose last renewal was denied. Invariant: each is also in ``_renewals``."""
-        self._schedule = _Schedule()
+        self._schedule: list[tuple[float, int, Renewal]] = []
+        """A heap of the times at which renewals may be due or lost."""
+        self._order = count()
+        self._backlog = _Backlog()
+        self._streams = {0: RenewalStream(0)}
+        """The main stream and then the extra ones, by number."""
+        self._numbers = count(1)
+        self._demand = StreamDemand()
+        self._streams_seen = 0
+        """The number of streams that have ever responded."""
+        self._timeouts: Counter[float] = Counter()
+        """The response timeouts of all renewals."""
+        self._timeout_seconds = _NEVER
+        """The shortest of them, which applies to every stream."""
+        self._silence_check_at = _NEVER
+        """No stream times out before this. Responses do not move it, which saves timer updates."""
         self._checked_at = 0.0
-        self._revision = 0
-        """The revision in the last response."""
 
     # Requests from leases
 
-    def add(self, renewal: Renewal, now: float) -> Actions[LeaseKeepAliveRequest]:
+    def add(self, renewal: Renewal, now: float) -> _Actions:
         """Start keeping a lease alive, or renew it once."""
         if self.closed_by is not None:
             renewal.loss, renewal.cause = LossReason.CLOSED, self.closed_by
             return ()
         renewal.added_at = self._checked_at = now
-        renewal.is_interrupted = self.phase is not Phase.OPEN
+        renewal.streams_seen = self._streams_seen
         self._renewals.setdefault(renewal.lease_id, []).append(renewal)
-        if self.phase is Phase.OPEN and renewal.next_send <= now:
-            self._renew(renewal.lease_id, now)
-        else:
-            self._plan(renewal)
+        self._count_timeout(renewal.response_timeout_seconds, 1)
+        self._plan(renewal, now)
         return self._settle(now)
 
-    def remove(
-        self, renewal: Renewal, reason: LossReason, now: float
-    ) -> Actions[LeaseKeepAliveRequest]:
+    def remove(self, renewal: Renewal, reason: LossReason, now: float) -> _Actions:
         """Stop keeping a lease alive."""
         self._end(renewal, reason)
         return self._settle(now)
 
-    def broke(self, error: Exception | None, now: float) -> Actions[LeaseKeepAliveRequest]:
+    # Events, reported by the pump
+
+    def broke(self, error: Exception | None, now: float) -> _Actions:
         """Handle a stream that ended. A denied renewal is no stream failure, so reset backoff."""
         if isinstance(error, PermissionDenied):
             self._backoff.reset()
         return super().broke(error, now)
+
+    def extra_opened(self, number: int, now: float) -> _Actions:
+        if stream := self._streams.get(number):
+            stream.is_open = True
+            self._probe(stream, now)
+        return self._settle(now)
+
+    def extra_received(self, number: int, message: LeaseKeepAliveResponse, now: float) -> _Actions:
+        if stream := self._streams.get(number):
+            self._on_response(stream, message, now)
+        return self._settle(now)
+
+    def extra_broke(self, number: int, error: Exception | None, now: float) -> _Actions:
+        if stream := self._streams.pop(number, None):
+            self._on_failure(stream, error, now)
+        return self._settle(now)
 
     # StreamMachine hooks
 
@@ -218,126 +286,85 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         return bool(self._renewals)
 
     def _on_open(self, now: float) -> None:
-        for lease_id in self._renewals:
-            if lease_id not in self._denied:
-                self._renew(lease_id, now)
-        for lease_id in self._denied:  # last, because they may end the stream
-            renewals = self._renewals[lease_id]
-            if any(renewal.next_send <= now for renewal in renewals):
-                self._renew(lease_id, now)
-            else:
-                for renewal in renewals:
-                    self._plan(renewal)
+        main = self._streams[0]
+        main.is_open = True
+        if not (self._denied and isinstance(self.last_error, PermissionDenied)):  # a reconnection
+            for renewal in self._all_renewals():
+                if renewal.lease_id not in self._denied:
+                    self._make_due(renewal, now)
+        self._dispatch(now)
+        if not main.requests:
+            self._probe(main, now)
 
     def _on_message(self, message: LeaseKeepAliveResponse, now: float) -> None:
         self._served(now)
-        if message.header.revision < self._revision:
-            for each in self._renewals.values():
-                for renewal in each:
-                    self._do(Notify(Resumed(renewal)))
-        self._revision = message.header.revision
-        sent = self._unanswered.get(message.ID)
-        sent_at = sent.popleft() if sent else None
-        if not sent:
-            self._unanswered.pop(message.ID, None)
-        self._denied.pop(message.ID, None)
-        renewals = list(self._renewals.get(message.ID, ()))
-        for renewal in renewals:
-            if message.TTL <= 0:
-                self._end(renewal, LossReason.EXPIRED)
-            elif sent_at is not None:
-                self._prolong(renewal, message.TTL, sent_at)
+        self._on_response(self._streams[0], message, now)
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
-        if isinstance(error, PermissionDenied) and self._unanswered:
-            self._deny(min(self._unanswered, key=lambda each: self._unanswered[each][0]), error)
-        self._unanswered.clear()
-        maybe_applied = not nothing_came_of(error, self._requests)
-        for renewals in self._renewals.values():
-            for renewal in renewals:
-                renewal.interrupted(maybe_applied=maybe_applied)
-                if renewal.lease_id in self._denied:
-                    renewal.next_send = now + renewal.response_timeout_seconds
-                self._plan(renewal)
-        if isinstance(error, Unauthenticated) and not is_about_token(error):
-            self._end_single_renewals(error)
-
-    def _deny(self, lease_id: int, error: PermissionDenied) -> None:
-        """Record that renewing a lease was denied, and fail its single renewals with the error."""
-        for renewal in list(self._renewals.get(lease_id, ())):
-            if renewal.once:
-                renewal.cause = error
-                self._end(renewal, LossReason.DENIED)
-        if lease_id in self._renewals:
-            self._denied[lease_id] = error
-
-    def _end_single_renewals(self, error: Unauthenticated) -> None:
-        """Fail all single renewals because the username or password is wrong.
-
-        Periodic renewals continue until their deadline, because the account may be fixed in time.
-        """
-        for renewal in [each for renewals in self._renewals.values() for each in renewals]:
-            if renewal.once:
-                renewal.cause = error
-                self._end(renewal, LossReason.UNANSWERED)
+        lost, self._streams[0] = self._streams[0], RenewalStream(0)
+        self._on_failure(lost, error, now)
 
     def _on_time(self, now: float) -> None:
-        is_unanswered = False
         self._checked_at = now
-        for renewal in self._schedule.pop_until(now):
-            if renewal.is_over or renewal.due > now:
+        while self._schedule and self._schedule[0][0] <= now:
+            time, _, renewal = heapq.heappop(self._schedule)
+            if renewal.is_over or time != renewal.scheduled_at:
                 continue
+            renewal.scheduled_at = _NEVER
             if renewal.deadline <= now:
                 denial = self._denied.get(renewal.lease_id)
                 renewal.cause = denial or self.last_error
                 self._end(renewal, LossReason.DENIED if denial else LossReason.UNANSWERED)
-                continue
-            is_unanswered = is_unanswered or renewal.response_deadline <= now
-            if renewal.next_send <= now and self.phase is Phase.OPEN:
-                self._renew(renewal.lease_id, now)
             else:
-                self._plan(renewal)
-        if is_unanswered:
-            self._abandon_stream(_unanswered(), now)
+                self._plan(renewal, now)
+        if self._silence_check_at <= now:
+            self._cancel_silent_streams(now)
+        if len(self._streams) > 1 and self._demand.review_at <= now:
+            self._shrink(self._demand.review(now))
 
     def _on_close(self, error: Exception) -> None:
-        for renewals in list(self._renewals.values()):
-            for renewal in list(renewals):
-                renewal.cause = error
-                self._end(renewal, LossReason.CLOSED)
+        for renewal in self._all_renewals():
+            renewal.cause = error
+            self._end(renewal, LossReason.CLOSED)
 
     def _next_time(self) -> float | None:
-        first = self._schedule.first_time()
-        if first is None or not self._renewals:
-            return first
-        return min(first, self._checked_at + CHECK_SECONDS)
+        if not self._renewals:
+            return None
+        first = self._schedule[0][0] if self._schedule else _NEVER
+        return min(first, self._silence_check_at, self._checked_at + CHECK_SECONDS)
 
-    # Internals
+    def _settle(self, now: float) -> _Actions:
+        self._dispatch(now)
+        self._silence_check_at = max(self._silence_check_at, now)
+        actions = super()._settle(now)
+        if self.phase is not Phase.OPEN and self._streams[0].is_open:  # canceled as unused
+            self._streams[0] = RenewalStream(0)
+        return actions
 
-    def _renew(self, lease_id: int, now: float) -> None:
-        self._unanswered.setdefault(lease_id, deque()).append(now)
-        self._send(LeaseKeepAliveRequest(ID=lease_id))
-        for renewal in self._renewals[lease_id]:
-            renewal.sent(now)
-            self._plan(renewal)
+    # Scheduling
 
-    def _prolong(self, renewal: Renewal, ttl_seconds: int, sent_at: float) -> None:
-        if sent_at < renewal.added_at and renewal.once:
-            return
-        renewal.record_response(ttl_seconds, sent_at)
-        if renewal.once:
-            self._end(renewal, None)
-            return
-        self._plan(renewal)
-        if renewal.is_interrupted:
-            renewal.is_interrupted = False
-            self._do(Notify(Resumed(renewal)))
+    def _all_renewals(self) -> list[Renewal]:
+        return list(chain.from_iterable(self._renewals.values()))
 
-    def _plan(self, renewal: Renewal) -> None:
-        """Schedule the renewal's next step. Without an open stream, that is its deadline."""
-        due = renewal.due if self.phase is Phase.OPEN else renewal.deadline
-        if due != _NEVER:
-            self._schedule.put(renewal, due)
+    def _plan(self, renewal: Renewal, now: float) -> None:
+        """Add the renewal to the backlog if it is due, and schedule its next step."""
+        if renewal.next_send <= now:
+            renewal.next_send = _NEVER
+            self._backlog.add(renewal, now, is_denied=renewal.lease_id in self._denied)
+        time = min(renewal.next_send, renewal.deadline)
+        if time < renewal.scheduled_at:
+            renewal.scheduled_at = time
+            heapq.heappush(self._schedule, (time, next(self._order), renewal))
+
+    def _make_due(self, renewal: Renewal, now: float) -> None:
+        renewal.next_send = now
+        self._plan(renewal, now)
+
+    def _postpone(self, renewal: Renewal, now: float) -> None:
+        """Take the renewal out of the backlog for one response timeout."""
+        self._backlog.discard(renewal)
+        renewal.next_send = now + renewal.response_timeout_seconds
+        self._plan(renewal, now)
 
     def _end(self, renewal: Renewal, reason: LossReason | None) -> None:
         renewals = self._renewals.get(renewal.lease_id, [])
@@ -347,8 +374,209 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         if not renewals:
             del self._renewals[renewal.lease_id]
             self._denied.pop(renewal.lease_id, None)
+        self._backlog.discard(renewal)
+        self._count_timeout(renewal.response_timeout_seconds, -1)
         renewal.is_over, renewal.loss = True, reason
         self._do(Notify(renewal))
+        if not self._renewals:
+            self._schedule.clear()
+            for stream in self._extra_streams():
+                self._cancel(stream)
+
+    def _count_timeout(self, seconds: float, change: int) -> None:
+        """Add or remove a renewal's response timeout."""
+        self._timeouts[seconds] += change
+        if not self._timeouts[seconds]:
+            del self._timeouts[seconds]
+        if seconds <= self._timeout_seconds:
+            before, self._timeout_seconds = self._timeout_seconds, min(self._timeouts or [_NEVER])
+            if self._timeout_seconds != before:
+                self._schedule_silence_check()
+
+    # Requests
+
+    def _dispatch(self, now: float) -> None:
+        """Send from the backlog. Filling the streams in order leaves the surplus ones idle."""
+        backlog, streams = self._backlog, self._streams.values()
+        if backlog:
+            for stream in [each for each in streams if each.is_responsive] or [self._streams[0]]:
+                while backlog and stream.has_room(now, self._timeout_seconds):
+                    for renewal in self._renew(stream, backlog.first().lease_id, now):
+                        self._postpone(renewal, now)
+        if not backlog:
+            self._demand.discard_sample()
+            return
+        for stream in streams:
+            if stream.is_open and not (stream.is_responsive or stream.in_flight):
+                self._probe(stream, now)
+
+    def _probe(self, stream: RenewalStream, now: float) -> None:
+        """Send a request that no lease relies on. The balancer also awaits a first response."""
+        urgent = [self._backlog.first().lease_id] if self._backlog else []
+        for lease_id in chain(urgent, self._renewals):
+            if lease_id not in self._denied:
+                self._renew(stream, lease_id, now, is_probe=True)
+                return
+
+    def _renew(
+        self, stream: RenewalStream, lease_id: int, now: float, *, is_probe: bool = False
+    ) -> tuple[Renewal, ...]:
+        """Send a request, and return the renewals that it serves."""
+        renewals = tuple(self._renewals[lease_id])
+        for renewal in renewals:
+            renewal.attempts += 1
+            if not is_probe:
+                renewal.sent_at = now
+        stream.sent(Request(lease_id, now, renewals))
+        self._silence_check_at = min(self._silence_check_at, stream.check_at(self._timeout_seconds))
+        message = LeaseKeepAliveRequest(ID=lease_id)
+        if stream.number:
+            self._do(OnExtraStream(stream.number, SendMessage(message)))
+        else:
+            self._send(message)
+        return renewals
+
+    # Responses
+
+    def _on_response(
+        self, stream: RenewalStream, message: LeaseKeepAliveResponse, now: float
+    ) -> None:
+        self._check_revision(stream, message.header.revision)
+        busy_seconds = now - stream.silent_since
+        request = stream.responded(message.ID, now)
+        if request is not None:
+            self._demand.record_response(busy_seconds)
+        if stream.is_retiring and not stream.in_flight:
+            self._cancel(stream)
+        self._denied.pop(message.ID, None)
+        for renewal in list(self._renewals.get(message.ID, ())):
+            if request is not None and request.sent_at < renewal.added_at:
+                continue  # the response may be about an earlier lease with this ID
+            if message.TTL <= 0:
+                self._end(renewal, LossReason.EXPIRED)
+            elif request is not None:
+                self._prolong(renewal, message.TTL, request.sent_at, now)
+        if self._backlog:
+            self._grow(now)
+
+    def _check_revision(self, stream: RenewalStream, revision: int) -> None:
+        """Look for signs of a restore. Revisions are comparable only within a stream."""
+        if stream.revision is None:
+            self._streams_seen += 1
+        elif revision < stream.revision:
+            for renewal in self._all_renewals():
+                self._do(Notify(Resumed(renewal)))
+        stream.revision = revision
+
+    def _prolong(self, renewal: Renewal, ttl_seconds: int, sent_at: float, now: float) -> None:
+        if sent_at >= renewal.renewed_at:  # otherwise a faster stream has overtaken this one
+            timeout_seconds = renewal.response_timeout_seconds
+            renewal.record_response(ttl_seconds, sent_at)
+            if renewal.response_timeout_seconds != timeout_seconds:
+                self._count_timeout(renewal.response_timeout_seconds, 1)
+                self._count_timeout(timeout_seconds, -1)
+            if renewal.once:
+                self._end(renewal, None)
+                return
+            self._backlog.discard(renewal)
+            self._plan(renewal, now)
+        if renewal.streams_seen != self._streams_seen:
+            renewal.streams_seen = self._streams_seen
+            self._do(Notify(Resumed(renewal)))
+
+    # Failures
+
+    def _schedule_silence_check(self) -> None:
+        timeout_seconds = self._timeout_seconds
+        self._silence_check_at = min(
+            each.check_at(timeout_seconds) for each in self._streams.values()
+        )
+
+    def _cancel_silent_streams(self, now: float) -> None:
+        for stream in list(self._streams.values()):
+            if stream.check_at(self._timeout_seconds) > now:
+                continue
+            if stream.suspected_at == _NEVER:
+                stream.suspected_at = now
+            elif stream.number:  # no blame for the endpoint, which may only limit its streams
+                self._cancel(stream)
+                self._on_failure(stream, None, now)
+            else:
+                self._abandon_stream(_unanswered(), now)
+        self._schedule_silence_check()
+
+    def _on_failure(self, stream: RenewalStream, error: Exception | None, now: float) -> None:
+        """Return the requests of a lost stream to the backlog."""
+        self._demand.discard_sample()
+        if isinstance(error, PermissionDenied) and stream.in_flight:
+            self._deny(stream.in_flight[0].lease_id, error, now)
+        elif stream.revision is not None:  # the others may have the same fault, unnoticed so far
+            for other in self._extra_streams():
+                other.is_responsive = False
+        elif stream.number:
+            self._demand.back_off(now)
+        maybe_applied = not nothing_came_of(error, stream.requests)
+        for request in stream.in_flight:
+            for renewal in request.renewals:
+                if not maybe_applied:
+                    renewal.attempts -= 1
+                is_awaited = renewal.renewed_at < renewal.sent_at == request.sent_at
+                if is_awaited and not renewal.is_over and renewal.lease_id not in self._denied:
+                    self._make_due(renewal, now)
+        if isinstance(error, Unauthenticated) and not is_about_token(error):
+            self._end_single_renewals(error)
+
+    def _deny(self, lease_id: int, error: PermissionDenied, now: float) -> None:
+        """Record that renewing a lease was denied, and fail its single renewals with the error."""
+        for renewal in list(self._renewals.get(lease_id, ())):
+            if renewal.once:
+                renewal.cause = error
+                self._end(renewal, LossReason.DENIED)
+            else:
+                self._denied[lease_id] = error
+                self._postpone(renewal, now)
+
+    def _end_single_renewals(self, error: Unauthenticated) -> None:
+        """Fail all single renewals because the username or password is wrong.
+
+        Periodic renewals continue until their deadline, because the account may be fixed in time.
+        """
+        for renewal in self._all_renewals():
+            if renewal.once:
+                renewal.cause = error
+                self._end(renewal, LossReason.UNANSWERED)
+
+    # Extra streams
+
+    def _extra_streams(self) -> list[RenewalStream]:
+        return list(self._streams.values())[1:]
+
+    def _grow(self, now: float) -> None:
+        """Open more streams if the current ones are too slow for the backlog."""
+        seconds_per_response = self._demand.sample(now)
+        if seconds_per_response is None:
+            return
+        if len(self._streams) == 1:
+            self._demand.start_period(now)
+        needed = self._backlog.required_rate(now) * seconds_per_response
+        responsive = sum(stream.is_responsive for stream in self._streams.values())
+        missing = self._demand.target(needed, responsive) - len(self._streams)
+        for _ in range(min(missing, len(self._backlog))):
+            number = next(self._numbers)
+            self._streams[number] = RenewalStream(number)
+            self._do(OnExtraStream(number, OpenStream()))
+
+    def _shrink(self, needed: int) -> None:
+        """Close the streams beyond ``needed``, each after its last response."""
+        extras = sorted(self._extra_streams(), key=lambda stream: not stream.is_responsive)
+        for stream in extras[needed - 1 :]:
+            stream.is_retiring = True
+            if not stream.in_flight:
+                self._cancel(stream)
+
+    def _cancel(self, stream: RenewalStream) -> None:
+        del self._streams[stream.number]
+        self._do(OnExtraStream(stream.number, CancelStream()))
 
 
 def _unanswered() -> TimedOut:

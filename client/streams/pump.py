@@ -26,6 +26,7 @@ from .stream import (
     CancelStream,
     CheckPermission,
     Notify,
+    OnExtraStream,
     OpenStream,
     Q,
     R,
@@ -59,7 +60,10 @@ class Pump(Generic[Q, R]):
         self._metadata = metadata
         self._clock = clock
         self._callbacks: dict[object, Callable[[], None]] = {}
+        self._attempts: dict[int, StreamAttempt] = {}
+        """The streams that are open or opening, by number. The main stream has number 0."""
         self._last_endpoint = ""
+        """The latest endpoint of the main stream."""
 
     # For the users of the machine
 
@@ -107,6 +111,12 @@ class Pump(Generic[Q, R]):
                     self._open()
                 case CancelStream():
                     self._cancel(action)
+                case OnExtraStream(number, SendMessage(message)):
+                    self._send(message, number)
+                case OnExtraStream(number, OpenStream()):
+                    self._open(number)
+                case OnExtraStream(number, CancelStream() as how):
+                    self._cancel(how, number)
                 case ReadRevision():
                     self._runtime.spawn(
                         read_revision(self.caller), self._report(self.machine.revision_read)
@@ -135,11 +145,28 @@ class Pump(Generic[Q, R]):
             self.close(bug)
             raise
 
-    def _place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
-        """Pick an endpoint for the next stream, avoiding the previous one if possible."""
+    def _opened(self, number: int, now: float) -> Actions[Q]:
+        """Tell the machine that a stream is writable."""
+        return self.machine.extra_opened(number, now) if number else self.machine.opened(now)
+
+    def _received(self, number: int, message: R, now: float) -> Actions[Q]:
+        """Pass a stream's message to the machine."""
+        if number:
+            return self.machine.extra_received(number, message, now)
+        return self.machine.received(message, now)
+
+    def _broke(self, number: int, error: Exception | None, now: float) -> Actions[Q]:
+        """Tell the machine that a stream has ended."""
+        self._attempts.pop(number, None)
+        if number:
+            return self.machine.extra_broke(number, error, now)
+        return self.machine.broke(error, now)
+
+    def _place(self, attempt: StreamAttempt, number: int) -> Flow[Subchannel]:
+        """Pick a stream's endpoint. The main stream avoids its previous one if possible."""
         login = self.caller.stream_token(self._rpc)
         attempt.token = yield from self._guarded("interceptor", login)
-        tried = [self._last_endpoint] if self._last_endpoint else []
+        tried = [self._last_endpoint] if self._last_endpoint and not number else []
         return (yield from self._guarded("balancer", self.caller.place(self._rpc, tried=tried)))
 
     def _guarded(self, part: Part, flow: Flow[X]) -> Flow[X]:
@@ -160,19 +187,22 @@ class Pump(Generic[Q, R]):
         except Exception as error:
             raise _failed("interceptor", error, self._rpc) from error
 
-    # Actions that the subclass executes
+    # Actions of the machine
 
-    def _send(self, message: Q) -> None:
-        raise NotImplementedError
+    def _send(self, message: Q, number: int = 0) -> None:
+        attempt = self._attempts.get(number)
+        if attempt is not None and attempt.stream is not None:
+            attempt.stream.send(message)
 
     def _wake_at(self, moment: float | None) -> None:
         raise NotImplementedError
 
-    def _open(self) -> None:
+    def _open(self, number: int = 0) -> None:
         raise NotImplementedError
 
-    def _cancel(self, how: CancelStream) -> None:
-        raise NotImplementedError
+    def _cancel(self, how: CancelStream, number: int = 0) -> None:
+        if attempt := self._attempts.pop(number, None):
+            attempt.drop(how)
 
 
 def read_revision(caller: Caller) -> Flow[ResponseHeader | None]:

@@ -5,7 +5,7 @@ sync) reports one event at a time, and executes the returned actions in order::
 
     pump -> machine     opened, received, broke, woken, and requests from watches and leases
     machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, ReadRevision,
-                        CheckPermission, ReadVersion
+                        CheckPermission, ReadVersion, OnExtraStream
 
 Rule 2: OpenStream is followed by ``opened`` and later ``broke``, or by ``broke`` alone. After
 CancelStream, the pump reports no further events for that stream.
@@ -13,7 +13,11 @@ CancelStream, the pump reports no further events for that stream.
 Rule 3: ``now`` is in seconds on a single monotonic clock that includes system sleep (see
 runtime/clock.py).
 
-The phases::
+Rule 4: A machine may use numbered extra streams besides its main stream. Rule 2 applies to each of
+them, with the events ``extra_opened``, ``extra_received`` and ``extra_broke``. They are never
+reopened, and their numbers are never reused.
+
+The phases of the main stream::
 
               wanted               opened
       IDLE ------------> OPENING ---------> OPEN
@@ -80,6 +84,15 @@ class CancelStream:
 
 
 @dataclass(frozen=True, slots=True)
+class OnExtraStream(Generic[Q]):
+    """Execute an action on an extra stream instead of the main stream."""
+
+    number: int
+    """Positive. The main stream has number 0."""
+    action: OpenStream | SendMessage[Q] | CancelStream
+
+
+@dataclass(frozen=True, slots=True)
 class SetTimer:
     """Call ``woken`` at this time, replacing the previous timer. None cancels the timer."""
 
@@ -119,6 +132,7 @@ Action: TypeAlias = (
     OpenStream
     | SendMessage[Q]
     | CancelStream
+    | OnExtraStream[Q]
     | SetTimer
     | Notify
     | ReadRevision
@@ -176,6 +190,18 @@ class StreamMachine(Generic[Q, R]):
         if self.phase is not Phase.CLOSED:
             self._on_time(now)
         return self._settle(now)
+
+    def extra_opened(self, number: int, now: float) -> Actions[Q]:
+        """Handle an extra stream becoming writable."""
+        raise NotImplementedError
+
+    def extra_received(self, number: int, message: R, now: float) -> Actions[Q]:
+        """Handle a message on an extra stream."""
+        raise NotImplementedError
+
+    def extra_broke(self, number: int, error: Exception | None, now: float) -> Actions[Q]:
+        """Handle an extra stream that ended or failed to open."""
+        raise NotImplementedError
 
     def revision_read(self, header: ResponseHeader | None, now: float) -> Actions[Q]:
         """Handle the result of ReadRevision. ``header`` is None if the read failed."""

@@ -3,7 +3,7 @@
 
 ::
 
-    grant --> renewed on the client's keep-alive stream --> revoke, or let it expire
+    grant --> renewed on a shared keep-alive stream --> revoke, or let it expire
                        |
                        v
                    lost: the server reports it gone, or no renewal is acknowledged in time
@@ -432,7 +432,7 @@ class Leases(ServiceBase[SyncCore]):
 
     @shielded
     def keep_alive_once(self, lease: LeaseLike, *, timeout: float | None = None) -> int:
-        """Renew a lease once, on the keep-alive stream that all of the client's leases share.
+        """Renew a lease once, on the keep-alive streams that all of the client's leases share.
 
         Args:
             lease: The lease or its ID.

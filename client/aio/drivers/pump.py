@@ -16,7 +16,7 @@ from ...runtime.callbacks import call_back
 from ...runtime.flow import AttemptFailed, Metadata
 from ...streams.attempt import StreamAttempt
 from ...streams.pump import Pump
-from ...streams.stream import Actions, CancelStream, Notify, Q, R, StreamMachine
+from ...streams.stream import Actions, Notify, Q, R, StreamMachine
 from .runtime import AsyncRuntime
 
 
@@ -34,7 +34,6 @@ class AsyncPump(Pump[Q, R]):
         super().__init__(runtime, caller, rpc, machine, metadata)
         self._run = runtime.run
         self._has_outlived_loop = runtime.has_outlived_loop
-        self._attempt: StreamAttempt | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._timer: asyncio.TimerHandle | None = None
 
@@ -60,10 +59,6 @@ class AsyncPump(Pump[Q, R]):
             actions = [each for each in actions if isinstance(each, Notify)]
         return super()._perform(actions)
 
-    def _send(self, message: Q) -> None:
-        if self._attempt is not None and self._attempt.stream is not None:
-            self._attempt.stream.send(message)
-
     def _wake_at(self, moment: float | None) -> None:
         if self._timer is not None:
             self._timer.cancel()
@@ -77,28 +72,22 @@ class AsyncPump(Pump[Q, R]):
         self._timer = None
         self._woken()
 
-    def _open(self) -> None:
-        attempt = StreamAttempt(self.caller, self._rpc)
-        self._attempt = attempt
+    def _open(self, number: int = 0) -> None:
+        attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
         # The stream is shared, so it must not inherit the context of the request that opens it
         task = asyncio.get_running_loop().create_task(
-            self._serve(attempt), name=self._rpc.name, context=Context()
+            self._serve(attempt, number), name=self._rpc.name, context=Context()
         )
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    def _cancel(self, how: CancelStream) -> None:
-        attempt, self._attempt = self._attempt, None
-        if attempt is not None:
-            attempt.drop(how)
-
     # The task of a stream
 
-    async def _serve(self, attempt: StreamAttempt) -> None:
+    async def _serve(self, attempt: StreamAttempt, number: int) -> None:
         """Open a stream and read it until it ends. Runs in a dedicated task."""
         error: Exception | None
         try:
-            error = await self._open_and_read(attempt)
+            error = await self._open_and_read(attempt, number)
         except ClientClosed as closed:
             self.close(closed)
             error = closed
@@ -107,17 +96,18 @@ class AsyncPump(Pump[Q, R]):
         except Exception as bug:  # a bug: report it to all users instead of hanging
             self.close(bug)
             raise
-        self._pass_on(attempt, lambda now: self.machine.broke(error, now))
+        self._pass_on(attempt, partial(self._broke, number, error))
 
-    async def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
+    async def _open_and_read(self, attempt: StreamAttempt, number: int) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
-        subchannel = await self._run(self._place(attempt))
+        subchannel = await self._run(self._place(attempt, number))
         failed: AttemptFailed | None = None
         try:
             attempt.attach(subchannel, attempt.move)
-            self._last_endpoint = attempt.endpoint
+            if not number:
+                self._last_endpoint = attempt.endpoint
             attempt.stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
-            await self._read(attempt)
+            await self._read(attempt, number)
         except AttemptFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
         finally:
@@ -126,13 +116,13 @@ class AsyncPump(Pump[Q, R]):
             ended = attempt.finish(failed)
         return ended
 
-    async def _read(self, attempt: StreamAttempt) -> None:
+    async def _read(self, attempt: StreamAttempt, number: int) -> None:
         if attempt.cancelled_here:
             return
-        self._pass_on(attempt, self.machine.opened)
+        self._pass_on(attempt, partial(self._opened, number))
         async for message in attempt.stream:
             attempt.answered(message)
-            self._pass_on(attempt, partial(self.machine.received, message))
+            self._pass_on(attempt, partial(self._received, number, message))
 
     def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:
         """Pass an event to the machine, unless it has dropped this attempt."""

@@ -25,7 +25,7 @@ from ...runtime.timers import Timers
 from ...runtime.waiting import Condition
 from ...streams.attempt import StreamAttempt
 from ...streams.pump import Pump
-from ...streams.stream import Actions, CancelStream, Q, R, StreamMachine
+from ...streams.stream import Actions, Q, R, StreamMachine
 from .runtime import SyncRuntime
 
 
@@ -46,10 +46,9 @@ class SyncPump(Pump[Q, R]):
         """Held while the machine is used, and never across a wait."""
         self._run = runtime.run
         self._timers = timers
-        self._attempt: StreamAttempt | None = None
         self._threads: set[threading.Thread] = set()
-        self._no_thread: NotSent | None = None
-        """The error if no thread could be started for the stream, which is then reopened later."""
+        self._unstarted: list[tuple[StreamAttempt, int, NotSent]] = []
+        """The streams for which no thread could be started, with their numbers and errors."""
 
     # For the users of the machine
 
@@ -57,11 +56,11 @@ class SyncPump(Pump[Q, R]):
     def update(self, event: Callable[[float], Actions[Q]]) -> None:
         with self.lock:
             callbacks = self._perform(event(self._clock()))
+            unstarted, self._unstarted = self._unstarted, []
         for callback in callbacks:
             call_back(callback)
-        no_thread, self._no_thread = self._no_thread, None
-        if no_thread is not None:
-            self.update(lambda now: self.machine.broke(no_thread, now))
+        for attempt, number, error in unstarted:
+            self._pass_on(attempt, partial(self._broke, number, error))
 
     def condition(self) -> Condition:
         """Return a condition for waiting on the machine's state, with the machine's lock."""
@@ -77,38 +76,29 @@ class SyncPump(Pump[Q, R]):
 
     # Actions of the machine
 
-    def _send(self, message: Q) -> None:
-        if self._attempt is not None and self._attempt.stream is not None:
-            self._attempt.stream.send(message)
-
     def _wake_at(self, moment: float | None) -> None:
         with suppress(RuntimeError, MemoryError):  # a stream's thread then serves the timers
             self._timers.set(self._woken, moment)
 
-    def _open(self) -> None:
+    def _open(self, number: int = 0) -> None:
         uwsgi.check_threads()
-        attempt = StreamAttempt(self.caller, self._rpc)
-        self._attempt = attempt
-        thread = ClientThread(lambda: self._serve(attempt), self._rpc.name)
+        attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
+        thread = ClientThread(lambda: self._serve(attempt, number), self._rpc.name)
         self._threads.add(thread)
         try:
             thread.start()
         except (RuntimeError, MemoryError) as error:
             self._threads.discard(thread)
-            self._no_thread = NotSent(f"{error}", code=Code.UNAVAILABLE, rpc=self._rpc.path)
-
-    def _cancel(self, how: CancelStream) -> None:
-        attempt, self._attempt = self._attempt, None
-        if attempt is not None:
-            attempt.drop(how)
+            failure = NotSent(f"{error}", code=Code.UNAVAILABLE, rpc=self._rpc.path)
+            self._unstarted.append((attempt, number, failure))
 
     # The thread of a stream
 
-    def _serve(self, attempt: StreamAttempt) -> None:
+    def _serve(self, attempt: StreamAttempt, number: int) -> None:
         """Open a stream and read it to its end. Runs on a dedicated thread."""
         error: Exception | None
         try:
-            error = self._open_and_read(attempt)
+            error = self._open_and_read(attempt, number)
         except ClientClosed as closed:
             self.close(closed)
             error = closed
@@ -120,18 +110,19 @@ class SyncPump(Pump[Q, R]):
         finally:
             with self.lock:
                 self._threads.discard(threading.current_thread())
-        self._pass_on(attempt, lambda now: self.machine.broke(error, now))
+        self._pass_on(attempt, partial(self._broke, number, error))
         self._timers.stand_in()
 
-    def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
+    def _open_and_read(self, attempt: StreamAttempt, number: int) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
-        subchannel = self._run(self._place(attempt))
+        subchannel = self._run(self._place(attempt, number))
         failed: AttemptFailed | None = None
         try:
             attempt.attach(subchannel, attempt.move)
-            self._last_endpoint = attempt.endpoint
+            if not number:
+                self._last_endpoint = attempt.endpoint
             stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
-            self._read(attempt, stream)
+            self._read(attempt, number, stream)
         except AttemptFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
         finally:
@@ -139,16 +130,16 @@ class SyncPump(Pump[Q, R]):
             ended = attempt.finish(failed)
         return ended
 
-    def _read(self, attempt: StreamAttempt, stream: Any) -> None:
+    def _read(self, attempt: StreamAttempt, number: int, stream: Any) -> None:
         with self.lock:
             attempt.stream = stream
             if attempt.cancelled_here:
                 stream.cancel()
                 return
-        self._pass_on(attempt, self.machine.opened)
+        self._pass_on(attempt, partial(self._opened, number))
         for message in stream:
             attempt.answered(message)
-            self._pass_on(attempt, partial(self.machine.received, message))
+            self._pass_on(attempt, partial(self._received, number, message))
 
     def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:
         """Pass an event to the machine, unless it has dropped this attempt."""

@@ -15,6 +15,7 @@ from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     Notify,
+    OnExtraStream,
     OpenStream,
     Phase,
     SendMessage,
@@ -101,7 +102,10 @@ def test_all_leases_share_one_stream(script: Script) -> None:
     assert script.seen.count(OpenStream()) == 1
     script.sent.clear()
     script.until(104.0)
+    for _, lease_id in script.sent:  # grows with each response
+        script.respond(lease_id, 10)
     assert sorted(lease_id for _, lease_id in script.sent) == list(range(1, 101))
+    assert not any(isinstance(action, OnExtraStream) for action in script.seen)
 
 
 def test_a_lease_is_lost_when_the_server_does_not_know_it(script: Script) -> None:
@@ -304,9 +308,11 @@ def test_the_first_response_after_a_reconnection_is_reported(script: Script) -> 
 def test_a_revision_that_goes_backward_is_reported_for_every_lease(script: Script) -> None:
     renewals = [script.keep(lease_id, 9) for lease_id in (1, 2)]
     script.respond(1, 9, revision=50)
+    script.until(103.0)
+    script.respond(1, 9, revision=50)
     script.respond(2, 9, revision=50)
     script.seen.clear()
-    script.until(103.0)
+    script.until(106.0)
     script.respond(1, 9, revision=40)
     script.respond(2, 9, revision=41)
     assert [script.seen.count(Notify(Resumed(each))) for each in renewals] == [1, 1]
@@ -341,6 +347,27 @@ def test_an_idle_stream_is_cancelled_after_a_while(script: Script) -> None:
     assert CancelStream() not in script.seen
     script.until(130.0)
     assert CancelStream() in script.seen
+    script.sent.clear()
+    script.add(Renewal(2, None, once=True))
+    script.until(131.0)
+    assert script.sent == [(130.0, 2)], "the next stream starts without the old one's requests"
+
+
+def test_a_response_that_waited_while_the_process_stalled_saves_its_stream(script: Script) -> None:
+    script.keep(1, 12)
+    script.now += 3
+    script.do(script.machine.woken(script.now))
+    script.respond(1, 12)
+    script.until(104.0)
+    assert CancelStream(unanswered=True) not in script.seen
+
+
+def test_a_response_about_an_earlier_lease_with_the_same_id_is_ignored(script: Script) -> None:
+    script.do(script.machine.remove(script.keep(1, 10), LossReason.REVOKED, script.now))
+    script.now += 0.1
+    renewal = script.keep(1, 10)
+    script.respond(1, 0)
+    assert renewal.loss is None
 
 
 @given(
