@@ -19,6 +19,7 @@ from types import TracebackType
 from typing import Self
 
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
+from ..arguments import Duration, Ttl
 from ..core.service_base import ServiceBase
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
@@ -159,7 +160,7 @@ class AsyncLease:
         return self._lost
 
     async def time_to_live(
-        self, *, keys: bool = False, timeout: float | None = None
+        self, *, keys: bool = False, timeout: Duration | None = None
     ) -> LeaseTimeToLive:
         """Query the server for the lease's remaining time to live.
 
@@ -184,7 +185,7 @@ class AsyncLease:
     # Revoking and closing
 
     @shielded
-    async def revoke(self, *, timeout: float | None = None) -> LeaseRevocation:
+    async def revoke(self, *, timeout: Duration | None = None) -> LeaseRevocation:
         """Revoke the lease now, which deletes its keys.
 
         Args:
@@ -217,7 +218,7 @@ class AsyncLease:
         self._stop(LossReason.CLOSED)
         self._forget()
 
-    async def _end(self, timeout: float | None) -> None:
+    async def _end(self, timeout: Duration | None) -> None:
         """Revoke the lease when its lock is released, retrying until the outcome is known."""
         if self._granted is None:
             return
@@ -328,7 +329,7 @@ class AsyncLeaseLoss(AsyncLossSignal):
             raise LeaseLost(self._renewal.lease_id, reason.value) from self._renewal.cause
 
 
-def check_lease(ttl: int | None, lease: object | None) -> None:
+def check_lease(ttl: Ttl | None, lease: object | None) -> None:
     """Raise InvalidArgument unless a recipe was given exactly one of ``ttl`` and ``lease``."""
     if (ttl is None) == (lease is None):
         raise InvalidArgument("give either ttl (to create a lease) or lease (to use your own)")
@@ -349,10 +350,10 @@ class AsyncLeases(ServiceBase[AsyncCore]):
 
     async def grant(
         self,
-        ttl: int,
+        ttl: Ttl,
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> LeaseGrant:
         """Grant a lease without keeping it alive.
 
@@ -370,7 +371,7 @@ class AsyncLeases(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(flows.grant, ttl, id=id, timeout=timeout)
 
-    async def revoke(self, lease: LeaseLike, *, timeout: float | None = None) -> LeaseRevocation:
+    async def revoke(self, lease: LeaseLike, *, timeout: Duration | None = None) -> LeaseRevocation:
         """Revoke a lease, which deletes its keys.
 
         Args:
@@ -386,7 +387,7 @@ class AsyncLeases(ServiceBase[AsyncCore]):
         return await self._core.execute(flows.revoke, lease, timeout=timeout)
 
     async def time_to_live(
-        self, lease: LeaseLike, *, keys: bool = False, timeout: float | None = None
+        self, lease: LeaseLike, *, keys: bool = False, timeout: Duration | None = None
     ) -> LeaseTimeToLive:
         """Query the server for a lease's remaining time to live.
 
@@ -403,7 +404,7 @@ class AsyncLeases(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(flows.time_to_live, lease, keys=keys, timeout=timeout)
 
-    async def list(self, *, timeout: float | None = None) -> tuple[int, ...]:
+    async def list(self, *, timeout: Duration | None = None) -> tuple[int, ...]:
         """List all leases.
 
         Args:
@@ -414,7 +415,7 @@ class AsyncLeases(ServiceBase[AsyncCore]):
         """
         return await self._core.execute(flows.list_, timeout=timeout)
 
-    def keep_alive(self, lease: LeaseLike, *, timeout: float | None = None) -> AsyncLease:
+    def keep_alive(self, lease: LeaseLike, *, timeout: Duration | None = None) -> AsyncLease:
         """Keep an existing lease alive, such as one that another process granted.
 
         Use the result in ``async with``. Entering the block raises LeaseNotFound if the lease does
@@ -434,7 +435,7 @@ class AsyncLeases(ServiceBase[AsyncCore]):
         )
 
     @shielded
-    async def keep_alive_once(self, lease: LeaseLike, *, timeout: float | None = None) -> int:
+    async def keep_alive_once(self, lease: LeaseLike, *, timeout: Duration | None = None) -> int:
         """Renew a lease once, on the keep-alive streams that all of the client's leases share.
 
         Args:

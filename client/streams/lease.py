@@ -7,6 +7,7 @@ from typing import Any, TypeAlias, TypeVar
 
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_GRANT, LEASE_LEASE_KEEP_ALIVE, LEASE_LEASE_TIME_TO_LIVE
+from ..arguments import Duration, Ttl
 from ..error_handler.classification import AttemptError
 from ..errors import LeaseLost, PermissionDenied, Unauthenticated
 from ..interceptors.caller import Caller
@@ -30,10 +31,10 @@ Opening: TypeAlias = Callable[[], Flow[tuple[LeaseGrant, Renewal]]]
 
 def lease(
     caller: Caller,
-    ttl: int,
+    ttl: Ttl,
     *,
     id: int = 0,  # noqa: A002 (etcd's own term)
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Opening:
     """Validate the arguments and return an opening that grants a new lease."""
     ttl, id = to_ttl(ttl), to_chosen_id(id)  # noqa: A001
@@ -42,9 +43,9 @@ def lease(
 
 def open_lease(
     caller: Caller,
-    ttl: int,
+    ttl: Ttl,
     lease_id: int,
-    timeout: float | None,
+    timeout: Duration | None,
     ambiguous_failures: list[AttemptError] | None = None,
 ) -> Flow[tuple[LeaseGrant, Renewal]]:
     """Grant a lease, and return it with its renewal state.
@@ -56,7 +57,7 @@ def open_lease(
     return granted, Renewal.granted(granted.id, granted.ttl, requested_at)
 
 
-def open_until_known(caller: Caller, ttl: int) -> Opening:
+def open_until_known(caller: Caller, ttl: Ttl) -> Opening:
     """Return an opening that retries the grant after ambiguous failures, as locks require.
 
     Retrying is safe, because a lease granted by a failed attempt has no keys and expires.
@@ -67,7 +68,7 @@ def open_until_known(caller: Caller, ttl: int) -> Opening:
     )
 
 
-def keep_alive(caller: Caller, lease: LeaseLike, *, timeout: float | None = None) -> Opening:
+def keep_alive(caller: Caller, lease: LeaseLike, *, timeout: Duration | None = None) -> Opening:
     """Return an opening that adopts an existing lease."""
 
     def opening() -> Flow[tuple[LeaseGrant, Renewal]]:

@@ -20,6 +20,7 @@ from types import TracebackType
 from typing import Self
 
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
+from ..arguments import Duration, Ttl
 from ..core.service_base import ServiceBase
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
@@ -159,7 +160,9 @@ class Lease:
         self._opened()
         return self._lost
 
-    def time_to_live(self, *, keys: bool = False, timeout: float | None = None) -> LeaseTimeToLive:
+    def time_to_live(
+        self, *, keys: bool = False, timeout: Duration | None = None
+    ) -> LeaseTimeToLive:
         """Query the server for the lease's remaining time to live.
 
         Args:
@@ -183,7 +186,7 @@ class Lease:
     # Revoking and closing
 
     @shielded
-    def revoke(self, *, timeout: float | None = None) -> LeaseRevocation:
+    def revoke(self, *, timeout: Duration | None = None) -> LeaseRevocation:
         """Revoke the lease now, which deletes its keys.
 
         Args:
@@ -216,7 +219,7 @@ class Lease:
         self._stop(LossReason.CLOSED)
         self._forget()
 
-    def _end(self, timeout: float | None) -> None:
+    def _end(self, timeout: Duration | None) -> None:
         """Revoke the lease when its lock is released, retrying until the outcome is known."""
         if self._granted is None:
             return
@@ -327,7 +330,7 @@ class LeaseLoss(LossSignal):
             raise LeaseLost(self._renewal.lease_id, reason.value) from self._renewal.cause
 
 
-def check_lease(ttl: int | None, lease: object | None) -> None:
+def check_lease(ttl: Ttl | None, lease: object | None) -> None:
     """Raise InvalidArgument unless a recipe was given exactly one of ``ttl`` and ``lease``."""
     if (ttl is None) == (lease is None):
         raise InvalidArgument("give either ttl (to create a lease) or lease (to use your own)")
@@ -348,10 +351,10 @@ class Leases(ServiceBase[SyncCore]):
 
     def grant(
         self,
-        ttl: int,
+        ttl: Ttl,
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> LeaseGrant:
         """Grant a lease without keeping it alive.
 
@@ -369,7 +372,7 @@ class Leases(ServiceBase[SyncCore]):
         """
         return self._core.execute(flows.grant, ttl, id=id, timeout=timeout)
 
-    def revoke(self, lease: LeaseLike, *, timeout: float | None = None) -> LeaseRevocation:
+    def revoke(self, lease: LeaseLike, *, timeout: Duration | None = None) -> LeaseRevocation:
         """Revoke a lease, which deletes its keys.
 
         Args:
@@ -385,7 +388,7 @@ class Leases(ServiceBase[SyncCore]):
         return self._core.execute(flows.revoke, lease, timeout=timeout)
 
     def time_to_live(
-        self, lease: LeaseLike, *, keys: bool = False, timeout: float | None = None
+        self, lease: LeaseLike, *, keys: bool = False, timeout: Duration | None = None
     ) -> LeaseTimeToLive:
         """Query the server for a lease's remaining time to live.
 
@@ -402,7 +405,7 @@ class Leases(ServiceBase[SyncCore]):
         """
         return self._core.execute(flows.time_to_live, lease, keys=keys, timeout=timeout)
 
-    def list(self, *, timeout: float | None = None) -> tuple[int, ...]:
+    def list(self, *, timeout: Duration | None = None) -> tuple[int, ...]:
         """List all leases.
 
         Args:
@@ -413,7 +416,7 @@ class Leases(ServiceBase[SyncCore]):
         """
         return self._core.execute(flows.list_, timeout=timeout)
 
-    def keep_alive(self, lease: LeaseLike, *, timeout: float | None = None) -> Lease:
+    def keep_alive(self, lease: LeaseLike, *, timeout: Duration | None = None) -> Lease:
         """Keep an existing lease alive, such as one that another process granted.
 
         Use the result in ``with``. Entering the block raises LeaseNotFound if the lease does
@@ -431,7 +434,7 @@ class Leases(ServiceBase[SyncCore]):
         return Lease(core, keep_alive(core.caller, lease, timeout=timeout), revoke_on_exit=False)
 
     @shielded
-    def keep_alive_once(self, lease: LeaseLike, *, timeout: float | None = None) -> int:
+    def keep_alive_once(self, lease: LeaseLike, *, timeout: Duration | None = None) -> int:
         """Renew a lease once, on the keep-alive streams that all of the client's leases share.
 
         Args:
