@@ -1,0 +1,46 @@
+"""More leases than one keep-alive stream can renew through a distant follower."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import pytest
+
+from etcd_pinwheel import Client
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster
+from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+STABLE_LEADER = "--election-timeout=4000"
+LEASES, TTL = 100, 24
+ROUND_TRIP_SECONDS = 0.3
+"""One stream would take longer than the TTL to renew every lease."""
+
+
+def test_leases_behind_a_distant_follower_survive_a_broken_connection(
+    make: str, connect: Callable[..., Any]
+) -> None:
+    with LocalCluster(
+        QUICK, STABLE_LEADER, size=2, partitions=True, binary=BINARIES[make]
+    ) as cluster:
+        leader = cluster.wait_for_leader()
+        follower = next(member for member in cluster if member is not leader)
+        with FaultProxy(follower.endpoint) as proxy, Client(leader.endpoint) as direct:
+            client = connect([proxy.endpoint], timeout=TTL)
+            leases = [client.lease(TTL).open() for _ in range(LEASES)]
+            cluster.delay(leader, follower, ROUND_TRIP_SECONDS / 2)
+            resumed: set[int] = set()
+            for lease in leases:
+                lease._on_resume(partial(resumed.add, lease.id))
+            proxy.cut()
+            assert wait_until(lambda: len(resumed) == LEASES, TTL)
+            assert sum(view.streams for view in client.endpoints.values()) > 1
+            assert not any(lease.lost.is_set() for lease in leases)
+            assert len(direct.leases.list()) == LEASES
+            cluster.delay(leader, follower, 0)
+            client.close()
+            assert wait_until(lambda: not client._core.for_leases()[1]._attempts, TTL)
