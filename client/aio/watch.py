@@ -101,7 +101,7 @@ class AsyncWatch:
     @property
     def established(self) -> bool:
         """Whether a member is serving the watch, or the watch is paused on a full buffer."""
-        return self._watcher.state in (WatcherState.LIVE, WatcherState.PAUSED)
+        return self._watcher.is_established
 
     async def close(self) -> None:
         """Cancel the watch on the server and end any iteration. This method is idempotent."""

@@ -2,7 +2,7 @@
 
 A watch that resumes on a member with a lower revision stays silent until the member reaches the
 watch's position. Either the member is lagging or the cluster has lost data. A linearizable read of
-the current revision distinguishes the two cases.
+the current revision distinguishes the two cases. See replay.py for a cluster that has caught up.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from ...protos.etcdserverpb import ResponseHeader
-from .watcher import Watcher, WatcherState
+from .watcher import Watcher
 
 RECHECK_SECONDS: Final = 1.0
 
@@ -34,13 +34,10 @@ class HistoryCheck:
         self._behind[watcher] = watcher.known_revision
 
     def discard(self, watcher: Watcher) -> None:
-        """Cancel the pending check for a watch."""
+        """Cancel the check for a watch that has ended."""
         self._behind.pop(watcher, None)
-
-    def clear(self) -> None:
-        """Cancel pending checks after the stream breaks. Each watch is checked when it resumes."""
-        self._behind.clear()
-        self.retry_at = None
+        if self._comparing is not None:
+            self._comparing.pop(watcher, None)
 
     def try_start_read(self) -> bool:
         """Start a read if a check is pending and no read is in flight. Return whether it did."""
@@ -53,12 +50,12 @@ class HistoryCheck:
         """Return the watches that are ahead of the cluster, each with the revision it had seen.
 
         ``header`` is the result of the read. None means that the read failed and will be retried.
+        The result also holds for a watch that has since been paused or disconnected, and the
+        cluster may have caught up by the time that watch resumes.
         """
         compared, self._comparing = self._comparing or {}, None
-        # A watch that is not live is checked when it is re-created
-        live = {w: known for w, known in compared.items() if w.state is WatcherState.LIVE}
         if header is None:
-            self._behind = live | self._behind
+            self._behind = compared | self._behind
             self.retry_at = now + RECHECK_SECONDS
             return []
-        return [(watcher, known) for watcher, known in live.items() if known > header.revision]
+        return [(watcher, known) for watcher, known in compared.items() if known > header.revision]

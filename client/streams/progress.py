@@ -1,10 +1,15 @@
 """Watch progress requests. No I/O.
 
-An unsolicited progress notification shares a queue with the watch's events, so it proves that all
-earlier events have arrived. The response to a progress request proves this only since etcd 3.4.25
-and 3.5.8. Older versions respond with the store's current revision, ahead of events that are queued
-or not yet read for a lagging watch (etcd issue 15220). The client therefore reads the member's
-version first. A response from an older member is capped at the watch's current position.
+A watch without events needs progress to advance its position. Otherwise a routine compaction would
+remove the revision that it resumes from. So every watch subscribes to the server's periodic
+notifications, and every stream requests progress in the background. The application sees only the
+progress that it asked for.
+
+A periodic notification shares a queue with the watch's events, so it proves that all earlier events
+have arrived. The response to a progress request proves this only since etcd 3.4.25 and 3.5.8. Older
+versions respond with the store's current revision, ahead of events that are queued or not yet read
+for a lagging watch (etcd issue 15220). The client therefore reads the member's version first. It
+sends no background requests to an older member, and its responses do not advance any position.
 
 A response proves nothing about a watch that was created after the request, even if it arrives after
 that watch's created response.
@@ -13,7 +18,9 @@ that watch's created response.
 from __future__ import annotations
 
 import re
-from typing import Final
+from collections.abc import Iterable
+from random import Random
+from typing import Final, NamedTuple
 
 from ...protos.etcdserverpb import WatchProgressRequest, WatchRequest
 from .stream import ReadVersion, SendMessage
@@ -21,6 +28,11 @@ from .watcher import Watcher, WatcherState
 
 PROGRESS_RETRY_SECONDS: Final = 0.5
 """The retry interval. A server drops progress requests while any watch on the stream is lagging."""
+REFRESH_SECONDS: Final = (6.0, 9.0)
+"""The range of the jittered interval between background requests. It is below the default
+``keepalive_time``, so on an idle connection a request takes the place of a ping."""
+MAX_VERSION_READS: Final = 3
+"""The number of attempts per stream to read the version. Some users can never read it."""
 
 _VERSION: Final = re.compile(r"(\d+)\.(\d+)\.(\d+)(-alpha)?")
 _IN_ORDER_FROM: Final = {(3, 4): 25, (3, 5): 8}
@@ -38,23 +50,41 @@ def answers_in_order(version: str | None) -> bool:
     return (major, minor) >= (3, 6) and not is_early
 
 
+class Progress(NamedTuple):
+    """The meaning of a progress response for one watch."""
+
+    watcher: Watcher
+    proven: int | None
+    """The revision up to which all events have arrived, or None if the response proves nothing."""
+    is_requested: bool
+    """Whether the application is waiting for it."""
+
+
 class ProgressRequests:
     """The progress requests of one stream. One request at a time serves all waiting watches."""
 
-    def __init__(self) -> None:
+    def __init__(self, random: Random) -> None:
+        self._random = random
         self._watchers: set[Watcher] = set()
-        """The watches that are waiting for progress."""
+        """The watches whose application is waiting for progress."""
         self.reset()
 
     def reset(self) -> None:
-        """Reset the per-stream state after a new stream opens."""
+        """Reset the per-stream state."""
         self.sent = 0
         """The number of requests sent on this stream."""
         self._responses = 0
         self._in_order: bool | None = None
         """Whether responses on this stream are ordered with the events. None if not yet known."""
         self._is_reading_version = False
-        self._retry_at: float | None = None
+        self._version_reads_left = MAX_VERSION_READS
+        self._is_refresh_due = False
+        self._is_background = False
+        """Whether the outstanding request was sent before any application asked for progress."""
+        self.refresh_at: float | None = None
+        """The time of the next background request, or None if there will be none."""
+        self.overdue_at: float | None = None
+        """The time at which the last request counts as dropped, or None if none is outstanding."""
 
     def add(self, watcher: Watcher) -> None:
         """Request progress for this watch."""
@@ -69,46 +99,66 @@ class ProgressRequests:
         """Whether a live watch is waiting for progress. Others request it once they are live."""
         return any(watcher.state is WatcherState.LIVE for watcher in self._watchers)
 
-    @property
-    def retry_at(self) -> float | None:
-        """The time at which to resend the request, or None if no response is outstanding."""
-        return self._retry_at if self.is_wanted else None
+    def schedule_refresh(self, now: float) -> None:
+        """Schedule the next background request, unless there is one or it would prove nothing."""
+        if self.refresh_at is None and (self._in_order or self._version_reads_left):
+            self.refresh_at = now + self._random.uniform(*REFRESH_SECONDS)
+
+    def start_refresh_if_due(self, now: float, *, has_watches: bool) -> None:
+        """Handle the refresh timer. It stops while the stream has no live watch."""
+        if self.refresh_at is not None and self.refresh_at <= now:
+            self.refresh_at = None
+            if has_watches:
+                self.refresh()
+                self.schedule_refresh(now)
+
+    def expire_request(self, now: float) -> bool:
+        """Stop waiting for an overdue response, and return whether there was one."""
+        if self.overdue_at is None or self.overdue_at > now:
+            return False
+        self.overdue_at = None
+        return True
+
+    def refresh(self) -> None:
+        """Make a background request due."""
+        if not self._in_order and self._version_reads_left:
+            self._in_order = None
+        self._is_refresh_due = True
 
     def next_action(
         self, stream: int, now: float
     ) -> ReadVersion | SendMessage[WatchRequest] | None:
         """Return the next step toward getting progress, or None if there is nothing to do yet."""
-        if not self.is_wanted:
+        if self._in_order is False:
+            self._is_refresh_due = False
+        if self.overdue_at is not None or not (self._is_refresh_due or self.is_wanted):
             return None
         if self._in_order is None:
             if self._is_reading_version:
                 return None
             self._is_reading_version = True
             return ReadVersion(stream)
-        if self._retry_at is not None and self._retry_at > now:
-            return None
-        self._retry_at = now + PROGRESS_RETRY_SECONDS
+        self._is_refresh_due = False
+        self._is_background = not self.is_wanted
+        self.overdue_at = now + PROGRESS_RETRY_SECONDS
         self.sent += 1
         return SendMessage(WatchRequest(progress_request=WatchProgressRequest()))
 
     def version_read(self, version: str | None) -> None:
         """Record the version of the member that serves the stream, or None if it is unknown."""
         self._is_reading_version = False
+        self._version_reads_left = self._version_reads_left - 1 if version is None else 0
         self._in_order = answers_in_order(version)
 
-    def record_response(self, revision: int) -> list[Watcher]:
-        """Record a progress response, and return the watches that it satisfies."""
-        self._retry_at = None
+    def record_response(self, revision: int, live: Iterable[Watcher]) -> list[Progress]:
+        """Record a progress response, and return what it means for each watch that it covers."""
+        self.overdue_at = None
         self._responses += 1
-        done: list[Watcher] = []
-        for watcher in [each for each in self._watchers if each.state is WatcherState.LIVE]:
-            if self._in_order and not self._covers(watcher, revision):
-                continue
-            proven = revision if self._in_order else min(revision, watcher.next_revision - 1)
-            self._watchers.discard(watcher)
-            watcher.progressed(proven)
-            done.append(watcher)
-        return done
+        proven = revision if self._in_order else None
+        covered = [each for each in live if proven is None or self._covers(each, revision)]
+        satisfied = set() if self._is_background else self._watchers.intersection(covered)
+        self._watchers -= satisfied
+        return [Progress(watcher, proven, watcher in satisfied) for watcher in covered]
 
     def _covers(self, watcher: Watcher, revision: int) -> bool:
         """Return whether the latest response was definitely sent after the watch was created.

@@ -203,6 +203,8 @@ def watch(
         caller.resolve_timeout(timeout),
         caller.key_prefix,
         stream,
+        # A start revision that follows an earlier response of this client is not in the future
+        known_revision=max(0, min(request.start_revision - 1, caller.channel.guard.revision)),
     )
 
 

@@ -58,6 +58,16 @@ def is_other_cluster(watcher: Watcher, header: ResponseHeader) -> bool:
     return bool(known and header.cluster_id and known != header.cluster_id)
 
 
+def history_diverged(watcher: Watcher, header: ResponseHeader) -> HistoryLost:
+    """Return the error for a watch whose replay differs from the events that it has seen."""
+    error = history_lost(watcher, watcher.known_revision, header)
+    error.args = (
+        f"the cluster's history up to revision {watcher.next_revision - 1} differs from what the"
+        " watch saw; it was probably restored from a snapshot",
+    )
+    return error
+
+
 def history_lost(watcher: Watcher, known_revision: int, header: ResponseHeader) -> HistoryLost:
     """Return the error for a watch whose cluster was rolled back or replaced."""
     return HistoryLost(

@@ -56,7 +56,13 @@ from .stream import (
     StreamMachine,
 )
 from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations
-from .watch_errors import cancellation_error, history_lost, interrupted, is_other_cluster
+from .watch_errors import (
+    cancellation_error,
+    history_diverged,
+    history_lost,
+    interrupted,
+    is_other_cluster,
+)
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
 FATAL: Final = (NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
@@ -100,7 +106,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._paused: set[Watcher] = set()
         self._cancelled: set[int] = set()
         """IDs that were canceled on the server, but whose events may still arrive."""
-        self._progress = ProgressRequests()
+        self._progress = ProgressRequests(random)
         self._history = HistoryCheck()
         self._outage_check_at = _NEVER
         """Invariant: no later than the earliest ``max_outage`` deadline of any unserved watch."""
@@ -208,7 +214,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         orphans += self._live.values()
         self._live.clear()
         self._cancelled.clear()
-        self._history.clear()
+        self._progress.reset()
         for watcher in orphans:
             watcher.interrupt()
             if watcher.state is WatcherState.LIVE:
@@ -217,6 +223,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                 watcher.state = WatcherState.QUEUED
                 self._creations.add(watcher, is_new=not watcher.created)
         waiting = self._creations.watchers
+        for watcher in waiting:
+            watcher.is_unblocking = False
         if now - self._resumed_at >= OVERSIZED_RESET_SECONDS:
             self._oversized = 0
         self._resumed_at = _NEVER
@@ -240,8 +248,14 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._history.retry_at is not None and self._history.retry_at <= now:
             self._history.retry_at = None
             self._check_history()
-        if self._progress.retry_at is not None:
-            self._request_progress(now)
+        if self.phase is Phase.OPEN:
+            self._on_progress_timers(now)
+
+    def _on_progress_timers(self, now: float) -> None:
+        self._progress.start_refresh_if_due(now, has_watches=bool(self._live))
+        if self._progress.expire_request(now):
+            self._unblock_progress(now)
+        self._request_progress(now)
 
     def _on_close(self, error: Exception) -> None:
         for watcher in [*self._not_served(), *self._live.values(), *self._paused]:
@@ -249,7 +263,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _next_time(self) -> float | None:
         earliest = self._outage_check_at
-        for time in (self._creations.deadline, self._history.retry_at, self._progress.retry_at):
+        times = [self._creations.deadline, self._history.retry_at]
+        if self.phase is Phase.OPEN:
+            times += self._progress.refresh_at, self._progress.overdue_at
+        for time in times:
             if time is not None and time < earliest:
                 earliest = time
         return None if earliest == _NEVER else earliest
@@ -271,6 +288,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._end(watcher, history_lost(watcher, watcher.known_revision, response.header))
         else:
             self._on_accepted(watcher, response)
+            self._progress.schedule_refresh(now)
         if self.phase is Phase.OPEN:
             self._create_next(now)
 
@@ -286,9 +304,17 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_canceled(self, response: WatchResponse, now: float) -> None:
         self._cancelled.discard(response.watch_id)
-        if watcher := self._live.pop(response.watch_id, None):
-            watcher.interrupt()
-            self._mark_down(watcher, now)
+        watcher = self._live.pop(response.watch_id, None)
+        if watcher is None:
+            return
+        watcher.interrupt()
+        self._mark_down(watcher, now)
+        if response.compact_revision:
+            # Until a compacted watch is canceled, etcd drops the stream's progress requests
+            self._send(_cancellation(response.watch_id))
+        if watcher.replay.skip_compacted(response.compact_revision, watcher.next_revision):
+            self._enqueue(watcher, now)
+        else:
             self._on_rejected(watcher, cancellation_error(response), now)
 
     def _on_rejected(self, watcher: Watcher, error: CallError, now: float) -> None:
@@ -323,22 +349,41 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._recreate(watcher, now)
 
     def _on_requested_progress(self, response: WatchResponse, now: float) -> None:
-        for watcher in self._progress.record_response(response.header.revision):
-            self._do(Notify(watcher))
+        header, live = response.header, self._live.values()
+        for watcher, proven, is_requested in self._progress.record_response(header.revision, live):
+            self._on_progress(watcher, proven, header, is_visible=is_requested)
         self._request_progress(now)
 
+    def _on_progress(
+        self, watcher: Watcher, proven: int | None, header: ResponseHeader, *, is_visible: bool
+    ) -> None:
+        """Advance a watch to the revision that a progress message proves, if it proves any."""
+        if proven is not None:
+            replay = watcher.replay
+            if replay.is_pending and not replay.matches_progress(proven, watcher.next_revision):
+                self._end(watcher, history_diverged(watcher, header))
+                return
+            watcher.progressed(proven)
+        if is_visible:
+            watcher.queue_progress()
+            self._do(Notify(watcher))
+
     def _on_events(self, watcher: Watcher, response: WatchResponse, now: float) -> None:
-        if not response.events and not response.fragment:
-            watcher.header = response.header
-            watcher.progressed(response.header.revision)
-            self._do(Notify(watcher))
-        elif watcher.retries_for_prev_kv(response.events):
+        header, events, complete = response.header, response.events, not response.fragment
+        if complete and not events:
+            watcher.header = header
+            is_subscribed = watcher.request.progress_notify
+            self._on_progress(watcher, header.revision, header, is_visible=is_subscribed)
+        elif watcher.replay.is_pending and not watcher.replay.matches_events(
+            events, watcher.next_revision, complete=complete
+        ):
+            self._end(watcher, history_diverged(watcher, header))
+        elif watcher.retries_for_prev_kv(events):
             self._recreate(watcher, now)
-            return
-        elif watcher.append(response.events, response.header, complete=not response.fragment):
+        elif watcher.append(events, header, complete=complete):
             self._do(Notify(watcher))
-        if watcher.is_full:
-            self._pause(watcher)
+            if watcher.is_full:
+                self._pause(watcher)
 
     # Requests to the server
 
@@ -354,7 +399,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             watcher.state = WatcherState.CREATING
             watcher.attempts += 1
             watcher.requests_before = self._progress.sent
-            self._send(WatchRequest(create_request=watcher.creation(watch_id)))
+            self._send(WatchRequest(create_request=watcher.creation(self._opened, watch_id)))
         if not self._creations:
             self._resumed_at = min(self._resumed_at, now)
             self._request_progress(now)
@@ -366,10 +411,26 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         elif action is not None:
             self._do(action)
 
+    def _unblock_progress(self, now: float) -> None:
+        """Re-create the watches that keep an idle server from responding to progress requests.
+
+        A server drops the requests while any watch starts at a future revision (etcd PR 20229).
+        That includes the usual watch after a read, until the next write. Starting it one revision
+        earlier lifts the block.
+        """
+        live = self._live.values()
+        latest = max((watcher.known_revision for watcher in live), default=0)
+        if not (self._progress.is_wanted or any(w.next_revision <= latest for w in live)):
+            return
+        for watcher in [w for w in live if w.replay.start == latest + 1]:
+            watcher.is_unblocking = True
+            self._recreate(watcher, now)
+            self._progress.refresh()
+
     def _cancel_on_server(self, watch_id: int) -> None:
         if watch_id not in self._cancelled:
             self._cancelled.add(watch_id)
-            self._send(WatchRequest(cancel_request=WatchCancelRequest(watch_id=watch_id)))
+            self._send(_cancellation(watch_id))
 
     def _cancel_live(self, watcher: Watcher) -> None:
         if self._live.get(watcher.watch_id) is watcher:
@@ -420,6 +481,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """Return the watches that should be live but currently are not."""
         waiting = [w for w in self._creations.watchers if w.state is not WatcherState.ENDED]
         return [*waiting, *self._denied]
+
+
+def _cancellation(watch_id: int) -> WatchRequest:
+    return WatchRequest(cancel_request=WatchCancelRequest(watch_id=watch_id))
 
 
 def _unanswered() -> TimedOut:

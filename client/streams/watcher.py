@@ -11,7 +11,7 @@ These rules keep a watch free of gaps and duplicates across any number of stream
   notifications (progress.py), and in the created response. The latter matters with start_revision
   0, so that nothing between the creation and the first event is lost.
 * The position never moves backward. An event from before the position has already been delivered,
-  and is dropped (etcd issue 20221).
+  and is dropped (etcd issue 20221). A resumed watch requests some on purpose (replay.py).
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from typing import Final
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from ...protos.mvccpb import Event
 from ..channel.credentials import TokenRejections
+from .replay import Replay
 
 NO_ID: Final = -1
 
@@ -64,6 +65,7 @@ class Watcher:
         "_incomplete",
         "_prev_kv_retry_revision",
         "_queue",
+        "_stream",
         "attempts",
         "buffer_events",
         "cluster_id",
@@ -72,10 +74,12 @@ class Watcher:
         "down_since",
         "error",
         "header",
+        "is_unblocking",
         "known_revision",
         "max_outage_seconds",
         "next_revision",
         "notify_resumed",
+        "replay",
         "request",
         "requests_before",
         "state",
@@ -98,7 +102,10 @@ class Watcher:
         self.state = WatcherState.NEW
         self.watch_id = NO_ID
         self.next_revision = request.start_revision
-        """The next create request's start revision. 0 means "now" until the first creation."""
+        """The position: the first revision not yet received. 0 means "now" until the creation."""
+        self.replay = Replay()
+        self.is_unblocking = False
+        """Whether the watch is being re-created only to let the server report progress."""
         self.known_revision = known_revision
         """A revision that the cluster is known to have reached. Falling below it is data loss."""
         self.notify_resumed = notify_resumed
@@ -123,33 +130,45 @@ class Watcher:
         self._incomplete: list[Event] = []
         """Events at or above ``next_revision`` whose revision may still be incomplete."""
         self._buffered = 0
+        self._stream = 0
+        """The sequence number of the stream of the last create request."""
         self._prev_kv_retry_revision = 0
         """The position at which events were last requested again for their ``prev_kv``."""
 
     # Creation
 
-    def creation(self, watch_id: int) -> WatchCreateRequest:
-        """Return the request that starts or resumes this watch at its position."""
+    def creation(self, stream: int, watch_id: int) -> WatchCreateRequest:
+        """Return the request that starts or resumes this watch."""
+        if self.created and stream != self._stream:
+            self.replay.is_pending = True
+        self._stream = stream
         request = WatchCreateRequest()
         request.CopyFrom(self.request)
         request.watch_id = watch_id
-        request.start_revision = self.next_revision
+        request.start_revision = self.replay.begin(
+            self.next_revision, starts_early=self.is_unblocking
+        )
+        request.progress_notify = True  # they keep the position current (progress.py)
         return request
 
     def accept(self, watch_id: int, header: ResponseHeader) -> None:
         """Record that the server created the watch. The first creation sets its position."""
-        if self.created and self.notify_resumed:
+        if not self.created:
+            self.next_revision = self.next_revision or header.revision + 1
+            self.replay.started_at(self.next_revision)
+        elif self.notify_resumed:
             self._queue.append(RawBatch(self.next_revision - 1, (), header))
         self.watch_id = watch_id
         self.state = WatcherState.LIVE
         self.created = True
+        self.is_unblocking = False
         self.created_revision = header.revision
         self.token_rejections.clear()
         self.cluster_id = self.cluster_id or header.cluster_id
         self.header = header
-        if self.next_revision == 0:
-            self.next_revision = header.revision + 1
-        self.known_revision = max(self.known_revision, header.revision)
+        # grpc-proxy makes up headers that have only the start revision, which may be in the future
+        if header.cluster_id or header.revision != self.replay.start:
+            self.known_revision = max(self.known_revision, header.revision)
 
     # Responses from the server
 
@@ -188,14 +207,20 @@ class Watcher:
         while start < ready:
             start = self._queue_revision(start, header)
         del self._incomplete[:start]
+        if start:
+            self.replay.record(self._queue[-1].events)
         return start > 0
 
     def progressed(self, revision: int) -> None:
-        """Record that everything up to ``revision`` was sent. Consecutive notifications merge."""
+        """Record that everything up to ``revision`` was sent."""
         self.next_revision = max(self.next_revision, revision + 1)
         self.known_revision = max(self.known_revision, revision)
+
+    def queue_progress(self) -> None:
+        """Queue a progress notification at the position. Consecutive notifications merge."""
         if self._queue and not self._queue[-1].events:
             self._queue.pop()
+        revision = min(self.next_revision - 1, self.known_revision)
         self._queue.append(RawBatch(revision, (), self.header))
 
     def interrupt(self) -> None:
@@ -208,6 +233,7 @@ class Watcher:
         if self.state is not WatcherState.ENDED:
             self.state = WatcherState.ENDED
             self.error = error
+            self.is_unblocking = False
             self.interrupt()
 
     # Consumer side
@@ -224,6 +250,11 @@ class Watcher:
         """Drop the queued revisions."""
         self._queue.clear()
         self._buffered = 0
+
+    @property
+    def is_established(self) -> bool:
+        """Whether the watch is neither waiting for a member nor ended."""
+        return self.state in (WatcherState.LIVE, WatcherState.PAUSED) or self.is_unblocking
 
     @property
     def is_full(self) -> bool:

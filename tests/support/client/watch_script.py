@@ -170,8 +170,9 @@ class WatchScript:
 
     def reconnect(self):
         """Advance the time until a new stream opens. No response is delivered."""
-        streams = self.streams
+        streams, deadline = self.streams, self.now + 60
         while self.streams == streams:
+            assert self.now < deadline, "no stream was opened"
             self.wake()
 
     def wake(self):

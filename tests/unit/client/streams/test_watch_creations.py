@@ -113,6 +113,7 @@ def test_requests_in_flight_are_repeated_on_the_next_stream(script):
 
 
 def test_the_timeout_counts_from_the_latest_response(script):
+    script.member.version = "3.4.23"  # so that only create requests are sent
     start(script, 10)
     while len(script.member.responses) != 1 or len(script.member.watches) < 10:
         script.now += CREATE_TIMEOUT_SECONDS - 1

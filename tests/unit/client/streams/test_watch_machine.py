@@ -218,7 +218,7 @@ def test_an_unanswered_creation_gives_up_on_the_stream(script: Script) -> None:
 # Resumption
 
 
-def test_a_catching_up_watch_resumes_after_its_last_event_not_after_the_header(
+def test_a_catching_up_watch_resumes_at_its_last_event_not_after_the_header(
     script: Script,
 ) -> None:
     """The header has the server's revision, not the batch's: do not resume after it."""
@@ -228,7 +228,7 @@ def test_a_catching_up_watch_resumes_after_its_last_event_not_after_the_header(
     script.creations()
     script.lose()
     script.reopen()
-    assert script.creations() == [5]
+    assert (script.creations(), watcher.next_revision) == ([4], 5)
     assert script.taken(watcher) == [2, 3, 4]
 
 
@@ -241,9 +241,9 @@ def test_fragments_advance_only_by_whole_revisions(script: Script) -> None:
     script.lose()
     script.creations()
     script.reopen()
-    assert script.creations() == [3]
+    assert script.creations() == [2]
     script.created(watch_id=1, revision=9)
-    script.hear(response(1, 9, 3, 3, fragment=True))
+    script.hear(response(1, 9, 2, 3, 3, fragment=True))
     script.hear(response(1, 9, 3, 4))
     taken = script.machine.take(watcher, script.now)[0]
     assert taken is not None
@@ -264,7 +264,7 @@ def test_a_clean_end_of_the_stream_is_resumed_too(script: Script) -> None:
 
 def test_the_position_never_moves_back(script: Script) -> None:
     """etcd#20221: progress below a future start revision moved it back, and old events came."""
-    watcher = script.watch(start_revision=100)
+    watcher = script.watch(start_revision=100, progress_notify=True)
     script.created(revision=10)
     script.hear(response(0, 20))
     script.creations()
@@ -277,13 +277,10 @@ def test_the_position_never_moves_back(script: Script) -> None:
 
 
 def test_automatic_progress_moves_the_position(script: Script) -> None:
-    script.watch(progress_notify=True)
+    watcher = script.watch(progress_notify=True)
     script.created(revision=10)
     script.hear(response(0, 40))
-    script.creations()
-    script.lose()
-    script.reopen()
-    assert script.creations() == [41]
+    assert watcher.next_revision == 41
 
 
 def test_a_progress_request_survives_a_reconnection(script: Script) -> None:
@@ -313,7 +310,7 @@ def test_an_idle_watch_does_not_keep_its_last_events(script: Script) -> None:
 
 
 def test_only_the_latest_unread_progress_is_kept(script: Script) -> None:
-    watcher = script.watch()
+    watcher = script.watch(progress_notify=True)
     script.created(revision=10)
     for revision in range(11, 50):
         script.hear(response(0, revision))
@@ -333,7 +330,7 @@ def test_compaction_is_reported_after_the_buffered_events(script: Script) -> Non
     assert isinstance(watcher.error, Compacted)
     assert watcher.error.compact_revision == 8
     assert watcher.state is WatcherState.ENDED
-    assert script.cancellations() == [], "the server has ended it"
+    assert script.cancellations() == [0], "etcd keeps a compacted watch until then"
 
 
 def test_a_wiped_cluster_is_detected(script: Script) -> None:
@@ -402,9 +399,10 @@ def test_a_response_that_etcd_failed_to_fragment_is_requested_again(script: Scri
         script.sent.clear()
         script.lose(OVERSIZED)
         script.reopen()
-        assert script.creations() == [revision]
+        start = max(5, revision - 1)
+        assert script.creations() == [start]
         script.created()
-        script.hear(response(0, 10, revision))
+        script.hear(response(0, 10, *range(start, revision + 1)))
         assert script.taken(watcher) == [revision]
         script.now += OVERSIZED_RESET_SECONDS + 1
 

@@ -12,7 +12,11 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.client.errors import ClientClosed
-from etcd_pinwheel.client.streams.progress import PROGRESS_RETRY_SECONDS, answers_in_order
+from etcd_pinwheel.client.streams.progress import (
+    PROGRESS_RETRY_SECONDS,
+    ProgressRequests,
+    answers_in_order,
+)
 from etcd_pinwheel.client.streams.stream import (
     OpenStream,
     Phase,
@@ -106,7 +110,9 @@ class Script:
 
 
 @pytest.fixture
-def script() -> Script:
+def script(monkeypatch: pytest.MonkeyPatch) -> Script:
+    """A script without background requests, which test_watch_refresh.py covers."""
+    monkeypatch.setattr(ProgressRequests, "schedule_refresh", lambda self, now: None)
     return Script()
 
 
@@ -151,10 +157,9 @@ def test_nothing_is_requested_once_no_watch_wants_progress(script: Script) -> No
     asking, other = script.watch(), script.watch()
     script.ask(asking)
     script.do(script.machine.remove(asking, script.now))
-    assert script.alarm is None
     script.count()
     script.pass_time(60)
-    assert script.count() == 0
+    assert (script.count(), script.alarm) == (0, None)
     assert other.state is WatcherState.LIVE
 
 
@@ -207,6 +212,7 @@ def test_a_paused_watch_requests_progress_when_it_resumes(script: Script) -> Non
     assert script.progress(full) == []
     assert full.state is WatcherState.LIVE
     assert script.count() == 1
+    script.events(full, 12)  # the replay on a new stream
     script.respond(12)
     assert script.progress(full) == [12]
 

@@ -22,6 +22,7 @@ from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     OpenStream,
     ReadRevision,
+    ReadVersion,
     SendMessage,
     SetTimer,
 )
@@ -109,7 +110,7 @@ class FakeEtcd:
         if not self.watchers:
             return
         watch_id, watcher = self.random.choice(sorted(self.watchers.items()))
-        if watcher.next_revision <= self.compacted:
+        if watcher.next_revision < self.compacted:
             del self.watchers[watch_id]
             self.wire.append(
                 WatchResponse(watch_id=watch_id, canceled=True, compact_revision=self.compacted)
@@ -233,16 +234,16 @@ class Resumption(RuleBasedStateMachine):
         self.read_from = None
         self.perform(self.machine.revision_read(header, self.now))
 
-    @rule(seconds=st.sampled_from([0.0, 0.01, 0.5, 3.0]))
+    @rule(seconds=st.sampled_from([0.0, 0.01, 0.5, 3.0, 10.0]))
     def time_passes(self, seconds: float) -> None:
         self.now += seconds
         if self.alarm is not None and self.alarm <= self.now:
             self.alarm = None
             self.perform(self.machine.woken(self.now))
 
-    @rule(share=st.floats(0, 0.7))
+    @rule(share=st.floats(0, 1))
     def compact(self, share: float) -> None:
-        self.etcd.compacted = max(self.etcd.compacted, int(self.etcd.revision * share))
+        self.etcd.compacted = max(self.etcd.compacted, int(self.etcd.applied * share))
 
     # The users
 
@@ -329,7 +330,7 @@ class Resumption(RuleBasedStateMachine):
         if watcher.state is WatcherState.ENDED:
             assert isinstance(watcher.error, Compacted), watcher.error
             assert got == expected[: len(got)]
-            assert watcher.next_revision <= self.etcd.compacted
+            assert watcher.next_revision < self.etcd.compacted
         else:
             assert watcher.state is WatcherState.LIVE
             assert got == expected
@@ -354,6 +355,9 @@ class Resumption(RuleBasedStateMachine):
                     self.read_from = self.etcd.revision
                 case _:
                     pass
+        for action in actions:
+            if isinstance(action, ReadVersion):
+                self.perform(self.machine.version_read(action.stream, "3.7.0", self.now))
 
 
 Resumption.TestCase.settings = settings(max_examples=scaled(25, 100), stateful_step_count=60)
