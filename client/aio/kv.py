@@ -12,7 +12,7 @@ from ..operations import txn as txn_flows
 from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
-from ..streams import DEFAULT_BUFFER_EVENTS
+from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
 from . import lazy
 from .bulk import AsyncBulk
 
@@ -458,6 +458,7 @@ class AsyncKV(AsyncBulk):
         require_leader: bool = True,
         stream: str = "",
         buffer_events: int = DEFAULT_BUFFER_EVENTS,
+        buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: float | None = None,
         timeout: float | None = None,
     ) -> lazy.AsyncWatch:
@@ -481,10 +482,10 @@ class AsyncKV(AsyncBulk):
                 an event.
             fragment: Let the server split responses larger than its ``--max-request-bytes`` plus
                 512 KiB (2 MiB in total by default). The client reassembles them, so a revision is
-                always delivered whole. None enables this only if ``max_receive_bytes`` was lowered,
-                because etcd 3.5 takes seconds to split 25,000 small events. The watch still fails
-                with ReplyTooLarge if ``max_receive_bytes`` is below the fragment size, or below the
-                size of the largest event including its ``prev_kv``.
+                always delivered whole. None enables this if ``max_receive_bytes`` was lowered, or
+                when the watch resumes after large events. (etcd 3.5 takes seconds to split 25,000
+                small events.) The watch still fails with ReplyTooLarge if ``max_receive_bytes`` is
+                below the fragment size, or below the size of an event including its ``prev_kv``.
             require_leader: Fail over when the member loses its leader. Otherwise the watch stays on
                 that member and receives no events.
             stream: Name of the gRPC stream to use. Watches with the same name share a stream. The
@@ -496,6 +497,8 @@ class AsyncKV(AsyncBulk):
                 slow consumer therefore does not delay other watches, and uses bounded memory: these
                 events plus one response of up to 1,000 revisions. It loses no events, but gets
                 Compacted if the history that it still needs is compacted in the meantime.
+            buffer_bytes: Size of the unread events, in bytes, that pauses the watch in the same
+                way. A revision that exceeds it is still delivered.
             max_outage: Seconds without a member serving the watch, after which it fails with
                 WatchInterrupted. None keeps trying forever.
             timeout: Timeout in seconds for creating the watch. None uses the client's ``timeout``.
@@ -523,6 +526,7 @@ class AsyncKV(AsyncBulk):
             require_leader=require_leader,
             stream=stream,
             buffer_events=buffer_events,
+            buffer_bytes=buffer_bytes,
             max_outage=max_outage,
             timeout=timeout,
         )

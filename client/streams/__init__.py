@@ -7,4 +7,5 @@ are in stream.py.
 from typing import Final
 
 DEFAULT_BUFFER_EVENTS: Final = 4096
-"""It is defined here so that a signature can use it without importing the watch modules."""
+DEFAULT_BUFFER_BYTES: Final = 64 * 1024 * 1024
+"""Both are defined here so that a signature can use them without importing the watch modules."""

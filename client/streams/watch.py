@@ -18,7 +18,7 @@ from ..interceptors.caller import Caller
 from ..interceptors.namespace import NamespaceInterceptor
 from ..keys import KeyLike, to_range
 from ..results import KeyValue
-from . import DEFAULT_BUFFER_EVENTS
+from . import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
 from .watcher import RawBatch, Watcher
 
 
@@ -54,7 +54,6 @@ class WatchEvent:
     None if the watch was opened without ``prev_kv=True``, the key did not exist, or the previous
     revision has been compacted.
     """
-    """The key before the change: with ``prev_kv=True``, if it existed and is not compacted."""
 
     @classmethod
     def of(cls, event: Event) -> WatchEvent:
@@ -151,11 +150,16 @@ class WatchOptions:
     """A revision that the cluster is known to have reached."""
     notify_resumed: bool = False
     """Whether to deliver a progress notification each time the watch resumes."""
+    buffer_bytes: int = DEFAULT_BUFFER_BYTES
+    may_fragment: bool = True
+    """Whether the watch may enable fragmentation after it has received large events."""
 
     def watcher(self) -> Watcher:
         return Watcher(
             self.request,
             buffer_events=self.buffer_events,
+            buffer_bytes=self.buffer_bytes,
+            may_fragment=self.may_fragment,
             max_outage_seconds=self.max_outage_seconds,
             known_revision=self.known_revision,
             notify_resumed=self.notify_resumed,
@@ -177,6 +181,7 @@ def watch(
     require_leader: bool = True,
     stream: str = "",
     buffer_events: int = DEFAULT_BUFFER_EVENTS,
+    buffer_bytes: int = DEFAULT_BUFFER_BYTES,
     max_outage: float | None = None,
     timeout: float | None = None,
 ) -> WatchOptions:
@@ -205,6 +210,8 @@ def watch(
         stream,
         # A start revision that follows an earlier response of this client is not in the future
         known_revision=max(0, min(request.start_revision - 1, caller.channel.guard.revision)),
+        buffer_bytes=whole_number("buffer_bytes", buffer_bytes, 1),
+        may_fragment=fragment is None,
     )
 
 

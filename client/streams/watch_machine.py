@@ -72,6 +72,8 @@ MAX_OVERSIZED_RETRIES: Final = 3
 happens only while its stream is busy, so a new stream is likely to get them in fragments."""
 OVERSIZED_RESET_SECONDS: Final = 10.0
 """A stream that served all of its watches for this long is past the oversized response."""
+STREAM_BUFFER_BYTES: Final = 256 * 1024 * 1024
+"""While the watches of a stream together buffer this much, each is limited to an equal share."""
 _NEVER: Final = float("inf")
 
 
@@ -104,6 +106,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._creations = Creations()
         self._live: dict[int, Watcher] = {}
         self._paused: set[Watcher] = set()
+        self._pausing: dict[int, Watcher] = {}
+        """Paused watches with large events, by their former ID, until the server confirms."""
+        self._buffered_bytes = 0
+        """The size of the unread events of all watches that have not ended."""
         self._cancelled: set[int] = set()
         """IDs that were canceled on the server, but whose events may still arrive."""
         self._progress = ProgressRequests(random)
@@ -131,11 +137,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def take(self, watcher: Watcher, now: float) -> tuple[RawBatch | None, Actions[WatchRequest]]:
         """Remove and return a watch's oldest revision, if there is one."""
         batch = watcher.take()
-        if watcher.state is not WatcherState.PAUSED or not watcher.has_room:
+        if batch is not None and watcher.state is not WatcherState.ENDED:
+            self._buffered_bytes -= batch.size_bytes
+        if watcher.state is not WatcherState.PAUSED or not self._try_resume(watcher, now):
             return batch, ()
-        self._paused.discard(watcher)
-        self._mark_down(watcher, now)
-        self._enqueue(watcher, now)
         return batch, self._settle(now)
 
     def ask_progress(self, watcher: Watcher, now: float) -> Actions[WatchRequest]:
@@ -185,7 +190,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     # StreamMachine hooks
 
     def _wanted(self) -> bool:
-        return bool(self._creations or self._live or self._denied)
+        return bool(self._creations or self._live or self._denied or self._pausing)
 
     def _on_open(self, now: float) -> None:
         self._opened += 1
@@ -222,6 +227,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             if watcher.state is not WatcherState.ENDED:
                 watcher.state = WatcherState.QUEUED
                 self._creations.add(watcher, is_new=not watcher.created)
+        while self._pausing:
+            self._try_resume(self._pausing.popitem()[1], now)
         waiting = self._creations.watchers
         for watcher in waiting:
             watcher.is_unblocking = False
@@ -304,6 +311,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_canceled(self, response: WatchResponse, now: float) -> None:
         self._cancelled.discard(response.watch_id)
+        if paused := self._pausing.pop(response.watch_id, None):
+            self._try_resume(paused, now)
         watcher = self._live.pop(response.watch_id, None)
         if watcher is None:
             return
@@ -380,10 +389,13 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._end(watcher, history_diverged(watcher, header))
         elif watcher.retries_for_prev_kv(events):
             self._recreate(watcher, now)
-        elif watcher.append(events, header, complete=complete):
-            self._do(Notify(watcher))
-            if watcher.is_full:
-                self._pause(watcher)
+        else:
+            bytes_before = watcher.buffered_bytes
+            if watcher.append(events, header, response.ByteSize(), complete=complete):
+                self._buffered_bytes += watcher.buffered_bytes - bytes_before
+                self._do(Notify(watcher))
+                if watcher.is_full(self._max_bytes(watcher)):
+                    self._pause(watcher)
 
     # Requests to the server
 
@@ -445,10 +457,27 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._enqueue(watcher, now)
 
     def _pause(self, watcher: Watcher) -> None:
+        if watcher.has_large_events:
+            self._pausing[watcher.watch_id] = watcher
         self._cancel_live(watcher)
         watcher.interrupt()
         watcher.state = WatcherState.PAUSED
         self._paused.add(watcher)
+
+    def _try_resume(self, watcher: Watcher, now: float) -> bool:
+        """Re-create a paused watch if it has room, and return whether it was re-created.
+
+        etcd finishes a response before it confirms a cancellation. If the watch were re-created
+        while the stream is still busy with that response, its backlog might not be fragmented.
+        """
+        if watcher not in self._paused or not watcher.has_room(self._max_bytes(watcher)):
+            return False
+        if watcher in self._pausing.values():
+            return False
+        self._paused.discard(watcher)
+        self._mark_down(watcher, now)
+        self._enqueue(watcher, now)
+        return True
 
     def _check_history(self) -> None:
         if self._history.try_start_read():
@@ -458,6 +487,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _end(self, watcher: Watcher, error: Exception | None) -> None:
         """End a watch, and cancel it on the server now or when its create response arrives."""
+        if watcher.state is not WatcherState.ENDED:
+            self._buffered_bytes -= watcher.buffered_bytes
         self._creations.discard(watcher)
         self._cancel_live(watcher)
         self._paused.discard(watcher)
@@ -466,6 +497,13 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._progress.discard(watcher)
         watcher.end(error)
         self._do(Notify(watcher))
+
+    def _max_bytes(self, watcher: Watcher) -> int:
+        """Return the current byte limit of a live or paused watch."""
+        if self._buffered_bytes < max(STREAM_BUFFER_BYTES, watcher.buffer_bytes):
+            return watcher.buffer_bytes
+        share = STREAM_BUFFER_BYTES // (len(self._live) + len(self._paused))
+        return min(watcher.buffer_bytes, share)
 
     def _mark_down(self, watcher: Watcher, now: float) -> None:
         """Record the start of a watch's outage."""

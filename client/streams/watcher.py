@@ -17,7 +17,7 @@ These rules keep a watch free of gaps and duplicates across any number of stream
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final
@@ -25,9 +25,13 @@ from typing import Final
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from ...protos.mvccpb import Event
 from ..channel.credentials import TokenRejections
+from . import DEFAULT_BUFFER_BYTES
 from .replay import Replay
 
 NO_ID: Final = -1
+LARGE_EVENT_BYTES: Final = 4096
+"""etcd catches up in responses of 1,000 revisions, whatever their size, so a watch with events of
+this size resumes with fragments. Fragmenting smaller events takes etcd 3.5 quadratic time."""
 
 
 class WatcherState(Enum):
@@ -55,6 +59,8 @@ class RawBatch:
     """Empty for a progress notification: everything up to the revision has been delivered."""
     header: ResponseHeader | None = field(default=None, compare=False, repr=False)
     """The response header, which identifies the sending member and its revision."""
+    size_bytes: int = field(default=0, compare=False, repr=False)
+    """The size of the responses that end with this batch. An event keeps its response in memory."""
 
 
 class Watcher:
@@ -63,16 +69,21 @@ class Watcher:
     __slots__ = (
         "_buffered",
         "_incomplete",
+        "_incomplete_bytes",
+        "_may_fragment",
         "_prev_kv_retry_revision",
         "_queue",
         "_stream",
         "attempts",
+        "buffer_bytes",
         "buffer_events",
+        "buffered_bytes",
         "cluster_id",
         "created",
         "created_revision",
         "down_since",
         "error",
+        "has_large_events",
         "header",
         "is_unblocking",
         "known_revision",
@@ -92,12 +103,19 @@ class Watcher:
         request: WatchCreateRequest,
         *,
         buffer_events: int,
+        buffer_bytes: int = DEFAULT_BUFFER_BYTES,
+        may_fragment: bool = True,
         max_outage_seconds: float | None = None,
         known_revision: int = 0,
         notify_resumed: bool = False,
     ) -> None:
         self.request = request
         self.buffer_events = buffer_events
+        self.buffer_bytes = buffer_bytes
+        self.buffered_bytes = 0
+        """The size of the responses with queued events."""
+        self._may_fragment = may_fragment
+        self.has_large_events = False
         self.max_outage_seconds = max_outage_seconds
         self.state = WatcherState.NEW
         self.watch_id = NO_ID
@@ -129,6 +147,7 @@ class Watcher:
         self._queue: deque[RawBatch] = deque()
         self._incomplete: list[Event] = []
         """Events at or above ``next_revision`` whose revision may still be incomplete."""
+        self._incomplete_bytes = 0
         self._buffered = 0
         self._stream = 0
         """The sequence number of the stream of the last create request."""
@@ -149,6 +168,7 @@ class Watcher:
             self.next_revision, starts_early=self.is_unblocking
         )
         request.progress_notify = True  # they keep the position current (progress.py)
+        request.fragment |= self._may_fragment and self.has_large_events
         return request
 
     def accept(self, watch_id: int, header: ResponseHeader) -> None:
@@ -193,23 +213,28 @@ class Watcher:
         return True
 
     def append(
-        self, events: Iterable[Event], header: ResponseHeader | None = None, *, complete: bool
+        self, events: Sequence[Event], header: ResponseHeader, size_bytes: int, *, complete: bool
     ) -> bool:
-        """Queue complete revisions, and return whether any were added.
+        """Queue the complete revisions of a response, and return whether any were added.
 
         A whole message is queued even if it exceeds the buffer limit. It is already in memory, and
-        dropping it would only make the server send it again.
+        dropping it would only make the server send it again. An incomplete revision does not count
+        toward the limit, because a revision that exceeds the limit could then never be delivered.
         """
         floor = self.next_revision
+        self.has_large_events |= size_bytes >= LARGE_EVENT_BYTES * len(events)
         self._incomplete.extend(event for event in events if event.kv.mod_revision >= floor)
+        if self._incomplete:
+            self._incomplete_bytes += size_bytes
         ready = len(self._incomplete) if complete else self._complete_until()
+        if not ready:
+            return False
         start = 0
         while start < ready:
-            start = self._queue_revision(start, header)
-        del self._incomplete[:start]
-        if start:
-            self.replay.record(self._queue[-1].events)
-        return start > 0
+            start = self._queue_revision(start, ready, header)
+        del self._incomplete[:ready]
+        self.replay.record(self._queue[-1].events)
+        return True
 
     def progressed(self, revision: int) -> None:
         """Record that everything up to ``revision`` was sent."""
@@ -227,6 +252,7 @@ class Watcher:
         """Record that the server stopped serving the watch, and drop incomplete revisions."""
         self.watch_id = NO_ID
         self._incomplete.clear()
+        self._incomplete_bytes = 0
 
     def end(self, error: Exception | None) -> None:
         """End the watch. Queued revisions can still be consumed."""
@@ -244,27 +270,26 @@ class Watcher:
             return None
         batch = self._queue.popleft()
         self._buffered -= len(batch.events)
+        self.buffered_bytes -= batch.size_bytes
         return batch
 
     def discard(self) -> None:
         """Drop the queued revisions."""
         self._queue.clear()
-        self._buffered = 0
+        self._buffered = self.buffered_bytes = 0
 
     @property
     def is_established(self) -> bool:
         """Whether the watch is neither waiting for a member nor ended."""
         return self.state in (WatcherState.LIVE, WatcherState.PAUSED) or self.is_unblocking
 
-    @property
-    def is_full(self) -> bool:
-        """Whether the server must stop sending events for now."""
-        return self._buffered >= self.buffer_events
+    def is_full(self, max_bytes: int) -> bool:
+        """Return whether the server must stop sending events for now."""
+        return self._buffered >= self.buffer_events or self.buffered_bytes >= max_bytes
 
-    @property
-    def has_room(self) -> bool:
-        """Whether the buffer has drained enough to resume a paused watch."""
-        return self._buffered <= self.buffer_events // 2
+    def has_room(self, max_bytes: int) -> bool:
+        """Return whether the buffer has drained enough to resume a paused watch."""
+        return self._buffered <= self.buffer_events // 2 and self.buffered_bytes <= max_bytes // 2
 
     def __repr__(self) -> str:
         key, end = self.request.key, self.request.range_end
@@ -281,13 +306,17 @@ class Watcher:
             until -= 1
         return until
 
-    def _queue_revision(self, start: int, header: ResponseHeader | None) -> int:
+    def _queue_revision(self, start: int, ready: int, header: ResponseHeader) -> int:
         """Queue the revision that starts at index ``start``, and return the index of the next."""
         events, end = self._incomplete, start + 1
         revision = events[start].kv.mod_revision
         while end < len(events) and events[end].kv.mod_revision == revision:
             end += 1
-        self._queue.append(RawBatch(revision, tuple(events[start:end]), header))
+        size_bytes = 0
+        if end == ready:
+            size_bytes, self._incomplete_bytes = self._incomplete_bytes, 0
+            self.buffered_bytes += size_bytes
+        self._queue.append(RawBatch(revision, tuple(events[start:end]), header, size_bytes))
         self._buffered += end - start
         self.next_revision = revision + 1
         self.known_revision = max(self.known_revision, revision)

@@ -122,8 +122,8 @@ class Watch:
 
         The server responds only when every watch on the stream has caught up, so the client repeats
         the request until then. The bundled server and recent etcd versions (etcd PR 20229) also
-        wait until every future ``start_revision`` is reached. etcd before 3.4.25 and 3.5.8 responds
-        immediately, and the notification may overtake earlier events (etcd issue 15220).
+        wait until every future ``start_revision`` is reached. With etcd before 3.4.25 and 3.5.8,
+        the notification reports only the revision that the received events prove.
         """
         self._pump.update(lambda now: self._machine.ask_progress(self._watcher, now))
 

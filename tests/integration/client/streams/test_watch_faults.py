@@ -264,6 +264,7 @@ A_TIME = "a positive number of seconds"
     [
         ("start_revision", [-1, 2**63, 2**70, None, 1.5, 1.0, "x", True], A_REVISION),
         ("buffer_events", [0, -1, None, "x", NAN, INF, 1.5, True], A_COUNT),
+        ("buffer_bytes", [0, -1, None, "x", NAN, INF, 1.5, True], A_COUNT),
         ("max_outage", [0, -1, "x", NAN, True, [], 1j], A_TIME),
         ("timeout", [0, "x", NAN, True], A_TIME),
         ("prev_kv", ["no", None, 2, 0.5], "True or False"),
