@@ -4,8 +4,9 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
+from collections.abc import Callable, ItemsView, Iterator, Mapping, Sequence, ValuesView
 from functools import partial
+from operator import attrgetter
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakSet
@@ -59,6 +60,12 @@ class LiveView(Mapping[str, V]):
         self._version = 0
         """Incremented on every update, so that waiters can detect one."""
         self._open_called = self._is_read = False
+        self._loads = 0
+        """The number of times that all keys were loaded."""
+        self._lost_load = -1
+        """The latest load that is known to predate a restore."""
+        self._newest_loaded: KeyValue | None = None
+        """The most recently modified key of the latest load, which a restore would lose first."""
         self._callback_worker: Background | None = None
         """Runs the callbacks separately, so that a slow callback cannot stall the watch."""
         self._watch: Watch | None = None
@@ -146,9 +153,26 @@ class LiveView(Mapping[str, V]):
         """
         seconds = self._core.caller.resolve_timeout(timeout)
         deadline = monotonic() + seconds
+        load, known_revision = self._loads, self.revision
         latest = self._latest(0, seconds)
-        while not self._covers(latest):
-            self._next_version(self._version, deadline)
+        if latest.revision < known_revision:  # the read is linearizable, so this is a restore
+            self._discard_load(load)
+        while True:
+            version = self._version
+            if not self._is_load_lost and self._covers(latest):
+                return
+            self._next_version(version, deadline)
+
+    def _discard_load(self, load: int) -> None:
+        """Make the background worker load the keys again, unless it already has."""
+        self._lost_load = max(self._lost_load, load)
+        watch = self._watch
+        if watch is not None and self._is_load_lost:
+            watch.close()
+
+    @property
+    def _is_load_lost(self) -> bool:
+        return self._lost_load >= self._loads
 
     def _covers(self, latest: RangeResult) -> bool:
         """Return whether the cache is at least as recent as a result of :meth:`_latest`.
@@ -161,7 +185,9 @@ class LiveView(Mapping[str, V]):
         has_puts = not latest.kvs or self.revision >= latest[0].mod_revision
         return has_puts and self._contents.count == latest.count
 
-    def _latest(self, revision: int, seconds: float | None = None) -> RangeResult:
+    def _latest(
+        self, revision: int, seconds: float | None = None, *, keys_only: bool = True
+    ) -> RangeResult:
         """Read the key count and the most recently modified key."""
         return self._kv.range(
             self._prefix,
@@ -170,7 +196,7 @@ class LiveView(Mapping[str, V]):
             limit=1,
             sort_by="mod_revision",
             order="descend",
-            keys_only=True,
+            keys_only=keys_only,
             timeout=seconds,
         )
 
@@ -317,8 +343,14 @@ class LiveView(Mapping[str, V]):
         for page in self._kv.pages(self._prefix, prefix=self._is_prefix, timeout=seconds):
             found += page.kvs
             revision = revision or page.revision
-        self._update(lambda now: self._contents.replace(found, revision, now))
+        self._newest_loaded = max(found, key=attrgetter("mod_revision"), default=None)
+        self._update(partial(self._replace, found, revision))
         self._is_read = True
+
+    def _replace(self, found: list[KeyValue], revision: int, now: float) -> Sequence[Change[V]]:
+        changes = self._contents.replace(found, revision, now)
+        self._loads += 1
+        return changes
 
     def _apply_watch(self) -> None:
         options = watch_after(
@@ -332,8 +364,9 @@ class LiveView(Mapping[str, V]):
             self._watch = watch
             self._watch_loop.backoff.reset()
             try:
-                while self._apply_next(watch) and not self._watch_loop.is_over:
-                    pass
+                while not self._is_load_lost and self._apply_next(watch):
+                    if self._watch_loop.is_over:
+                        break
             finally:
                 self._watch = None
 
@@ -352,9 +385,17 @@ class LiveView(Mapping[str, V]):
 
     def _is_still_valid(self) -> bool:
         """Check the cache against the store at the same revision. A mismatch means a restore."""
-        found, known = self._latest(self.revision), self._contents.revisions
+        found, known = self._latest(self.revision, keys_only=False), self._contents.revisions
         has_same = all(known.get(text_of(kv.key)) == kv.mod_revision for kv in found)
-        return has_same and len(known) == found.count
+        # A restored store may reuse a revision for the same key. The watch checks its own events.
+        loaded = self._newest_loaded
+        is_rewritten = loaded is not None and any(
+            kv.mod_revision == loaded.mod_revision
+            and kv.key == loaded.key
+            and kv.value != loaded.value
+            for kv in found
+        )
+        return has_same and len(known) == found.count and not is_rewritten
 
     def _update(self, change: Callable[[float], Any]) -> None:
         """Update the contents and notify waiters."""

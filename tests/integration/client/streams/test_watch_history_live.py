@@ -1,0 +1,142 @@
+"""Watches and watch caches across compactions and restores."""
+
+import queue
+import shutil
+
+import pytest
+
+from etcd_pinwheel import Client, Compacted, HistoryLost, WaitTimedOut
+from etcd_pinwheel.client.streams import progress
+from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.client.streams.watcher import Watcher
+from etcd_pinwheel.compat import etcd3
+from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.real_etcds import release, since
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.process
+
+SOON = 30.0
+
+
+@pytest.fixture
+def positions(monkeypatch):
+    """Request progress often, and collect the position that it gives each watched key."""
+    found, progressed = {}, Watcher.progressed
+
+    def record(watcher, revision):
+        progressed(watcher, revision)
+        found[watcher.request.key.decode()] = revision
+
+    monkeypatch.setattr(progress, "REFRESH_SECONDS", (0.1, 0.2))
+    monkeypatch.setattr(Watcher, "progressed", record)
+    return found
+
+
+def write_elsewhere(client):
+    return [client.put("elsewhere", str(number)).revision for number in range(5)][-1]
+
+
+def wait_for_positions(positions, keys, revision):
+    assert wait_until(lambda: all(positions.get(key, 0) >= revision for key in keys), SOON)
+
+
+@since("3.5")
+def test_quiet_watches_survive_a_compaction_and_a_disconnect(proxy, connect, direct, positions):
+    client, responses = connect([proxy.endpoint], timeout=SOON), queue.SimpleQueue()
+    host, port = proxy.endpoint.split(":")
+    with (
+        etcd3.client(host, int(port)) as compat,
+        client.watch("plain") as plain,
+        client.mirror("cached/", str) as mirror,
+    ):
+        compat.add_watch_callback("compat", responses.put)
+        assert wait_until(lambda: mirror.synced, SOON)
+        direct.put("plain", "old")
+        assert plain.next_event(SOON).text == "old"
+        latest = write_elsewhere(direct)
+        wait_for_positions(positions, ["plain", "cached/", "compat"], latest)
+        direct.compact(latest)
+        proxy.refuse()
+        for key in ("plain", "cached/k", "compat"):
+            direct.put(key, "new")
+        proxy.heal()
+        assert [event.text for event in plain.next_batch(SOON).events] == ["new"]
+        assert [event.value for event in responses.get(timeout=SOON).events] == [b"new"]
+        mirror.wait_for(lambda keys: "cached/k" in keys, timeout=SOON)
+        assert mirror._loads == 1
+
+
+@since("3.5")
+def test_compacted_and_waiting_watches_do_not_block_progress(direct, positions):
+    first = direct.put("elsewhere").revision
+    direct.compact(write_elsewhere(direct))
+    with direct.watch("quiet"):
+        with direct.watch("k", start_revision=first) as failed, pytest.raises(Compacted):
+            failed.next_event(SOON)
+        latest = write_elsewhere(direct)
+        with direct.watch("waiting", start_revision=latest + 1):
+            wait_for_positions(positions, ["quiet"], latest)
+
+
+def test_etcd_3_4_advances_quiet_watches_with_its_periodic_notifications(positions):
+    interval = "--experimental-watch-progress-notify-interval=200ms"
+    with (
+        LocalMember(interval, binary=release("3.4").etcd) as member,
+        Client(member.endpoint, timeout=SOON) as client,
+        client.watch("k") as watch,
+    ):
+        latest = write_elsewhere(client)
+        wait_for_positions(positions, ["k"], latest)
+        client.compact(latest)
+        member.kill()
+        member.start()
+        client.put("k", "new", retry="at_least_once")
+        assert watch.next_batch(SOON).events[0].text == "new"
+
+
+def lose_data(member, *writes):
+    """Take the member back to revision 1 with the same cluster ID, then write to it."""
+    member.kill()
+    shutil.rmtree(member.data_dir / "data")
+    member.start()
+    with Client(member.endpoint, timeout=SOON) as client:
+        for key, value in writes:
+            client.put(key, value)
+
+
+def test_a_restore_is_detected_after_the_cluster_has_caught_up(own_server, connect):
+    with FaultProxy(own_server.endpoint) as proxy:
+        client = connect([proxy.endpoint], timeout=SOON, reconnect_backoff_max=0.2)
+        with client.watch("k") as watch:
+            client.put("k", "lost")
+            client.put("cached/k", "lost")
+            assert watch.next_event(SOON).text == "lost"
+            with client.mirror("cached/", str) as mirror:
+                assert wait_until(lambda: mirror.synced, SOON)
+                proxy.refuse()
+                lose_data(own_server, ("k", "new"), ("cached/k", "new"), ("x", ""))
+                proxy.heal()
+                with pytest.raises(HistoryLost, match="differs from what the watch saw"):
+                    watch.next_event(SOON)
+                mirror.wait_for(lambda keys: keys["cached/k"] == "new", timeout=SOON)
+
+
+def test_a_read_from_before_a_restore_is_not_trusted(own_server, connect, monkeypatch):
+    client = connect([own_server.endpoint], timeout=SOON, reconnect_backoff_max=0.2)
+    other = connect([own_server.endpoint], timeout=SOON, reconnect_backoff_max=0.2)
+    client.put("cached/k", "lost")
+    latest = write_elsewhere(client)
+    with other.mirror("cached/", str) as mirror, monkeypatch.context() as patch:
+        assert wait_until(lambda: mirror.synced, SOON)
+        patch.setattr(WatchMachine, "_create_next", lambda *_: None)  # sync() must notice alone
+        lose_data(own_server, ("cached/k", "new"))
+        mirror.sync(timeout=SOON)
+        assert mirror["cached/k"] == "new"
+    with client.watch("k", start_revision=latest + 1) as watch, pytest.raises(HistoryLost):
+        watch.next_event(SOON)
+    with client.watch("k", start_revision=client.range("k").revision + 1) as watch:
+        with pytest.raises(WaitTimedOut):
+            watch.next_event(0.1)
+        client.put("k", "new")
+        assert watch.next_event(SOON).text == "new"
