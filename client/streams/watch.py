@@ -12,7 +12,7 @@ from ...protos.errors import KEY_NOT_PROVIDED
 from ...protos.etcdserverpb import WatchCreateRequest
 from ...protos.mvccpb import Event
 from ...protos.rpcs import WATCH_WATCH
-from ..arguments import flag, revision, seconds, whole_number
+from ..arguments import Duration, flag, revision, seconds, whole_number
 from ..errors import InvalidArgument, Refused, WaitTimedOut
 from ..interceptors.caller import Caller
 from ..interceptors.namespace import NamespaceInterceptor
@@ -182,8 +182,8 @@ def watch(
     stream: str = "",
     buffer_events: int = DEFAULT_BUFFER_EVENTS,
     buffer_bytes: int = DEFAULT_BUFFER_BYTES,
-    max_outage: float | None = None,
-    timeout: float | None = None,
+    max_outage: Duration | None = None,
+    timeout: Duration | None = None,
 ) -> WatchOptions:
     """Validate the arguments of a watch and return its options."""
     start, end = to_range(key, range_end, prefix, from_key)
@@ -208,11 +208,18 @@ def watch(
         caller.resolve_timeout(timeout),
         caller.key_prefix,
         stream,
-        # A start revision that follows an earlier response of this client is not in the future
-        known_revision=max(0, min(request.start_revision - 1, caller.channel.guard.revision)),
+        known_revision=_known_revision(caller, request.start_revision),
         buffer_bytes=whole_number("buffer_bytes", buffer_bytes, 1),
         may_fragment=fragment is None,
     )
+
+
+def _known_revision(caller: Caller, start_revision: int) -> int:
+    """Return the latest revision before a watch's start that this client has seen.
+
+    A cluster below it has lost data. A start revision beyond it may just be in the future.
+    """
+    return min(start_revision - 1, caller.channel.guard.revision) if start_revision else 0
 
 
 def _no_key() -> Refused:
@@ -242,14 +249,9 @@ def watch_after(
     so the caller can detect the restore only by comparing data.
     """
     options = watch(
-        caller,
-        key,
-        range_end,
-        prefix=prefix,
-        start_revision=revision + 1,
-        filters=filters,
-        progress_notify=notify_resumed,
+        caller, key, range_end, prefix=prefix, filters=filters, progress_notify=notify_resumed
     )
+    options.request.start_revision = revision + 1
     return replace(options, known_revision=revision, notify_resumed=notify_resumed)
 
 

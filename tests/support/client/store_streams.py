@@ -88,7 +88,7 @@ class StorePump(AsyncPump[Any, Any]):
             self.report(partial(self.machine.received, answer))
         elif message.HasField("create_request"):
             self._create(message.create_request)
-        elif message.HasField("cancel_request"):
+        elif message.HasField("cancel_request") and message.cancel_request.watch_id in self.watches:
             self.end(self.watches[message.cancel_request.watch_id])
 
     def _create(self, request: WatchCreateRequest) -> None:
