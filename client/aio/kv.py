@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, field
 
+from ..arguments import Duration, Ttl
 from ..error_handler.retry_modes import Retry
-from ..keys import KeyLike, LeaseLike
+from ..keys import KeyLike, LeaseLike, to_bytes
 from ..operations import kv
 from ..operations import txn as txn_flows
 from ..operations.kv import Order, SortBy
@@ -15,6 +16,7 @@ from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
 from . import lazy
 from .bulk import AsyncBulk
+from .conditional import AsyncConditionalWrites
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +26,7 @@ class AsyncClientTxn(Txn):
     _client: AsyncKV | None = field(default=None, repr=False, compare=False)
 
     async def commit(
-        self, *, retry: Retry | None = None, timeout: float | None = None
+        self, *, retry: Retry | None = None, timeout: Duration | None = None
     ) -> TxnResult:
         """Commit the transaction atomically.
 
@@ -44,7 +46,7 @@ class AsyncClientTxn(Txn):
         return await self._client.commit(self, retry=retry, timeout=timeout)
 
 
-class AsyncKV(AsyncBulk):
+class AsyncKV(AsyncBulk, AsyncConditionalWrites):
     """The key-value methods of clients and namespaces. All recipes are built on them."""
 
     async def get(
@@ -53,7 +55,7 @@ class AsyncKV(AsyncBulk):
         *,
         revision: int = 0,
         serializable: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> KeyValue | None:
         """Read one key.
 
@@ -98,7 +100,7 @@ class AsyncKV(AsyncBulk):
         max_mod_revision: int = 0,
         min_create_revision: int = 0,
         max_create_revision: int = 0,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> RangeResult:
         """Read a range of keys.
 
@@ -166,7 +168,7 @@ class AsyncKV(AsyncBulk):
         order: Order | None = None,
         serializable: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> RangeResult:
         """Read all keys that start with a prefix.
 
@@ -210,7 +212,7 @@ class AsyncKV(AsyncBulk):
         from_key: bool = False,
         revision: int = 0,
         serializable: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int:
         """Count the keys in a range without fetching them.
 
@@ -253,7 +255,7 @@ class AsyncKV(AsyncBulk):
         revision: int = 0,
         serializable: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncIterator[RangeResult]:
         """Iterate over a large range page by page, in key order and at a single revision.
 
@@ -296,12 +298,12 @@ class AsyncKV(AsyncBulk):
         value: KeyLike = b"",
         *,
         lease: LeaseLike | None = None,
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         prev_kv: bool = False,
         ignore_value: bool = False,
         ignore_lease: bool = False,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> PutResult:
         """Write one key.
 
@@ -348,7 +350,7 @@ class AsyncKV(AsyncBulk):
         from_key: bool = False,
         prev_kv: bool = False,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DeleteResult:
         """Delete a key or a range of keys. Deleting a missing key is not an error.
 
@@ -386,7 +388,7 @@ class AsyncKV(AsyncBulk):
         *,
         prev_kv: bool = False,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DeleteResult:
         """Delete all keys that start with a prefix.
 
@@ -424,7 +426,7 @@ class AsyncKV(AsyncBulk):
         return AsyncClientTxn(_client=self)
 
     async def commit(
-        self, txn: Txn, *, retry: Retry | None = None, timeout: float | None = None
+        self, txn: Txn, *, retry: Retry | None = None, timeout: Duration | None = None
     ) -> TxnResult:
         """Commit a transaction atomically.
 
@@ -459,8 +461,8 @@ class AsyncKV(AsyncBulk):
         stream: str = "",
         buffer_events: int = DEFAULT_BUFFER_EVENTS,
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
-        max_outage: float | None = None,
-        timeout: float | None = None,
+        max_outage: Duration | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.AsyncWatch:
         """Watch a key or a range of keys for changes.
 
@@ -478,8 +480,8 @@ class AsyncKV(AsyncBulk):
             start_revision: First revision to deliver events for. 0 delivers only new events.
             prev_kv: Include the previous key-value pair in each event.
             filters: Event types for the server to omit: ``"noput"``, ``"nodelete"`` or both.
-            progress_notify: Have the server send a progress notification after ten minutes without
-                an event.
+            progress_notify: Deliver the progress notification that the server sends after ten
+                minutes without an event.
             fragment: Let the server split responses larger than its ``--max-request-bytes`` plus
                 512 KiB (2 MiB in total by default). The client reassembles them, so a revision is
                 always delivered whole. None enables this if ``max_receive_bytes`` was lowered, or
@@ -532,12 +534,64 @@ class AsyncKV(AsyncBulk):
         )
         return lazy.AsyncWatch(core, options)
 
+    def watch_prefix(
+        self,
+        prefix: KeyLike,
+        *,
+        start_revision: int = 0,
+        prev_kv: bool = False,
+        filters: Iterable[lazy.WatchFilter | str] = (),
+        progress_notify: bool = False,
+        fragment: bool | None = None,
+        require_leader: bool = True,
+        stream: str = "",
+        buffer_events: int = DEFAULT_BUFFER_EVENTS,
+        buffer_bytes: int = DEFAULT_BUFFER_BYTES,
+        max_outage: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> lazy.AsyncWatch:
+        """Watch all keys that start with a prefix, like :meth:`watch` with ``prefix=True``.
+
+        Args:
+            prefix: The key prefix. An empty prefix selects all keys.
+            start_revision: First revision to deliver events for. 0 delivers only new events.
+            prev_kv: Include the previous key-value pair in each event.
+            filters: Event types for the server to omit: ``"noput"``, ``"nodelete"`` or both.
+            progress_notify: Deliver the server's periodic progress notifications.
+            fragment: Let the server split large responses. None decides automatically.
+            require_leader: Fail over when the member loses its leader.
+            stream: Name of the gRPC stream to use. Watches with the same name share a stream.
+            buffer_events: Number of unread events at which the watch pauses.
+            buffer_bytes: Size of the unread events, in bytes, at which the watch pauses.
+            max_outage: Seconds without a member serving the watch, after which it fails with
+                WatchInterrupted. None keeps trying forever.
+            timeout: Timeout in seconds for creating the watch. None uses the client's ``timeout``.
+
+        Returns:
+            An :class:`AsyncWatch` that is not open yet. Use it in ``async with``.
+        """
+        return self.watch(
+            to_bytes(prefix, "prefix"),
+            prefix=True,
+            start_revision=start_revision,
+            prev_kv=prev_kv,
+            filters=filters,
+            progress_notify=progress_notify,
+            fragment=fragment,
+            require_leader=require_leader,
+            stream=stream,
+            buffer_events=buffer_events,
+            buffer_bytes=buffer_bytes,
+            max_outage=max_outage,
+            timeout=timeout,
+        )
+
     def lease(
         self,
-        ttl: int,
+        ttl: Ttl,
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.AsyncLease:
         """Create a lease that is kept alive in the background.
 
@@ -560,7 +614,7 @@ class AsyncKV(AsyncBulk):
             An :class:`AsyncLease` that is not granted yet.
 
         Raises:
-            InvalidArgument: ``ttl`` is not an integer from 1 to 9,000,000,000.
+            InvalidArgument: ``ttl`` is not a whole number of seconds from 1 to 9,000,000,000.
         """
         from ..streams.lease import lease
 

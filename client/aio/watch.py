@@ -13,7 +13,7 @@ from types import TracebackType
 from typing import Self
 
 from ...protos.rpcs import WATCH_WATCH
-from ..arguments import patience
+from ..arguments import Duration, patience
 from ..errors import InvalidArgument, WatchInterrupted
 from ..runtime.async_waiting import undone_by
 from ..runtime.clock import monotonic
@@ -127,7 +127,7 @@ class AsyncWatch:
         self._pump.update(lambda now: self._machine.ask_progress(self._watcher, now))
 
     @undone_by(lambda watch, event: watch._push_back([event] if event else []))
-    async def next_event(self, timeout: float | None = None) -> WatchEvent | None:
+    async def next_event(self, timeout: Duration | None = None) -> WatchEvent | None:
         """Wait for the next event.
 
         Args:
@@ -153,7 +153,7 @@ class AsyncWatch:
         return event
 
     @undone_by(lambda watch, batch: watch._push_back(reversed(batch.events) if batch else []))
-    async def next_batch(self, timeout: float | None = None) -> WatchBatch | None:
+    async def next_batch(self, timeout: Duration | None = None) -> WatchBatch | None:
         """Wait for the next complete revision or progress notification.
 
         If :meth:`next_event` consumed part of a revision, the rest of it is returned first.
@@ -248,7 +248,7 @@ class AsyncWatch:
             self._reading.take_back(events)
 
 
-def _deadline(timeout: float | None) -> float:
+def _deadline(timeout: Duration | None) -> float:
     return monotonic() + patience("timeout", timeout)
 
 

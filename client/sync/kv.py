@@ -6,8 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
+from ..arguments import Duration, Ttl
 from ..error_handler.retry_modes import Retry
-from ..keys import KeyLike, LeaseLike
+from ..keys import KeyLike, LeaseLike, to_bytes
 from ..operations import kv
 from ..operations import txn as txn_flows
 from ..operations.kv import Order, SortBy
@@ -16,6 +17,7 @@ from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
 from . import lazy
 from .bulk import Bulk
+from .conditional import ConditionalWrites
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +26,7 @@ class ClientTxn(Txn):
 
     _client: KV | None = field(default=None, repr=False, compare=False)
 
-    def commit(self, *, retry: Retry | None = None, timeout: float | None = None) -> TxnResult:
+    def commit(self, *, retry: Retry | None = None, timeout: Duration | None = None) -> TxnResult:
         """Commit the transaction atomically.
 
         Args:
@@ -43,7 +45,7 @@ class ClientTxn(Txn):
         return self._client.commit(self, retry=retry, timeout=timeout)
 
 
-class KV(Bulk):
+class KV(Bulk, ConditionalWrites):
     """The key-value methods of clients and namespaces. All recipes are built on them."""
 
     def get(
@@ -52,7 +54,7 @@ class KV(Bulk):
         *,
         revision: int = 0,
         serializable: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> KeyValue | None:
         """Read one key.
 
@@ -97,7 +99,7 @@ class KV(Bulk):
         max_mod_revision: int = 0,
         min_create_revision: int = 0,
         max_create_revision: int = 0,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> RangeResult:
         """Read a range of keys.
 
@@ -165,7 +167,7 @@ class KV(Bulk):
         order: Order | None = None,
         serializable: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> RangeResult:
         """Read all keys that start with a prefix.
 
@@ -209,7 +211,7 @@ class KV(Bulk):
         from_key: bool = False,
         revision: int = 0,
         serializable: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int:
         """Count the keys in a range without fetching them.
 
@@ -252,7 +254,7 @@ class KV(Bulk):
         revision: int = 0,
         serializable: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Iterator[RangeResult]:
         """Iterate over a large range page by page, in key order and at a single revision.
 
@@ -295,12 +297,12 @@ class KV(Bulk):
         value: KeyLike = b"",
         *,
         lease: LeaseLike | None = None,
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         prev_kv: bool = False,
         ignore_value: bool = False,
         ignore_lease: bool = False,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> PutResult:
         """Write one key.
 
@@ -347,7 +349,7 @@ class KV(Bulk):
         from_key: bool = False,
         prev_kv: bool = False,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DeleteResult:
         """Delete a key or a range of keys. Deleting a missing key is not an error.
 
@@ -385,7 +387,7 @@ class KV(Bulk):
         *,
         prev_kv: bool = False,
         retry: Retry | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DeleteResult:
         """Delete all keys that start with a prefix.
 
@@ -423,7 +425,7 @@ class KV(Bulk):
         return ClientTxn(_client=self)
 
     def commit(
-        self, txn: Txn, *, retry: Retry | None = None, timeout: float | None = None
+        self, txn: Txn, *, retry: Retry | None = None, timeout: Duration | None = None
     ) -> TxnResult:
         """Commit a transaction atomically.
 
@@ -458,8 +460,8 @@ class KV(Bulk):
         stream: str = "",
         buffer_events: int = DEFAULT_BUFFER_EVENTS,
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
-        max_outage: float | None = None,
-        timeout: float | None = None,
+        max_outage: Duration | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.Watch:
         """Watch a key or a range of keys for changes.
 
@@ -477,8 +479,8 @@ class KV(Bulk):
             start_revision: First revision to deliver events for. 0 delivers only new events.
             prev_kv: Include the previous key-value pair in each event.
             filters: Event types for the server to omit: ``"noput"``, ``"nodelete"`` or both.
-            progress_notify: Have the server send a progress notification after ten minutes without
-                an event.
+            progress_notify: Deliver the progress notification that the server sends after ten
+                minutes without an event.
             fragment: Let the server split responses larger than its ``--max-request-bytes`` plus
                 512 KiB (2 MiB in total by default). The client reassembles them, so a revision is
                 always delivered whole. None enables this if ``max_receive_bytes`` was lowered, or
@@ -531,12 +533,64 @@ class KV(Bulk):
         )
         return lazy.Watch(core, options)
 
+    def watch_prefix(
+        self,
+        prefix: KeyLike,
+        *,
+        start_revision: int = 0,
+        prev_kv: bool = False,
+        filters: Iterable[lazy.WatchFilter | str] = (),
+        progress_notify: bool = False,
+        fragment: bool | None = None,
+        require_leader: bool = True,
+        stream: str = "",
+        buffer_events: int = DEFAULT_BUFFER_EVENTS,
+        buffer_bytes: int = DEFAULT_BUFFER_BYTES,
+        max_outage: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> lazy.Watch:
+        """Watch all keys that start with a prefix, like :meth:`watch` with ``prefix=True``.
+
+        Args:
+            prefix: The key prefix. An empty prefix selects all keys.
+            start_revision: First revision to deliver events for. 0 delivers only new events.
+            prev_kv: Include the previous key-value pair in each event.
+            filters: Event types for the server to omit: ``"noput"``, ``"nodelete"`` or both.
+            progress_notify: Deliver the server's periodic progress notifications.
+            fragment: Let the server split large responses. None decides automatically.
+            require_leader: Fail over when the member loses its leader.
+            stream: Name of the gRPC stream to use. Watches with the same name share a stream.
+            buffer_events: Number of unread events at which the watch pauses.
+            buffer_bytes: Size of the unread events, in bytes, at which the watch pauses.
+            max_outage: Seconds without a member serving the watch, after which it fails with
+                WatchInterrupted. None keeps trying forever.
+            timeout: Timeout in seconds for creating the watch. None uses the client's ``timeout``.
+
+        Returns:
+            An :class:`Watch` that is not open yet. Use it in ``with``.
+        """
+        return self.watch(
+            to_bytes(prefix, "prefix"),
+            prefix=True,
+            start_revision=start_revision,
+            prev_kv=prev_kv,
+            filters=filters,
+            progress_notify=progress_notify,
+            fragment=fragment,
+            require_leader=require_leader,
+            stream=stream,
+            buffer_events=buffer_events,
+            buffer_bytes=buffer_bytes,
+            max_outage=max_outage,
+            timeout=timeout,
+        )
+
     def lease(
         self,
-        ttl: int,
+        ttl: Ttl,
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> lazy.Lease:
         """Create a lease that is kept alive in the background.
 
@@ -559,7 +613,7 @@ class KV(Bulk):
             An :class:`Lease` that is not granted yet.
 
         Raises:
-            InvalidArgument: ``ttl`` is not an integer from 1 to 9,000,000,000.
+            InvalidArgument: ``ttl`` is not a whole number of seconds from 1 to 9,000,000,000.
         """
         from ..streams.lease import lease
 

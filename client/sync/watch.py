@@ -14,7 +14,7 @@ from types import TracebackType
 from typing import Self
 
 from ...protos.rpcs import WATCH_WATCH
-from ..arguments import patience
+from ..arguments import Duration, patience
 from ..errors import InvalidArgument, WatchInterrupted
 from ..runtime.clock import monotonic
 from ..runtime.waiting import undone_by
@@ -128,7 +128,7 @@ class Watch:
         self._pump.update(lambda now: self._machine.ask_progress(self._watcher, now))
 
     @undone_by(lambda watch, event: watch._push_back([event] if event else []))
-    def next_event(self, timeout: float | None = None) -> WatchEvent | None:
+    def next_event(self, timeout: Duration | None = None) -> WatchEvent | None:
         """Wait for the next event.
 
         Args:
@@ -154,7 +154,7 @@ class Watch:
         return event
 
     @undone_by(lambda watch, batch: watch._push_back(reversed(batch.events) if batch else []))
-    def next_batch(self, timeout: float | None = None) -> WatchBatch | None:
+    def next_batch(self, timeout: Duration | None = None) -> WatchBatch | None:
         """Wait for the next complete revision or progress notification.
 
         If :meth:`next_event` consumed part of a revision, the rest of it is returned first.
@@ -249,7 +249,7 @@ class Watch:
             self._reading.take_back(events)
 
 
-def _deadline(timeout: float | None) -> float:
+def _deadline(timeout: Duration | None) -> float:
     return monotonic() + patience("timeout", timeout)
 
 

@@ -10,7 +10,7 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakSet
 
-from ...arguments import patience
+from ...arguments import Duration, patience
 from ...errors import EtcdError, InvalidArgument, WaitTimedOut
 from ...keys import text_of
 from ...recipes.mirroring.changes import Change, PendingChanges
@@ -140,7 +140,7 @@ class AsyncLiveView(Mapping[str, V]):
     # Waiting for changes
 
     @shielded
-    async def sync(self, *, timeout: float | None = None) -> None:
+    async def sync(self, *, timeout: Duration | None = None) -> None:
         """Wait until the cache reflects every write that completed before this call.
 
         Args:
@@ -202,7 +202,7 @@ class AsyncLiveView(Mapping[str, V]):
     @shielded
     @reentrancy_safe
     async def wait_for(
-        self, condition: Callable[[Mapping[str, V]], T], *, timeout: float | None = None
+        self, condition: Callable[[Mapping[str, V]], T], *, timeout: Duration | None = None
     ) -> T:
         """Wait until a condition on the cache is true.
 
@@ -438,7 +438,7 @@ class AsyncChanges(Generic[V]):
         self._pending: PendingChanges[V] = PendingChanges()
 
     @undone_by(lambda changes, change: changes._take_back(change))
-    async def next_change(self, timeout: float | None = None) -> Change[V] | None:
+    async def next_change(self, timeout: Duration | None = None) -> Change[V] | None:
         """Wait for the next change.
 
         Args:

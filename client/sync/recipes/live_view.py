@@ -11,7 +11,7 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakSet
 
-from ...arguments import patience
+from ...arguments import Duration, patience
 from ...errors import EtcdError, InvalidArgument, WaitTimedOut
 from ...keys import text_of
 from ...recipes.mirroring.changes import Change, PendingChanges
@@ -141,7 +141,7 @@ class LiveView(Mapping[str, V]):
     # Waiting for changes
 
     @shielded
-    def sync(self, *, timeout: float | None = None) -> None:
+    def sync(self, *, timeout: Duration | None = None) -> None:
         """Wait until the cache reflects every write that completed before this call.
 
         Args:
@@ -203,7 +203,7 @@ class LiveView(Mapping[str, V]):
     @shielded
     @reentrancy_safe
     def wait_for(
-        self, condition: Callable[[Mapping[str, V]], T], *, timeout: float | None = None
+        self, condition: Callable[[Mapping[str, V]], T], *, timeout: Duration | None = None
     ) -> T:
         """Wait until a condition on the cache is true.
 
@@ -439,7 +439,7 @@ class Changes(Generic[V]):
         self._pending: PendingChanges[V] = PendingChanges()
 
     @undone_by(lambda changes, change: changes._take_back(change))
-    def next_change(self, timeout: float | None = None) -> Change[V] | None:
+    def next_change(self, timeout: Duration | None = None) -> Change[V] | None:
         """Wait for the next change.
 
         Args:

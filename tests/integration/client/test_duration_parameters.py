@@ -33,6 +33,7 @@ ARGUMENTS = {
     **dict.fromkeys(["revision", "member", "target", "lease", "limit", "count"], 1),
     "address": "127.0.0.1:1",
     "condition": lambda _: False,
+    "expected": None,
     "function": lambda _: b"",
     "items": {"k": "v"},
     "keys": ["k"],

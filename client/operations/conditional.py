@@ -1,0 +1,127 @@
+"""Conditional writes of one key."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+
+from ...protos.etcdserverpb import (
+    Compare,
+    PutRequest,
+    RangeRequest,
+    RequestOp,
+    TxnRequest,
+    TxnResponse,
+)
+from ...protos.rpcs import KV_TXN
+from ..arguments import Duration, Ttl
+from ..error_handler.classification import AttemptError
+from ..error_handler.decision import Idempotency
+from ..error_handler.retry_modes import Retry
+from ..errors import CallError, InvalidArgument, OutcomeUnknown, Refused
+from ..interceptors.caller import Caller
+from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id
+from ..results import KeyValue, _Result
+from ..runtime.flow import Flow
+from . import lease as leases
+
+
+@dataclass(frozen=True, slots=True)
+class SwapResult(_Result):
+    """The result of ``put_if_absent`` or ``compare_and_swap``. It is truthy if it succeeded."""
+
+    succeeded: bool
+    """Whether the condition held, so that the key was written."""
+    current: KeyValue | None
+    """The key as it was when the condition failed. None after a success, or if it did not exist."""
+
+    def __bool__(self) -> bool:
+        return self.succeeded
+
+
+def compare_and_swap(
+    caller: Caller,
+    key: KeyLike,
+    expected: KeyValue | KeyLike | None,
+    value: KeyLike,
+    *,
+    lease: LeaseLike | None = None,
+    ttl: Ttl | None = None,
+    retry: Retry | None = None,
+    timeout: Duration | None = None,
+) -> Flow[SwapResult]:
+    """Write a key if it is in the expected state."""
+    name = to_bytes(key)
+    put = PutRequest(key=name, value=to_bytes(value, "value"), lease=to_lease_id(lease))
+    request = TxnRequest(
+        compare=[_condition(name, expected)],
+        success=[RequestOp(request_put=put)],
+        failure=[RequestOp(request_range=RangeRequest(key=name))],
+    )
+    if ttl is None:
+        return _swap(caller, request, caller.retry_of(retry), timeout)
+    if lease is not None:
+        raise InvalidArgument("ttl cannot be combined with lease")
+    return _swap_with_ttl(caller, request, leases.to_ttl(ttl), caller.retry_of(retry), timeout)
+
+
+def _condition(key: bytes, expected: object) -> Compare:
+    if expected is None:
+        return Compare(key=key, target=Compare.CREATE, create_revision=0)
+    if isinstance(expected, KeyValue):
+        if expected.key != key:
+            raise InvalidArgument(f"expected must be a KeyValue of {key!r}; got {expected.key!r}")
+        return Compare(key=key, target=Compare.MOD, mod_revision=expected.mod_revision)
+    if not isinstance(expected, str | bytes | bytearray | memoryview):
+        raise InvalidArgument(f"expected must be a KeyValue, str, bytes or None; got {expected!r}")
+    return Compare(key=key, target=Compare.VALUE, value=to_bytes(expected, "expected"))
+
+
+def _swap(
+    caller: Caller, request: TxnRequest, mode: Retry, timeout: Duration | None
+) -> Flow[SwapResult]:
+    lost: list[AttemptError] = []
+    response: TxnResponse = yield from caller.invoke(
+        KV_TXN,
+        request,
+        timeout,
+        kind=Idempotency.NON_IDEMPOTENT,
+        retry=mode,
+        ambiguous_failures=lost if mode == "at_least_once" else None,
+    )
+    header = response.header
+    if response.succeeded:
+        return SwapResult(header.revision, header, True, None)
+    if lost:  # the value proves nothing, because another client may write the same one
+        raise OutcomeUnknown(
+            f"a retry failed its condition, possibly because of its own write: {lost[-1].text}",
+            code=lost[-1].code,
+            rpc=KV_TXN.path,
+            attempts=len(lost) + 1,
+            advice='retry="exactly_once" determines the outcome',
+        )
+    found = response.responses[0].response_range.kvs
+    current = KeyValue.of(found[0], header.revision) if found else None
+    return SwapResult(header.revision, header, False, current)
+
+
+def _swap_with_ttl(
+    caller: Caller, request: TxnRequest, ttl: int, mode: Retry, timeout: Duration | None
+) -> Flow[SwapResult]:
+    """Write the key on a new lease, and revoke the lease if the key was definitely not written."""
+    deadline = caller.deadline(timeout)
+    lease_id = (yield from leases.grant(caller, ttl, timeout=caller.left(deadline))).id
+    request.success[0].request_put.lease = lease_id
+    try:
+        result = yield from _swap(caller, request, mode, caller.left(deadline))
+    except Refused:
+        yield from _revoke(caller, lease_id, deadline)
+        raise
+    if not result:
+        yield from _revoke(caller, lease_id, deadline)
+    return result
+
+
+def _revoke(caller: Caller, lease_id: int, deadline: float) -> Flow[None]:
+    with suppress(CallError):  # then it expires
+        yield from leases.revoke(caller, lease_id, timeout=caller.left(deadline))
