@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-import etcd_pinwheel
 from benchmarks.peers import AETCD, PYTHON_ETCD3_MASTER, Peer, interpreter
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -58,10 +57,12 @@ def test_the_page_has_all_clients() -> None:
 @pytest.mark.process
 def test_our_names_run(tmp_path: Path) -> None:
     with LocalMember() as member, Client(member.endpoint) as etcd, etcd.lease(60) as lease:
-        names = {"put": etcd_pinwheel.put, "version": etcd_pinwheel.version, "etcd": etcd}
+        names: dict[str, object] = {"etcd": etcd}
         names |= {"key": "a/1", "end": "b", "prefix": "a/", "value": "v", "name": "name"}
         names |= {"ifs": [], "ops": [], "others": [], "lease": lease, "path": tmp_path / "saved"}
         names |= {"keys": ["a/1", "a/2"], "items": {"a/1": "v"}, "old": "v"}
+        etcd.put("a/1", "v")
+        names["kv"] = etcd.get("a/1")
         names["function"] = lambda _: "new"
         for code in columns()["Client"]:
             assert eval(f"etcd.{code}", names) is not None, code
