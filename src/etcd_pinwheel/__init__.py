@@ -110,6 +110,7 @@ if TYPE_CHECKING:
     from .client.operations.compare import mod_revision as mod_revision
     from .client.operations.compare import value as value
     from .client.operations.compare import version as version
+    from .client.operations.conditional import SwapResult as SwapResult
     from .client.operations.lease import LeaseGrant as LeaseGrant
     from .client.operations.lease import LeaseRevocation as LeaseRevocation
     from .client.operations.lease import LeaseTimeToLive as LeaseTimeToLive
@@ -228,6 +229,7 @@ _NAMES = {
     "client.sync.watch": "Watch",
     "client.sync.client": "Client",
     "client.operations.compare": "Compare create_revision lease mod_revision value version",
+    "client.operations.conditional": "SwapResult",
     "client.config": "Config",
     "client.interceptors.api": "Interceptor",
     "client.interceptors.call": "Call",

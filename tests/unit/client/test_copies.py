@@ -63,6 +63,7 @@ VALUES: list[Any] = [
         pb.TxnResponse(header=HEADER, succeeded=True, responses=[pb.ResponseOp(response_put=PUT)])
     ),
     public.CompactResult.of(pb.CompactionResponse(header=HEADER)),
+    public.SwapResult(5, HEADER, succeeded=False, current=key_value),
     public.GetManyResult(5, (b"absent",), {b"k": key_value}),
     public.PutManyResult(5, 2),
     public.DeleteManyResult(5, 1),
