@@ -14,6 +14,7 @@ from ..runtime.async_waiting import run_to_completion
 from .drivers.core import AsyncCore
 from .lease import AsyncLease
 from .reserved_key import ReservedKey
+from .sweeper import AsyncSweeper
 
 
 class ClaimKey(ReservedKey):
@@ -29,7 +30,7 @@ class ClaimKey(ReservedKey):
         """``is_shared`` is true if the lease outlives the claim."""
         super().__init__(core, lease, queue.key_of)
         self._queue = queue
-        self._sweeper = core.sweeper if is_shared else None
+        self._sweeper = AsyncSweeper.of(core) if is_shared else None
         self._unconfirmed: bytes | None = None
         """The value in a request to create the key that may still be applied."""
 

@@ -59,7 +59,6 @@ class AsyncSweeper:
     """
 
     def __init__(self, core: AsyncCore) -> None:
-        """``core`` must be the client's own, without a namespace."""
         self.in_use: WeakValueDictionary[bytes, object] = WeakValueDictionary()
         """Keys to spare although they are not reserved, each with its owner."""
         self._core = core
@@ -68,6 +67,14 @@ class AsyncSweeper:
         self._schedule: list[_Check] = []
         self._latest: dict[Hashable, _Check] = {}
         self._is_running = False
+
+    @classmethod
+    def of(cls, core: AsyncCore) -> AsyncSweeper:
+        """Return the sweeper that a client shares with its namespaces and views."""
+        if not core.sweeper:
+            core.sweeper.append(cls(core.root))  # if two threads get here, both use the first
+        sweeper: AsyncSweeper = core.sweeper[0]
+        return sweeper
 
     def log_of(self, lease: AsyncLease) -> ClaimLog:
         """Return the log of claims on a lease. Those that are not in use are deleted if found."""

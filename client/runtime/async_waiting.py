@@ -11,6 +11,7 @@ from functools import wraps
 from inspect import isawaitable
 from typing import Any, Final, ParamSpec, TypeVar
 
+from .async_loop import get_running_loop
 from .callbacks import report
 
 P = ParamSpec("P")
@@ -28,7 +29,7 @@ async def sleep(seconds: float) -> None:
 
 def running() -> object:
     """Return the current task."""
-    return asyncio.current_task() or object()
+    return asyncio.current_task(get_running_loop()) or object()
 
 
 class Condition:

@@ -15,6 +15,7 @@ from ..runtime.waiting import run_to_completion
 from .drivers.core import SyncCore
 from .lease import Lease
 from .reserved_key import ReservedKey
+from .sweeper import Sweeper
 
 
 class ClaimKey(ReservedKey):
@@ -28,7 +29,7 @@ class ClaimKey(ReservedKey):
         """``is_shared`` is true if the lease outlives the claim."""
         super().__init__(core, lease, queue.key_of)
         self._queue = queue
-        self._sweeper = core.sweeper if is_shared else None
+        self._sweeper = Sweeper.of(core) if is_shared else None
         self._unconfirmed: bytes | None = None
         """The value in a request to create the key that may still be applied."""
 

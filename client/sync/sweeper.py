@@ -60,7 +60,6 @@ class Sweeper:
     """
 
     def __init__(self, core: SyncCore) -> None:
-        """``core`` must be the client's own, without a namespace."""
         self.in_use: WeakValueDictionary[bytes, object] = WeakValueDictionary()
         """Keys to spare although they are not reserved, each with its owner."""
         self._core = core
@@ -69,6 +68,14 @@ class Sweeper:
         self._schedule: list[_Check] = []
         self._latest: dict[Hashable, _Check] = {}
         self._is_running = False
+
+    @classmethod
+    def of(cls, core: SyncCore) -> Sweeper:
+        """Return the sweeper that a client shares with its namespaces and views."""
+        if not core.sweeper:
+            core.sweeper.append(cls(core.root))  # if two threads get here, both use the first
+        sweeper: Sweeper = core.sweeper[0]
+        return sweeper
 
     def log_of(self, lease: Lease) -> ClaimLog:
         """Return the log of claims on a lease. Those that are not in use are deleted if found."""

@@ -21,7 +21,6 @@ from .runtime import AsyncRuntime
 
 if TYPE_CHECKING:
     from ...streams.stream import StreamMachine
-    from ..sweeper import AsyncSweeper
     from .pump import AsyncPump
 
 P = ParamSpec("P")
@@ -39,24 +38,12 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""
-        self._root = self
-        """The client's own core. Namespaces and views have shallow copies of it."""
-        self._sweepers: list[AsyncSweeper] = []
 
     @classmethod
     def of(cls, config: Config) -> Self:
         """Create the core of a new client, without connecting."""
         runtime = AsyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
-
-    @property
-    def sweeper(self) -> AsyncSweeper:
-        """The client's sweeper of leftover claims, which is created on first use."""
-        if not self._sweepers:
-            from ..sweeper import AsyncSweeper
-
-            self._sweepers.append(AsyncSweeper(self._root))
-        return self._sweepers[0]
 
     def execute(
         self,

@@ -28,6 +28,7 @@ from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease
 from ..release import retry_while
+from ..sweeper import AsyncSweeper
 from .mirror import AsyncMirror
 
 
@@ -67,7 +68,7 @@ class AsyncBarrier:
 
         if isinstance(lease, AsyncLease):
             # After a restore, the new key can have the same revision as one that was released.
-            self._core.sweeper.in_use[self._full_name] = self
+            AsyncSweeper.of(self._core).in_use[self._full_name] = self
         try:
             await run_to_completion(close)
         except BaseException:
@@ -76,7 +77,7 @@ class AsyncBarrier:
             raise
         finally:
             if isinstance(lease, AsyncLease) and self._last_hold is None:
-                self._core.sweeper.in_use.pop(self._full_name, None)
+                AsyncSweeper.of(self._core).in_use.pop(self._full_name, None)
         return has_closed
 
     @cleanup
@@ -107,7 +108,7 @@ class AsyncBarrier:
         """Have the key deleted again if a snapshot restore brings it back on a live lease."""
         (lease, revision), self._last_hold = self._last_hold or (None, 0), None
         if isinstance(lease, AsyncLease):
-            sweeper = self._core.sweeper
+            sweeper = AsyncSweeper.of(self._core)
             sweeper.log_of(lease).add(self._full_name, b"", revision)
             sweeper.in_use.pop(self._full_name, None)
 

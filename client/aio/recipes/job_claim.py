@@ -43,6 +43,7 @@ from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease
 from ..release import retry_while
+from ..sweeper import AsyncSweeper
 from ..watch import AsyncWatch
 from .job_dedup import look_up
 
@@ -320,7 +321,9 @@ class AsyncJobClaim:
         """Have the claim deleted again if a snapshot restore brings it back on a live lease."""
         if self._dedicated_ttl is None and self.lease is not None and self._last_claim is not None:
             key, worker = self._last_claim
-            self._core.sweeper.log_of(self.lease).add(self._core.caller.full_key(key), worker)
+            AsyncSweeper.of(self._core).log_of(self.lease).add(
+                self._core.caller.full_key(key), worker
+            )
 
     async def _end_lease(self) -> None:
         if self._dedicated_ttl is not None and self.lease is not None:

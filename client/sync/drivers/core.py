@@ -27,7 +27,6 @@ from .runtime import SyncRuntime
 
 if TYPE_CHECKING:
     from ...streams.stream import StreamMachine
-    from ..sweeper import Sweeper
     from .pump import SyncPump
 
 P = ParamSpec("P")
@@ -45,9 +44,6 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""
-        self._root = self
-        """The client's own core. Namespaces and views have shallow copies of it."""
-        self._sweepers: list[Sweeper] = []
         self._timers = Timers()
         self._reentrant_cores: dict[int, SyncCore] = {}
         _cores.add(self)
@@ -60,15 +56,6 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """Create the core of a new client, without connecting."""
         runtime = SyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
-
-    @property
-    def sweeper(self) -> Sweeper:
-        """The client's sweeper of leftover claims, which is created on first use."""
-        if not self._sweepers:
-            from ..sweeper import Sweeper
-
-            self._sweepers.append(Sweeper(self._root))
-        return self._sweepers[0]
 
     def execute(
         self,

@@ -29,6 +29,7 @@ from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease
 from ..release import retry_while
+from ..sweeper import Sweeper
 from .mirror import Mirror
 
 
@@ -68,7 +69,7 @@ class Barrier:
 
         if isinstance(lease, Lease):
             # After a restore, the new key can have the same revision as one that was released.
-            self._core.sweeper.in_use[self._full_name] = self
+            Sweeper.of(self._core).in_use[self._full_name] = self
         try:
             run_to_completion(close)
         except BaseException:
@@ -77,7 +78,7 @@ class Barrier:
             raise
         finally:
             if isinstance(lease, Lease) and self._last_hold is None:
-                self._core.sweeper.in_use.pop(self._full_name, None)
+                Sweeper.of(self._core).in_use.pop(self._full_name, None)
         return has_closed
 
     @cleanup
@@ -108,7 +109,7 @@ class Barrier:
         """Have the key deleted again if a snapshot restore brings it back on a live lease."""
         (lease, revision), self._last_hold = self._last_hold or (None, 0), None
         if isinstance(lease, Lease):
-            sweeper = self._core.sweeper
+            sweeper = Sweeper.of(self._core)
             sweeper.log_of(lease).add(self._full_name, b"", revision)
             sweeper.in_use.pop(self._full_name, None)
 

@@ -44,6 +44,7 @@ from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease
 from ..release import retry_while
+from ..sweeper import Sweeper
 from ..watch import Watch
 from .job_dedup import look_up
 
@@ -321,7 +322,7 @@ class JobClaim:
         """Have the claim deleted again if a snapshot restore brings it back on a live lease."""
         if self._dedicated_ttl is None and self.lease is not None and self._last_claim is not None:
             key, worker = self._last_claim
-            self._core.sweeper.log_of(self.lease).add(self._core.caller.full_key(key), worker)
+            Sweeper.of(self._core).log_of(self.lease).add(self._core.caller.full_key(key), worker)
 
     def _end_lease(self) -> None:
         if self._dedicated_ttl is not None and self.lease is not None:
