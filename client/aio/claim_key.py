@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from ..arguments import Duration
 from ..error_handler.classification import AttemptError
 from ..errors import InvalidArgument, NotSent, Refused
 from ..operations.txn import commit_until_known
@@ -91,7 +92,7 @@ class ClaimKey(ReservedKey):
             self._record(value, self.current.create_revision)
         return response
 
-    async def set_value(self, value: bytes, timeout: float | None = None) -> bool:
+    async def set_value(self, value: bytes, timeout: Duration | None = None) -> bool:
         """Update the value exactly once. Return False if the key no longer exists."""
         known, lease_id = self.current, self.lease.id
         while known is not None:

@@ -74,7 +74,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
             maintenance.hash_kv, endpoint, revision=revision, timeout=timeout
         )
 
-    async def defragment(self, endpoint: str, *, timeout: float = 60.0) -> None:
+    async def defragment(self, endpoint: str, *, timeout: Duration = 60.0) -> None:
         """Defragment a member's store to reclaim the disk space of compacted history.
 
         The member serves no other requests in the meantime, so defragment one member at a time.

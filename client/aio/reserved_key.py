@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 
+from ..arguments import Duration
 from ..errors import ClientClosed, NoSpace
 from ..operations import kv
 from ..operations.txn import Txn, commit_until_known
@@ -90,7 +91,7 @@ class ReservedKey:
 
     # Deleting
 
-    async def delete(self, timeout: float | None) -> None:
+    async def delete(self, timeout: Duration | None) -> None:
         """Delete the key. On failure, raise and retry in the background."""
         if not self._may_exist:
             return
@@ -138,7 +139,7 @@ class ReservedKey:
         await self._delete(seconds)
         self.is_gone = self.current is not None  # otherwise an in-flight request may create it
 
-    async def _delete(self, timeout: float | None) -> None:
+    async def _delete(self, timeout: Duration | None) -> None:
         try:
             if known := self.current or await self._find(timeout):
                 await self._commit(leave(self.name, known.create_revision), timeout)
@@ -149,7 +150,7 @@ class ReservedKey:
                 deletion = kv.delete(self._core.caller, self.name, timeout=timeout, retry="safe")
                 await self._core.run(deletion)
 
-    async def _find(self, timeout: float | None) -> KeyValue | None:
+    async def _find(self, timeout: Duration | None) -> KeyValue | None:
         """Read the key after a request to create it got no response."""
         found = found_on(await self._commit(find(self.name), timeout), self.lease.id)
         return found if self._has_name else None
@@ -159,5 +160,5 @@ class ReservedKey:
         """Whether no later claim has the name. If one does, an existing key belongs to it."""
         return not self.is_gone and self._core.claims.get(self._full_name, self) is self
 
-    async def _commit(self, txn: Txn, timeout: float | None = None) -> TxnResult:
+    async def _commit(self, txn: Txn, timeout: Duration | None = None) -> TxnResult:
         return await self._core.run(commit_until_known(self._core.caller, txn, timeout))

@@ -57,7 +57,7 @@ class ClientCore(Generic[AnyPump]):
         """The leases that this client has granted and not revoked."""
         self.parts: WeakSet[Any] = WeakSet()
         """The :class:`.ServiceBase` objects to rebind after a fork."""
-        self.root = self
+        self.root: Any = self
         """The client's own core, without a namespace or the options of a view."""
         self.sweeper: list[Any] = []
         """The sweeper of leftover claims, once it is needed."""

@@ -164,7 +164,7 @@ def hash_kv(
     return HashKV(header, response.hash, response.compact_revision, response.hash_revision)
 
 
-def defragment(caller: Caller, endpoint: str, *, timeout: float = 60.0) -> Flow[None]:
+def defragment(caller: Caller, endpoint: str, *, timeout: Duration = 60.0) -> Flow[None]:
     """Defragment a member's store."""
     yield from caller.at(endpoint, rpcs.MAINTENANCE_DEFRAGMENT, pb.DefragmentRequest(), timeout)
 

@@ -357,7 +357,7 @@ def commit(
 def commit_until_known(
     caller: Caller,
     txn: Txn,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     unanswered: list[AttemptError] | None = None,
 ) -> Flow[TxnResult]:
     """Commit an idempotent transaction, and retry as :func:`until_known` does."""

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final, Generic, TypeVar
 
-from ..arguments import seconds
+from ..arguments import Duration, seconds
 
 RELEASE_SECONDS: Final = 2.0
 """Longer than most leader elections, and well within Docker's 10-second stop timeout."""
@@ -23,7 +23,7 @@ RETRY_SECONDS: Final = 0.2
 Task = TypeVar("Task")
 
 
-def closing_seconds(timeout: float | None) -> float:
+def closing_seconds(timeout: Duration | None) -> float:
     """Validate the ``timeout`` argument of ``close``, and apply its default."""
     allowed_seconds = seconds("timeout", timeout, or_zero=True)
     return RELEASE_SECONDS if allowed_seconds is None else allowed_seconds

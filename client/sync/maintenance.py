@@ -71,7 +71,7 @@ class Maintenance(ServiceBase[SyncCore]):
         """
         return self._core.execute(maintenance.hash_kv, endpoint, revision=revision, timeout=timeout)
 
-    def defragment(self, endpoint: str, *, timeout: float = 60.0) -> None:
+    def defragment(self, endpoint: str, *, timeout: Duration = 60.0) -> None:
         """Defragment a member's store to reclaim the disk space of compacted history.
 
         The member serves no other requests in the meantime, so defragment one member at a time.

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 
+from ..arguments import Duration
 from ..errors import ClientClosed, NoSpace
 from ..operations import kv
 from ..operations.txn import Txn, commit_until_known
@@ -91,7 +92,7 @@ class ReservedKey:
 
     # Deleting
 
-    def delete(self, timeout: float | None) -> None:
+    def delete(self, timeout: Duration | None) -> None:
         """Delete the key. On failure, raise and retry in the background."""
         if not self._may_exist:
             return
@@ -139,7 +140,7 @@ class ReservedKey:
         self._delete(seconds)
         self.is_gone = self.current is not None  # otherwise an in-flight request may create it
 
-    def _delete(self, timeout: float | None) -> None:
+    def _delete(self, timeout: Duration | None) -> None:
         try:
             if known := self.current or self._find(timeout):
                 self._commit(leave(self.name, known.create_revision), timeout)
@@ -150,7 +151,7 @@ class ReservedKey:
                 deletion = kv.delete(self._core.caller, self.name, timeout=timeout, retry="safe")
                 self._core.run(deletion)
 
-    def _find(self, timeout: float | None) -> KeyValue | None:
+    def _find(self, timeout: Duration | None) -> KeyValue | None:
         """Read the key after a request to create it got no response."""
         found = found_on(self._commit(find(self.name), timeout), self.lease.id)
         return found if self._has_name else None
@@ -160,5 +161,5 @@ class ReservedKey:
         """Whether no later claim has the name. If one does, an existing key belongs to it."""
         return not self.is_gone and self._core.claims.get(self._full_name, self) is self
 
-    def _commit(self, txn: Txn, timeout: float | None = None) -> TxnResult:
+    def _commit(self, txn: Txn, timeout: Duration | None = None) -> TxnResult:
         return self._core.run(commit_until_known(self._core.caller, txn, timeout))

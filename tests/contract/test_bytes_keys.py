@@ -12,7 +12,7 @@ def test_watch_cache_lookups(etcd):
         for key, value in [("t/é".encode(), 1), (b"t/\xff", 2)]:
             assert key in mirror
             assert key in mirror.keys()  # noqa: SIM118
-            assert mirror[key] == mirror.get(key) == value
+            assert mirror[key] == mirror.get(key) == mirror.snapshot()[key] == value
             assert mirror.kv(key) == etcd.get(key)
         assert b"t/bad" in mirror.invalid
         assert mirror.invalid[b"t/bad"] is mirror.invalid.get(b"t/bad")

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from types import TracebackType
 from typing import Final, NamedTuple, Self
 
-from ...arguments import patience
+from ...arguments import Duration, patience
 from ...errors import (
     ClientClosed,
     Compacted,
@@ -134,7 +134,7 @@ class AsyncMirrorMaker:
         return self.last_error
 
     @shielded
-    async def sync(self, *, timeout: float | None = None) -> None:
+    async def sync(self, *, timeout: Duration | None = None) -> None:
         """Wait until every write that completed before this call has reached the destination.
 
         Args:
@@ -159,7 +159,7 @@ class AsyncMirrorMaker:
                 reached, since = self._meter.reached, monotonic()
 
     @shielded
-    async def wait(self, timeout: float | None = None) -> None:
+    async def wait(self, timeout: Duration | None = None) -> None:
         """Wait while the mirror runs. Return when ``timeout`` elapses or the mirror is closed.
 
         Args:

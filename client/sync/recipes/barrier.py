@@ -9,7 +9,7 @@ from functools import partial
 from types import TracebackType
 from typing import Self
 
-from ...arguments import Duration, patience
+from ...arguments import Duration, in_seconds, patience
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -141,7 +141,8 @@ class Barrier:
             try:
                 keys.wait_for(has_opened, timeout=timeout)
             except WaitTimedOut:
-                raise WaitTimedOut(f"barrier {name!r} is still closed after {timeout} s") from None
+                text = f"barrier {name!r} is still closed after {in_seconds(timeout)} s"
+                raise WaitTimedOut(text) from None
 
 
 class DoubleBarrier:

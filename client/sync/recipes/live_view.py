@@ -11,7 +11,7 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakSet
 
-from ...arguments import Duration, patience
+from ...arguments import Duration, in_seconds, patience
 from ...errors import EtcdError, InvalidArgument, WaitTimedOut
 from ...keys import text_of
 from ...recipes.mirroring.changes import Change, PendingChanges
@@ -113,7 +113,7 @@ class LiveView(Mapping[str, V]):
         contents = self._opened()
         with self._condition:
             if self._snapshot is None:
-                self._snapshot = MappingProxyType(dict(contents.values))
+                self._snapshot = MappingProxyType(contents.values.copy())
             return self._snapshot
 
     def _opened(self) -> Contents[V]:
@@ -455,7 +455,7 @@ class Changes(Generic[V]):
         loop = self._view._watch_loop
         change = loop.until(self._pending.take, deadline)
         if change is None and not loop.is_over:
-            raise WaitTimedOut(f"no change within {timeout} s in {self._view!r}")
+            raise WaitTimedOut(f"no change within {in_seconds(timeout)} s in {self._view!r}")
         return change
 
     def wait_and_clear(self, seconds: float) -> bool:

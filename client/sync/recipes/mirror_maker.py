@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from types import TracebackType
 from typing import Final, NamedTuple, Self
 
-from ...arguments import patience
+from ...arguments import Duration, patience
 from ...errors import (
     ClientClosed,
     Compacted,
@@ -135,7 +135,7 @@ class MirrorMaker:
         return self.last_error
 
     @shielded
-    def sync(self, *, timeout: float | None = None) -> None:
+    def sync(self, *, timeout: Duration | None = None) -> None:
         """Wait until every write that completed before this call has reached the destination.
 
         Args:
@@ -160,7 +160,7 @@ class MirrorMaker:
                 reached, since = self._meter.reached, monotonic()
 
     @shielded
-    def wait(self, timeout: float | None = None) -> None:
+    def wait(self, timeout: Duration | None = None) -> None:
         """Wait while the mirror runs. Return when ``timeout`` elapses or the mirror is closed.
 
         Args:

@@ -11,7 +11,7 @@ from random import Random
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
 
-from ...arguments import patience
+from ...arguments import Duration, in_seconds, patience
 from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike
 from ...error_handler.retry_modes import is_temporary
@@ -71,7 +71,7 @@ class SettingsArguments(TypedDict, total=False):
     labels: Mapping[str, str] | None
     instance: str | None
     resolve: Callable[[str], object] | None
-    check_interval: float
+    check_interval: Duration
     report: bool
 
 
@@ -247,7 +247,7 @@ class LiveSettings(Generic[M]):
 
     @shielded
     @reentrancy_safe
-    def wait_for(self, condition: Callable[[M], T], *, timeout: float | None = None) -> T:
+    def wait_for(self, condition: Callable[[M], T], *, timeout: Duration | None = None) -> T:
         """Wait until a condition on the settings is true.
 
         Args:
@@ -266,7 +266,7 @@ class LiveSettings(Generic[M]):
             if not self._wait_for_change(current, deadline):
                 if self._watch_loop.is_over:
                     raise InvalidArgument(f"{self!r} is closed")
-                raise WaitTimedOut(f"condition not met within {timeout} s for {self!r}")
+                raise WaitTimedOut(f"condition not met within {in_seconds(timeout)} s for {self!r}")
         return result
 
     def _wait_for_change(self, known: M | None, deadline: float = math.inf) -> bool:
