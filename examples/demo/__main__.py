@@ -17,7 +17,7 @@ import policies
 import screen
 from traffic import Traffic
 
-from etcd_pinwheel.server_stub.local import LocalCluster
+from etcd_pinwheel.testing import LocalCluster
 
 
 def main() -> None:

@@ -7,7 +7,7 @@ import time
 from screen import show
 from traffic import Traffic, wait_until
 
-from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
+from etcd_pinwheel.testing import AnyMember, LocalCluster
 
 
 def walk(cluster: LocalCluster, traffic: Traffic) -> str:

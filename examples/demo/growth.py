@@ -8,7 +8,7 @@ from failover import has_caught_up, since
 from screen import show, title
 from traffic import Traffic, wait_until
 
-from etcd_pinwheel.server_stub.local import LocalCluster
+from etcd_pinwheel.testing import LocalCluster
 
 
 def walk(cluster: LocalCluster, traffic: Traffic) -> str:

@@ -8,7 +8,7 @@ from itertools import islice
 from screen import show, title
 
 from etcd_pinwheel import Client, Watch, put, version
-from etcd_pinwheel.server_stub.local import LocalMember
+from etcd_pinwheel.testing import LocalMember
 
 
 def walk() -> str:

@@ -10,7 +10,7 @@ from screen import note, title
 
 from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.client.errors import CallError
-from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
+from etcd_pinwheel.testing import AnyMember, LocalCluster
 
 MODELS = {
     "pinned_multi": "models clientv3 in etcd 3.1",

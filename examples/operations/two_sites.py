@@ -4,7 +4,7 @@ Each site is a member on this machine: pip install '.[server]'.
 """
 
 from etcd_pinwheel import Client, MirrorConflict
-from etcd_pinwheel.server_stub.local import LocalMember
+from etcd_pinwheel.testing import LocalMember
 
 
 def colour(etcd: Client) -> str:
