@@ -56,8 +56,6 @@ class Result:
     streams_before: int
     """The number of keep-alive streams just before the reset."""
     peak_streams: int
-    streams_after: int
-    """The number of keep-alive streams at the end."""
     cpu_share: float
     """The fraction of a core that the client and its proxy used after the grants."""
 
@@ -85,9 +83,7 @@ class Observation:
         alive = {lease.id for lease in leases if not lease.lost}.intersection(listed)
         lost, streams = len(leases) - len(alive), self._streams
         reasons = dict(Counter(lease.lost.reason.value for lease in leases if lease.lost))
-        return Result(
-            lost, reasons, self._streams_before, max(streams), streams[-1], self._cpu_share
-        )
+        return Result(lost, reasons, self._streams_before, max(streams), self._cpu_share)
 
     def _sample(self, seconds: float) -> Iterator[float]:
         end = time.monotonic() + seconds
@@ -154,12 +150,12 @@ def table(results: dict[Case, Result]) -> Table:
         " from the leader, with one connection reset",
         (
             *("Server", "Client", "Transport", "Leases lost"),
-            *("Streams before the reset", "Peak streams", "Streams at the end", "Client CPU"),
+            *("Streams before the reset", "Peak streams", "Client CPU"),
         ),
         [
             (
                 *(case.server, case.client, case.transport, f"{result.lost:,}"),
-                *map(str, (result.streams_before, result.peak_streams, result.streams_after)),
+                *map(str, (result.streams_before, result.peak_streams)),
                 f"{result.cpu_share:.0%}",
             )
             for case, result in results.items()
