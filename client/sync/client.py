@@ -381,9 +381,11 @@ class Client(Namespace):
         claims = [each for each in held if each not in self._core.leases]
         now, share = self._caller.now, self._core.share
         try:
-            for group in (claims, leases):  # a job whose lease ends first would use up an attempt
+            # A job whose lease ends first uses up an attempt, so claims go first. They get only
+            # part of the time, because revoking the leases releases far more.
+            for group, part in ((claims, 0.5 if leases else 1.0), (leases, 1.0)):
                 if group and not self._caller.channel.closed:
-                    releasing = ReleaseAll(group, max(deadline - now(), 0.0), now)
+                    releasing = ReleaseAll(group, part * max(deadline - now(), 0.0), now)
                     share(releasing.work, releasing.workers, releasing.seconds_left)
         finally:
             self._end()
