@@ -53,6 +53,9 @@ DUE_JOBS: Final = 32
 """Due jobs to move per transaction. Each uses two of etcd's 128 operations."""
 CLOCK_SECONDS: Final = 10.0
 """Interval at which a waiting worker checks for wall-clock jumps. This sends no request."""
+MAX_UNCOUNTED_ATTEMPTS: Final = 10
+"""The number of shutdowns that a job survives for free. A job that always stops its worker, or that
+always hangs under a timeout that looks like a shutdown, must still reach the dead-letter queue."""
 
 
 class AsyncJobClaim:
@@ -183,7 +186,7 @@ class AsyncJobClaim:
             self._forget_withdrawal()
         else:
             self.taken = taken
-            self._set_on_close(self._keys.refund(taken))
+            self._set_on_close(self._refund_or_release(taken))
         return True
 
     def _forget_withdrawal(self) -> None:
@@ -270,7 +273,16 @@ class AsyncJobClaim:
     async def refund(self) -> None:
         """Release the job because the worker is shutting down, and do not count the attempt."""
         assert self.taken is not None
-        await self.release(self._keys.refund(self.taken))
+        await self.release(self._refund_or_release(self.taken))
+
+    @property
+    def may_refund(self) -> bool:
+        """Whether a shutdown still leaves the attempt uncounted."""
+        withdrawn = self.taken and self.taken.withdrawn
+        return not withdrawn or withdrawn.version < MAX_UNCOUNTED_ATTEMPTS
+
+    def _refund_or_release(self, taken: Taken) -> Txn:
+        return self._keys.refund(taken) if self.may_refund else self._keys.release(taken)
 
     async def release(self, move: Txn | None = None) -> None:
         """Release the job, in the background if necessary. ``move`` optionally relocates it."""

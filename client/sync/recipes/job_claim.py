@@ -54,6 +54,9 @@ DUE_JOBS: Final = 32
 """Due jobs to move per transaction. Each uses two of etcd's 128 operations."""
 CLOCK_SECONDS: Final = 10.0
 """Interval at which a waiting worker checks for wall-clock jumps. This sends no request."""
+MAX_UNCOUNTED_ATTEMPTS: Final = 10
+"""The number of shutdowns that a job survives for free. A job that always stops its worker, or that
+always hangs under a timeout that looks like a shutdown, must still reach the dead-letter queue."""
 
 
 class JobClaim:
@@ -184,7 +187,7 @@ class JobClaim:
             self._forget_withdrawal()
         else:
             self.taken = taken
-            self._set_on_close(self._keys.refund(taken))
+            self._set_on_close(self._refund_or_release(taken))
         return True
 
     def _forget_withdrawal(self) -> None:
@@ -271,7 +274,16 @@ class JobClaim:
     def refund(self) -> None:
         """Release the job because the worker is shutting down, and do not count the attempt."""
         assert self.taken is not None
-        self.release(self._keys.refund(self.taken))
+        self.release(self._refund_or_release(self.taken))
+
+    @property
+    def may_refund(self) -> bool:
+        """Whether a shutdown still leaves the attempt uncounted."""
+        withdrawn = self.taken and self.taken.withdrawn
+        return not withdrawn or withdrawn.version < MAX_UNCOUNTED_ATTEMPTS
+
+    def _refund_or_release(self, taken: Taken) -> Txn:
+        return self._keys.refund(taken) if self.may_refund else self._keys.release(taken)
 
     def release(self, move: Txn | None = None) -> None:
         """Release the job, in the background if necessary. ``move`` optionally relocates it."""

@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 from datetime import datetime
 from types import TracebackType
-from typing import Any, Final, Self
+from typing import Any, Self
 
 from ...arguments import Duration, Ttl, patience
 from ...errors import InvalidArgument, PermissionDenied
@@ -38,10 +38,6 @@ from ..kv import KV
 from ..lease import Lease, LeaseLoss, check_lease
 from .job_claim import JobClaim
 from .job_dedup import look_up
-
-MAX_FREE_CANCELLATIONS: Final = 10
-"""The uncounted attempts after which canceling a job counts as a failure. Some timeouts look like a
-shutdown, and a job that always hangs must still reach the dead-letter queue."""
 
 
 class JobQueue:
@@ -201,8 +197,8 @@ class Job:
 
     A shutdown returns the job at once and does not use up an attempt. That covers task
     cancellation, KeyboardInterrupt, SystemExit and closing the client. To limit a job's run time,
-    put the timeout inside the block, where it raises an ordinary exception. A job that is
-    canceled more than ten times in a row is treated as failing.
+    put the timeout inside the block, where it raises an ordinary exception. After ten uncounted
+    attempts of one job, a shutdown counts like a failure.
     """
 
     def __init__(
@@ -381,7 +377,7 @@ class Job:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        if error is not None and is_shutdown(error, self._is_canceled):
+        if error is not None and self._claim.may_refund and is_shutdown(error, self._is_canceled):
             self._refund()
         elif kind is not None:
             self._nack(None, GIVEN_BACK if error is None else error)
@@ -403,9 +399,6 @@ class Job:
             raise InvalidArgument(f"this worker no longer holds the job: {self!r}")
 
     def _is_canceled(self, error: BaseException) -> bool:
-        taken = self._claim.taken
-        if taken and taken.withdrawn and taken.withdrawn.version >= MAX_FREE_CANCELLATIONS:
-            return False
         return self._cancellation is not None and self._cancellation.is_shutdown(error)
 
     @shielded

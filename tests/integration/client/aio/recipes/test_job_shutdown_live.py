@@ -7,7 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from etcd_pinwheel import Interceptor
+from etcd_pinwheel import Interceptor, WaitTimedOut
+from etcd_pinwheel.client.aio.recipes.job_claim import MAX_UNCOUNTED_ATTEMPTS
 from etcd_pinwheel.client.runtime.flow import Sleep
 
 pytestmark = pytest.mark.process
@@ -75,6 +76,18 @@ def test_closing_returns_the_job_before_it_revokes_the_lease(server, connect, di
         etcd.close(timeout=SOON)
         assert direct.queue("jobs").failed.count() == 0
         waiting_worker.result()
+
+
+def test_a_job_that_always_closes_its_client_fails_in_the_end(server, connect, direct):
+    queue = direct.queue("jobs", max_attempts=1)
+    queue.put("x")
+    for _ in range(MAX_UNCOUNTED_ATTEMPTS + 1):
+        etcd = connect([server.endpoint], timeout=SOON)
+        etcd.queue("jobs", max_attempts=1).take(ttl=600, timeout=SOON).open()
+        etcd.close(timeout=SOON)
+    with pytest.raises(WaitTimedOut):
+        queue.take(ttl=600, timeout=0).open()
+    assert queue.failed.count() == 1
 
 
 @pytest.mark.release_independent

@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from etcd_pinwheel import ClientClosed
-from etcd_pinwheel.client.aio.recipes.job_queue import MAX_FREE_CANCELLATIONS
+from etcd_pinwheel.client.aio.recipes.job_claim import MAX_UNCOUNTED_ATTEMPTS
 from etcd_pinwheel.protos.etcdserverpb import TxnRequest
 from tests.support.client.job_scene import BROKEN, HOUR, new_scene
 from tests.support.client.store_streams import TTL
@@ -109,9 +109,16 @@ def test_awaiting_something_canceled_is_an_attempt(scene):
 
 
 def test_a_job_that_is_always_canceled_fails_in_the_end(scene):
-    for _ in range(MAX_FREE_CANCELLATIONS + 1):
+    for _ in range(MAX_UNCOUNTED_ATTEMPTS + 1):
         assert scene.folders != FAILED
         cancel(scene, scene.begin(hang(scene.queue(1))))
+    assert scene.folders == FAILED
+
+
+def test_a_job_that_always_exits_its_worker_fails_in_the_end(scene):
+    for _ in range(MAX_UNCOUNTED_ATTEMPTS + 1):
+        assert scene.folders != FAILED
+        scene.leave(scene.take(scene.queue(1)), SystemExit(1))
     assert scene.folders == FAILED
 
 
