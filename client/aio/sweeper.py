@@ -15,11 +15,11 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Awaitable, Callable, Hashable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
-from weakref import WeakKeyDictionary, WeakValueDictionary
+from weakref import WeakKeyDictionary
 
 from ..error_handler.retry_modes import is_temporary
 from ..errors import ClientClosed, EtcdError, LeaseNotFound
@@ -37,6 +37,8 @@ from .reserved_key import ReservedKey
 LATE_WRITE_DELAYS_SECONDS: Final = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2, *[5.0] * 23)
 """The delays between reads of a key that a delayed request may create: two minutes in all."""
 RETRY_SECONDS: Final = 1.0
+MAX_HOLDS: Final = 10_000
+"""The number of held barriers to remember. The client is not told when others release them."""
 
 
 @dataclass(order=True, slots=True)
@@ -59,10 +61,11 @@ class AsyncSweeper:
     """
 
     def __init__(self, core: AsyncCore) -> None:
-        self.in_use: WeakValueDictionary[bytes, object] = WeakValueDictionary()
-        """Keys to spare although they are not reserved, each with its owner."""
         self._core = core
         self._logs: WeakKeyDictionary[AsyncLease, ClaimLog] = WeakKeyDictionary()
+        self._holds: dict[bytes, tuple[AsyncLease, int]] = {}
+        """The lease and create revision of each barrier that the client holds."""
+        self._spared: list[bytes] = []
         self._changed = Condition()
         self._schedule: list[_Check] = []
         self._latest: dict[Hashable, _Check] = {}
@@ -89,30 +92,65 @@ class AsyncSweeper:
         check = partial(self._remove_late_write, lease, key, value)
         self._add((key, value), lease, check, LATE_WRITE_DELAYS_SECONDS)
 
+    # Barriers. Any client can release one, so their keys are not reserved. A restored store reuses
+    # revisions, so a barrier that is held can look like one in the log.
+
+    @contextmanager
+    def sparing(self, key: bytes) -> Iterator[None]:
+        """Keep a key from being deleted while a request may create it."""
+        self._spared.append(key)
+        try:
+            yield
+        finally:
+            self._spared.remove(key)
+
+    def note_hold(self, lease: AsyncLease, key: bytes, revision: int) -> None:
+        """Record that the client closed a barrier."""
+        self._holds.pop(key, None)  # moves it to the end
+        self._holds[key] = lease, revision
+        if len(self._holds) > MAX_HOLDS:
+            self._holds.pop(next(iter(self._holds)), None)
+
+    def hold_revision(self, key: bytes) -> int:
+        """Return the revision at which the client closed a barrier, or 0."""
+        return self._holds.get(key, (None, 0))[1]
+
+    def note_release(self, key: bytes, revision: int) -> None:
+        """Record that the client opened the barrier that it closed at this revision."""
+        lease, held_at = self._holds.get(key, (None, 0))
+        if lease is not None and held_at == revision:
+            self._holds.pop(key, None)
+            self.log_of(lease).add(key, b"", revision)
+
     # Checks
 
     async def _sweep(self, lease: AsyncLease) -> bool:
-        """Delete the lease's revived claims, and report its claims that no longer exist."""
+        """Report the lease's claims that no longer exist, and delete its revived claims."""
         core, log = self._core, self._logs[lease]
-        held = [
-            key
-            for key, owner in core.claims.copy().items()
-            if isinstance(owner, ReservedKey) and owner.lease is lease
-        ]
+        intact = await self._check_held(lease)  # first, because listing needs more permissions
         attached = await core.run(time_to_live(core.caller, lease.id, keys=True))
         is_conclusive = True
-        for key in dict.fromkeys([*held, *log.candidates(attached.keys)]):
-            owner = core.claims.get(key)
-            expected = owner and owner.current  # before the read, which may precede a new key
+        for key in log.candidates(key for key in attached.keys if key not in intact):
             found = await self._read(key, lease)
-            if owner and expected:
-                if found and found.create_revision == expected.create_revision:
-                    continue
-                if owner.current is expected:
-                    owner.on_missing()
-            if found and found in log:
-                is_conclusive &= key not in self.in_use and self._delete(found, lease)
+            if found is None or found not in log:
+                continue
+            if key in self._spared:
+                is_conclusive = False
+            elif self.hold_revision(key) != found.create_revision:
+                is_conclusive &= self._delete(found, lease)
         return is_conclusive
+
+    async def _check_held(self, lease: AsyncLease) -> set[bytes]:
+        """Notify each claim on the lease whose key is gone, and return the keys of the others."""
+        intact: set[bytes] = set()
+        for key, owner in self._core.claims.copy().items():
+            if isinstance(owner, ReservedKey) and owner.lease is lease and (own := owner.current):
+                found = await self._read(key, lease)
+                if found and found.create_revision == own.create_revision:
+                    intact.add(key)
+                elif owner.current is own:
+                    owner.on_missing()
+        return intact
 
     async def _remove_late_write(self, lease: AsyncLease, key: bytes, value: bytes) -> bool:
         if key not in self._core.claims:  # otherwise a new claim takes the key over

@@ -150,11 +150,11 @@ async def _cancel_and_wait(*tasks: asyncio.Future[Any]) -> None:
         raise canceled
 
 
-async def run_to_completion(work: Callable[[], Awaitable[T]]) -> T:
+async def run_to_completion(work: Callable[[], Awaitable[T]], *, also_on_signal: bool = False) -> T:
     """Run a write. If this task is canceled, give the write a grace period to finish first.
 
     Canceling a request does not undo it, and the request that cleans up can overtake it. A second
-    cancellation ends the grace period.
+    cancellation ends the grace period. ``also_on_signal`` applies only to the blocking client.
     """
     working = asyncio.ensure_future(work())
     working.add_done_callback(lambda task: task.cancelled() or task.exception())  # retrieves it

@@ -15,18 +15,22 @@ from contextlib import suppress
 from functools import update_wrapper
 from inspect import iscoroutine
 from types import TracebackType
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, Final, ParamSpec, TypeVar
 
 from ..errors import InvalidArgument
 from . import callbacks, reentrancy
-from .helper_threads import locked
+from .helper_threads import Job, locked
 from .interrupts import postponable as postponable
 from .interrupts import rest, wait
 from .interrupts import shielded as shielded
 from .interrupts import undone_by as undone_by
+from .threads import ClientThread
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+GRACE_SECONDS: Final = 0.5
+"""The same grace period as in async_waiting.py."""
 
 
 def sleep(seconds: float) -> None:
@@ -109,9 +113,33 @@ def run_until(ended: Callable[[], object], work: Callable[[], T]) -> T | None:
     return work()
 
 
-def run_to_completion(work: Callable[[], T]) -> T:
-    """Run ``work``. An interrupt aborts it, because Ctrl-C must take effect immediately."""
-    return work()
+def run_to_completion(work: Callable[[], T], *, also_on_signal: bool = False) -> T:
+    """Run a write. See async_waiting.py.
+
+    By default an interrupt aborts the write. With ``also_on_signal`` the write runs on another
+    thread, where it gets a grace period.
+    """
+    if not also_on_signal:
+        return work()
+    job, ended = Job(work), Event()
+
+    def run() -> None:
+        job.run()
+        ended.set()
+
+    try:
+        ClientThread(run, "write").start()
+    except RuntimeError:  # no thread can start
+        return work()
+    try:
+        ended.wait()
+    except BaseException:
+        ended.wait(GRACE_SECONDS)
+        raise
+    if job.error is not None:
+        raise job.error
+    result: T = job.result
+    return result
 
 
 def cleanup(work: Callable[P, T]) -> Callable[P, T]:

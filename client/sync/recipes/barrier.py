@@ -44,12 +44,10 @@ class Barrier:
         self._core = core
         self._kv = KV(core)
         self.name = to_bytes(name, "name")
-        self._last_hold: tuple[LeaseLike | None, int] | None = None
-        """The lease and the revision with which this object closed the barrier."""
+        self._full_name = core.caller.full_key(self.name)
 
-    @undone_by(lambda barrier, has_closed: has_closed and barrier._undo_hold())
     def hold(self, *, lease: LeaseLike | None = None) -> bool:
-        """Close the barrier. If this call is canceled after closing it, it opens the barrier again.
+        """Close the barrier. If this call is interrupted after closing it, it reopens the barrier.
 
         Args:
             lease: A lease or lease ID. The barrier also opens when this lease ends. With None, it
@@ -58,38 +56,41 @@ class Barrier:
         Returns:
             True if this call closed the barrier, False if it was already closed.
         """
+        return bool(self._hold(lease))
+
+    @undone_by(lambda barrier, revision: barrier._undo_hold(revision))
+    def _hold(self, lease: LeaseLike | None) -> int:
+        """Return the revision at which this call closed the barrier, or 0 if it was closed."""
         closing = Txn().when(version(self.name) == 0).then(put(self.name, lease=lease))
-        has_closed = False
+        sweeper, revision = Sweeper.of(self._core), 0
 
         def close() -> None:
-            nonlocal has_closed
-            result = self._kv.commit(closing, retry="exactly_once")
-            if has_closed := result.succeeded:
-                self._last_hold = lease, result.revision
+            nonlocal revision
+            with sweeper.sparing(self._full_name):
+                result = self._kv.commit(closing, retry="exactly_once")
+                if result.succeeded:
+                    revision = result.revision
+                    if isinstance(lease, Lease):
+                        sweeper.note_hold(lease, self._full_name, revision)
 
-        if isinstance(lease, Lease):
-            # After a restore, the new key can have the same revision as one that was released.
-            Sweeper.of(self._core).in_use[self._full_name] = self
+        self._core.begin()
         try:
-            run_to_completion(close)
+            run_to_completion(close, also_on_signal=True)
         except BaseException:
-            if has_closed:
-                self._undo_hold()
+            self._undo_hold(revision)
             raise
-        finally:
-            if isinstance(lease, Lease) and self._last_hold is None:
-                Sweeper.of(self._core).in_use.pop(self._full_name, None)
-        return has_closed
+        return revision
 
     @cleanup
-    def _undo_hold(self) -> None:
-        """Open the barrier, unless another client has closed it since. Retry in the background."""
-        assert self._last_hold is not None
-        core, undoing = self._core, leave(self.name, self._last_hold[1])
+    def _undo_hold(self, revision: int) -> None:
+        """Open the barrier if it was closed at this revision. Retry in the background."""
+        if not revision:
+            return
+        core = self._core
 
         def undo(seconds: float | None = None) -> None:
-            core.run(commit_until_known(core.caller, undoing, seconds))
-            self._note_release()
+            core.run(commit_until_known(core.caller, leave(self.name, revision), seconds))
+            Sweeper.of(core).note_release(self._full_name, revision)
 
         try:
             undo(core.backlog.timeout_seconds)
@@ -99,23 +100,16 @@ class Barrier:
             if not isinstance(error, EtcdError):
                 raise
 
-    @cleanup
     def release(self) -> None:
         """Open the barrier and unblock all waiters."""
-        run_to_completion(partial(self._kv.delete, self.name, retry="exactly_once"))
-        self._note_release()
+        sweeper = Sweeper.of(self._core)
+        revision = sweeper.hold_revision(self._full_name)
 
-    def _note_release(self) -> None:
-        """Have the key deleted again if a snapshot restore brings it back on a live lease."""
-        (lease, revision), self._last_hold = self._last_hold or (None, 0), None
-        if isinstance(lease, Lease):
-            sweeper = Sweeper.of(self._core)
-            sweeper.log_of(lease).add(self._full_name, b"", revision)
-            sweeper.in_use.pop(self._full_name, None)
+        def open_barrier() -> None:
+            self._kv.delete(self.name, retry="exactly_once")
+            sweeper.note_release(self._full_name, revision)
 
-    @property
-    def _full_name(self) -> bytes:
-        return self._core.caller.full_key(self.name)
+        run_to_completion(open_barrier)
 
     @shielded
     def wait(self, *, timeout: Duration | None = None) -> None:

@@ -65,7 +65,7 @@ def test_released_claims_are_deleted_and_held_ones_are_checked(
     lease = client.lease(TTL).open()
     etcd.put(f"workers/{lease.id:x}", "alive", lease=lease)
     etcd.queue("mails").put("hello")
-    kept, barrier = etcd.lock("kept", lease=lease).open(), etcd.barrier("gate")
+    kept = etcd.lock("kept", lease=lease).open()
     with (
         etcd.lock("door", lease=lease),
         etcd.semaphore("pool", 2, lease=lease),
@@ -73,9 +73,9 @@ def test_released_claims_are_deleted_and_held_ones_are_checked(
         etcd.queue("mails").take(lease=lease),
     ):
         leadership.proclaim("b")
-        barrier.hold(lease=lease)
+        etcd.barrier("gate").hold(lease=lease)
         backup.save()
-        barrier.release()
+        etcd.barrier("gate").release()
     later = etcd.lock("later", lease=lease).open()
 
     backup.restore(*RESTORES[restore])

@@ -4,9 +4,11 @@ import asyncio
 
 import pytest
 
-from etcd_pinwheel import ConnectionLost, LossReason, NotSent
+from etcd_pinwheel import ConnectionLost, LossReason, NotSent, PermissionDenied
+from etcd_pinwheel.client.aio.sweeper import AsyncSweeper
 from etcd_pinwheel.client.runtime.async_waiting import GRACE_SECONDS
 from etcd_pinwheel.protos.errors import Code
+from etcd_pinwheel.protos.etcdserverpb import LeaseTimeToLiveRequest
 from tests.support.client.candidates import QUEUE, on_one_lease, settle
 from tests.support.client.fake_store import Store
 
@@ -178,3 +180,32 @@ def test_a_new_claim_does_not_take_the_position_of_a_revived_one(store):
     settle([other])
     assert other.busy, "it waits behind the client that got the lock"
     assert store.keys[KEY].create_revision > store.keys[b"job/holder"].create_revision
+
+
+def test_held_claims_are_checked_without_permission_to_list_the_lease(store, monkeypatch):
+    def answer(request):
+        if isinstance(request, LeaseTimeToLiveRequest):
+            raise PermissionDenied("...", code=Code.PERMISSION_DENIED)
+        return Store.answer(store, request)
+
+    (one,) = on_one_lease(store, 1)
+    hold(one)
+    store.keys = {}
+    monkeypatch.setattr(store, "answer", answer)
+    reconnect(one)
+    one.sweep(5)
+    assert one.claim.lost.reason is LossReason.DELETED
+
+
+@pytest.mark.parametrize("is_held_again", [True, False])
+def test_a_barrier_that_reuses_a_revision_is_kept(store, is_held_again):
+    (one,) = on_one_lease(store, 1)
+    sweeper = AsyncSweeper.of(one.core)
+    store.put(b"gate", b"", lease=1)
+    sweeper.note_hold(one.given, b"gate", store.revision)
+    sweeper.note_release(b"gate", store.revision)
+    if is_held_again:
+        sweeper.note_hold(one.given, b"gate", store.revision)
+    reconnect(one)
+    one.sweep(5)
+    assert (b"gate" in store.keys) is is_held_again
