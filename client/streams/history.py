@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from ...protos.etcdserverpb import ResponseHeader
+from .stream import ReadRevision
 from .watcher import Watcher
 
 RECHECK_SECONDS: Final = 1.0
@@ -39,12 +40,12 @@ class HistoryCheck:
         if self._comparing is not None:
             self._comparing.pop(watcher, None)
 
-    def try_start_read(self) -> bool:
-        """Start a read if a check is pending and no read is in flight. Return whether it did."""
+    def try_start_read(self) -> ReadRevision | None:
+        """Return the read to start, if a check is pending and no read is in flight."""
         if not self._behind or self._comparing is not None:
-            return False
+            return None
         self._comparing, self._behind = self._behind, {}
-        return True
+        return ReadRevision(next(iter(self._comparing)).request.key)
 
     def compare(self, header: ResponseHeader | None, now: float) -> list[tuple[Watcher, int]]:
         """Return the watches that are ahead of the cluster, each with the revision it had seen.

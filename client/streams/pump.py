@@ -117,25 +117,39 @@ class Pump(Generic[Q, R]):
                     self._open(number)
                 case OnExtraStream(number, CancelStream() as how):
                     self._cancel(how, number)
-                case ReadRevision():
-                    self._runtime.spawn(
-                        read_revision(self.caller), self._report(self.machine.revision_read)
-                    )
+                case ReadRevision(key):
+                    flow = read_revision(self.caller, key)
+                    callbacks += self._spawn(flow, self.machine.revision_read, None)
                 case ReadVersion(stream):
-                    self._runtime.spawn(
-                        read_version(self.caller, self._last_endpoint),
-                        self._report(partial(self.machine.version_read, stream)),
+                    version_read = partial(self.machine.version_read, stream)
+                    endpoint = self._last_endpoint
+                    callbacks += self._spawn(
+                        read_version(self.caller, endpoint), version_read, None
                     )
                 case CheckPermission(subject, key, range_end):
-                    self._runtime.spawn(
+                    callbacks += self._spawn(
                         check_permission(self.caller, key, range_end),
-                        self._report(partial(self.machine.permission_checked, subject)),
+                        partial(self.machine.permission_checked, subject),
+                        NotSent("no thread is available", code=Code.UNAVAILABLE, rpc=KV_RANGE.path),
                     )
         return callbacks
 
-    def _report(self, event: Callable[[X, float], Actions[Q]]) -> Callable[[X], None]:
-        """Return a callback that passes the result of a flow to the machine."""
-        return lambda result: self.update(partial(event, result))
+    def _spawn(
+        self, flow: Flow[X], event: Callable[[X, float], Actions[Q]], failure: X
+    ) -> list[Callable[[], None]]:
+        """Run a flow in the background, and pass its result to the machine.
+
+        If no thread can be started, return a callback that passes ``failure`` instead.
+        """
+
+        def report(result: X) -> None:
+            self.update(partial(event, result))
+
+        try:
+            self._runtime.spawn(flow, report)
+        except (RuntimeError, MemoryError):
+            return [partial(report, failure)]
+        return []
 
     def _woken(self) -> None:
         """Tell the machine that its timer fired."""
@@ -205,10 +219,10 @@ class Pump(Generic[Q, R]):
             attempt.drop(how)
 
 
-def read_revision(caller: Caller) -> Flow[ResponseHeader | None]:
+def read_revision(caller: Caller, key: bytes) -> Flow[ResponseHeader | None]:
     """Read the store's revision with a linearizable read. Return None if that fails."""
     try:
-        reply = yield from caller.invoke(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
+        reply = yield from caller.invoke(KV_RANGE, RangeRequest(key=key, count_only=True))
     except Exception as error:
         events.unexpected_error(error)
         return None

@@ -110,6 +110,9 @@ class Notify:
 class ReadRevision:
     """Read the store's revision linearizably, and report it to ``revision_read``."""
 
+    key: bytes
+    """A key that the user may read."""
+
 
 @dataclass(frozen=True, slots=True)
 class CheckPermission:

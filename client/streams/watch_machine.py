@@ -51,7 +51,6 @@ from .stream import (
     CheckPermission,
     Notify,
     Phase,
-    ReadRevision,
     SendMessage,
     StreamMachine,
 )
@@ -480,8 +479,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return True
 
     def _check_history(self) -> None:
-        if self._history.try_start_read():
-            self._do(ReadRevision())
+        if read := self._history.try_start_read():
+            self._do(read)
 
     # Internals
 

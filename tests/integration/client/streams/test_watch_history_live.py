@@ -9,9 +9,11 @@ from etcd_pinwheel import Client, Compacted, HistoryLost, WaitTimedOut
 from etcd_pinwheel.client.streams import progress
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
 from etcd_pinwheel.client.streams.watcher import Watcher
+from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.real_etcds import release, since
+from tests.support.secured.etcds import ALICE, secured
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
@@ -93,6 +95,32 @@ def test_etcd_3_4_advances_quiet_watches_with_its_periodic_notifications(positio
         member.start()
         client.put("k", "new", retry="at_least_once")
         assert watch.next_batch(SOON).events[0].text == "new"
+
+
+@pytest.mark.parametrize("make", ["ours"])
+def test_a_quiet_watch_survives_thread_exhaustion(direct, positions, monkeypatch):
+    """The background read of the member's version needs a thread."""
+    refused, spawn = [], SyncRuntime.spawn
+
+    def refuse_once(runtime, flow, then):
+        if flow.__name__ == "read_version" and not refused:
+            refused.append(flow)
+            raise RuntimeError("can't start new thread")
+        spawn(runtime, flow, then)
+
+    monkeypatch.setattr(SyncRuntime, "spawn", refuse_once)
+    with direct.watch("k") as watch:
+        wait_for_positions(positions, ["k"], write_elsewhere(direct))
+        assert refused
+        assert watch.established
+
+
+def test_a_restore_is_confirmed_for_a_user_with_limited_permissions(make):
+    with secured(make=make) as etcd, Client(etcd.endpoints, timeout=SOON, **ALICE) as alice:
+        latest = alice.put("a", "1").revision
+        alice._caller.channel.guard.revision = latest + 10  # as if seen before a restore
+        with alice.watch("a", start_revision=latest + 11) as watch, pytest.raises(HistoryLost):
+            watch.next_event(SOON)
 
 
 def lose_data(member, *writes):

@@ -28,7 +28,7 @@ class Script:
         self.next_id = 0
 
     def do(self, actions: Sequence[Any]) -> None:
-        self.reads += actions.count(ReadRevision())
+        self.reads += actions.count(ReadRevision(b"k"))
         if OpenStream() in actions:
             self.do(self.machine.opened(self.now))
 

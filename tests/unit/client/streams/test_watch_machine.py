@@ -339,9 +339,9 @@ def test_a_wiped_cluster_is_detected(script: Script) -> None:
     script.created(revision=50)
     script.lose()
     script.reopen()
-    assert ReadRevision() not in script.seen
+    assert ReadRevision(b"k") not in script.seen
     script.created(watch_id=0, revision=3)
-    assert ReadRevision() in script.seen
+    assert ReadRevision(b"k") in script.seen
     header = ResponseHeader(revision=4, cluster_id=CLUSTER)
     script.do(script.machine.revision_read(header, script.now))
     assert isinstance(watcher.error, HistoryLost)
@@ -360,7 +360,7 @@ def test_a_lagging_member_is_not_mistaken_for_a_wiped_one(script: Script) -> Non
     script.now = script.alarm
     script.seen.clear()
     script.do(script.machine.woken(script.now))
-    assert ReadRevision() in script.seen, "the failed read is retried"
+    assert ReadRevision(b"k") in script.seen, "the failed read is retried"
     script.do(script.machine.revision_read(ResponseHeader(revision=50), script.now))
     assert watcher.state is WatcherState.LIVE
     script.hear(response(0, 51, 51))
