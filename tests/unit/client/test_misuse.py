@@ -12,7 +12,7 @@ from etcd_pinwheel import Client, EtcdError, InvalidArgument, Txn
 from etcd_pinwheel.client.sync import kv, maintenance, members
 
 MODULES = {each.__name__ for each in (kv, members, maintenance)}
-STREAMS = {"watch", "lease", "snapshot", "snapshot_chunks"}
+STREAMS = {"watch", "watch_prefix", "lease", "snapshot", "snapshot_chunks"}
 NOWHERE = "http://127.0.0.1:1"
 VALID = {
     "key": "k",
