@@ -15,6 +15,7 @@ from .paths import ROOT
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 EXTRAS = sorted(PROJECT["optional-dependencies"].keys() - {"bench", "dev", "docs"})
 CLIENT_TOOLS = (
+    "anyio",
     "dynaconf",
     "eventlet",
     "gevent",
