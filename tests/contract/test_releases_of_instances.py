@@ -3,7 +3,7 @@
 import pytest
 from pydantic import BaseModel
 
-from etcd_pinwheel import InvalidArgument
+from etcd_pinwheel import InvalidArgument, Section
 
 
 class Pool(BaseModel):
@@ -26,7 +26,21 @@ def test_a_resolved_secret_is_not_published(etcd):
     releases = etcd.releases("app", Pool, env="prod")
     with etcd.settings("app", Pool, env="prod", resolve=lambda _: "hunter2") as settings:
         changed = settings.current.model_copy(update={"size": 2})
-    with pytest.raises(InvalidArgument, match="password is a secret:// reference") as caught:
+    with pytest.raises(InvalidArgument, match="password holds a resolved secret") as caught:
         releases.publish(changed)
     assert "hunter2" not in str(caught.value)
+    with pytest.raises(InvalidArgument, match="password is a secret:// reference"):
+        releases.publish(Pool(password="from another process"))
     assert releases.history() == ()
+
+
+@pytest.mark.parametrize("model", [Pool, Section, dict])
+def test_a_secret_of_a_canary_or_the_defaults_is_not_published_elsewhere(etcd, model):
+    etcd.releases("canary", model).start_trial({"password": "secret://db"})
+    staging = etcd.releases("other", model, env="staging")
+    for app, defaults in [("canary", None), ("plain", {"password": "secret://db"})]:
+        with etcd.settings(app, model, defaults=defaults, resolve=lambda _: "admin") as settings:
+            for publish in (staging.publish, staging.start_trial):
+                with pytest.raises(InvalidArgument, match="password holds a resolved secret"):
+                    publish(settings.current)
+    assert staging.publish({"name": "admin", "password": "admin"}).number == 1

@@ -61,7 +61,7 @@ def values_of_typed_dict(value: Any, path: str = "") -> Any:
 def check_references_kept(active: Mapping[str, Any], values: Mapping[str, Any]) -> None:
     """Raise InvalidArgument if the values have plaintext where the active settings have a secret.
 
-    An instance from live settings holds the resolved secrets, which must not be stored in etcd.
+    This covers secrets that ``resolved_secrets`` cannot recognize, such as another process's.
     """
     secret = {path for path, value in all_values(active) if is_reference(value)}
     for path, value in all_values(values):
@@ -87,6 +87,7 @@ def _corrected(value: Any, dumped: Any, path: str) -> Any:
     if isinstance(dumped, dict) and hasattr(type(value), "__pydantic_fields__"):
         return _corrected_model(value, dumped, path)
     if isinstance(dumped, dict) and dataclasses.is_dataclass(value):
+        _check_dataclass_complete(value, dumped, path)
         value = {each.name: getattr(value, each.name) for each in dataclasses.fields(value)}
     if isinstance(dumped, dict) and isinstance(value, Mapping) and len(value) == len(dumped):
         pairs = zip(dumped.items(), value.values(), strict=True)
@@ -115,6 +116,8 @@ def _corrected_model(model: Any, dumped: dict[str, Any], path: str) -> dict[str,
         if field.exclude:
             _reject(below(path, name), "is excluded from serialization; publish a mapping instead")
         if dumped_name not in dumped:
+            if not _may_omit(kind, field):
+                _reject_subclass(model, path, name)
             continue
         *parents, last = (
             _input_path(name, field) if config.get("validate_by_alias", True) else [name]
@@ -124,9 +127,35 @@ def _corrected_model(model: Any, dumped: dict[str, Any], path: str) -> dict[str,
             section = section.setdefault(parent, {})
         section[last] = _corrected(getattr(model, name), dumped[dumped_name], below(path, name))
     extras = getattr(model, "__pydantic_extra__", None) or {}
+    for name in extras:
+        if name not in dumped and not _may_omit(kind):
+            _reject_subclass(model, path, name)
     return values | {
         name: _corrected(extras.get(name), form, below(path, name)) for name, form in others.items()
     }
+
+
+def _may_omit(kind: Any, field: FieldInfo | None = None) -> bool:
+    """Return whether a model's own serialization may leave out a field that is set."""
+    has_serializer = kind.__pydantic_decorators__.model_serializers
+    return bool(has_serializer or getattr(field, "exclude_if", None))
+
+
+def _check_dataclass_complete(value: Any, dumped: dict[str, Any], path: str) -> None:
+    """Raise InvalidArgument if a dataclass was serialized as a base class with fewer fields."""
+    names = [each.name for each in dataclasses.fields(value)]
+    for base in type(value).__mro__[1:]:
+        if dataclasses.is_dataclass(base):
+            declared = {each.name for each in dataclasses.fields(base)}
+            if len(dumped) <= len(declared) < len(names):
+                _reject_subclass(value, path, next(each for each in names if each not in declared))
+
+
+def _reject_subclass(value: Any, path: str, name: str) -> NoReturn:
+    kind = type(value).__name__
+    _reject(
+        below(path, name), f"is a field of {kind}, but not of the class that the model declares"
+    )
 
 
 def _is_unset(model: Any, name: str, field: FieldInfo) -> bool:

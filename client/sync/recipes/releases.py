@@ -21,6 +21,7 @@ from ...recipes.configuration.release import (
     check_trial,
     layers,
 )
+from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ...results import KeyValue
 from ..drivers.core import SyncCore
@@ -144,6 +145,9 @@ class Releases:
         that were never set on a pydantic model are left out, so inherited settings still apply. A
         dataclass has all of its fields stored. Secrets must be ``secret://`` references.
 
+        To change one setting, edit the values of :meth:`current`. An application's live settings
+        also hold inherited values and resolved secrets.
+
         Args:
             values: The complete settings for this application and environment, as a mapping or
                 an instance of the model.
@@ -157,8 +161,8 @@ class Releases:
 
         Raises:
             SettingsError: The values fail validation, or ``based_on`` is not the active release.
-            InvalidArgument: ``values`` cannot be stored as JSON, is too large, or is an instance
-                that holds a secret in plaintext.
+            InvalidArgument: ``values`` cannot be stored as JSON, is too large, holds a secret that
+                ``resolve=`` returned, or is an instance that holds a secret in plaintext.
         """
         return self._add(values, author, comment, based_on, Pointer.publish)
 
@@ -298,6 +302,7 @@ class Releases:
         ``is_new=False`` allows unknown names, because the model may have changed since the values
         were first published.
         """
+        RESOLVED.check_absent(given)
         values = self._model.stored_values(given)
         if self._model.is_instance(given):
             self._check_references_kept(values)

@@ -24,6 +24,7 @@ from ...errors import (
 )
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ...recipes.configuration.release import Layer, Pointer, Release, to_json, unpublished
+from ...recipes.configuration.resolved_secrets import RESOLVED, private_copy
 from ...recipes.configuration.values import (
     Section,
     find,
@@ -420,8 +421,10 @@ class LiveSettings(Generic[M]):
         if twice := same_names(values):  # names in releases are always strings
             twice += "; quote the name in the defaults so that releases override it"
         self._warn(path_with_two_values(values) or twice)
-        secrets = {name: self._secret(name) for name in references(values)}
+        secrets = {name: private_copy(self._secret(name)) for name in references(values)}
         new = options.check(resolved(values, secrets.__getitem__))
+        if secrets:
+            RESOLVED.record(values, secrets, new)
         with self._condition:
             self._current, self._source = new, source if releases else "defaults"
             self._releases = {layer: number for layer, (number, _) in releases.items()}

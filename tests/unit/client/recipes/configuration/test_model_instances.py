@@ -150,3 +150,21 @@ def test_an_instance_that_would_change_is_rejected(instance, problem):
 def test_an_instance_of_another_model_is_rejected(model):
     with pytest.raises(InvalidArgument, match=r"an instance of the model .*; got App"):
         StoredModel(model).stored_values(App())
+
+
+@pytest.mark.parametrize("decorate", [None, dataclasses.dataclass, pydantic.dataclasses.dataclass])
+def test_the_fields_of_a_subclass_are_not_dropped(decorate):
+    def define(name, base, **types):
+        bases = (base,) if base else () if decorate else (BaseModel,)
+        kind = type(name, bases, {"__annotations__": types, "__module__": __name__})
+        return decorate(kind) if decorate else kind
+
+    base = define("Base", None, n=int)
+    sub, same = define("Sub", base, extra=int), define("Same", base)
+    outer = define("Outer", None, inner=base)
+    with pytest.raises(InvalidArgument, match=": extra is a field of Sub"):
+        StoredModel(base).stored_values(sub(n=2, extra=4))
+    with pytest.raises(InvalidArgument, match=r"inner\.extra is a field of Sub"):
+        StoredModel(outer).stored_values(outer(inner=sub(n=2, extra=4)))
+    assert StoredModel(base).stored_values(same(n=2)) == {"n": 2}
+    assert stored(sub(n=2, extra=4)) == {"n": 2, "extra": 4}
