@@ -15,6 +15,7 @@ from ...errors import EtcdError, InvalidArgument, WaitTimedOut
 from ...keys import text_of
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
+from ...recipes.mirroring.key_dict import TextKey
 from ...results import KeyValue, RangeResult
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import call_back, shielded, undone_by
@@ -33,7 +34,7 @@ FIRST_BACKOFF_SECONDS: Final = 0.5
 """Jittered, because thousands of caches lose their watch at once when a cluster is restored."""
 
 
-class AsyncLiveView(Mapping[str, V]):
+class AsyncLiveView(Mapping[TextKey, V]):
     """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
     Any number of readers may share it. A lookup is as fast as in a dict and never blocks. While no
@@ -83,7 +84,7 @@ class AsyncLiveView(Mapping[str, V]):
     def __len__(self) -> int:
         return len(self._opened().values)
 
-    def items(self) -> ItemsView[str, V]:
+    def items(self) -> ItemsView[TextKey, V]:
         """Return all keys and values.
 
         Returns:
@@ -100,7 +101,7 @@ class AsyncLiveView(Mapping[str, V]):
         return self.snapshot().values()
 
     @shielded
-    def snapshot(self) -> Mapping[str, V]:
+    def snapshot(self) -> Mapping[TextKey, V]:
         """Take a consistent snapshot of the cache.
 
         Returns:
@@ -112,7 +113,8 @@ class AsyncLiveView(Mapping[str, V]):
         contents = self._opened()
         with self._condition:
             if self._snapshot is None:
-                self._snapshot = MappingProxyType(contents.values.copy())
+                values = contents.values  # its class may accept bytes keys, unlike its copy()
+                self._snapshot = MappingProxyType(type(values)(values))
             return self._snapshot
 
     def _opened(self) -> Contents[V]:
@@ -202,7 +204,7 @@ class AsyncLiveView(Mapping[str, V]):
     @shielded
     @reentrancy_safe
     async def wait_for(
-        self, condition: Callable[[Mapping[str, V]], T], *, timeout: Duration | None = None
+        self, condition: Callable[[Mapping[TextKey, V]], T], *, timeout: Duration | None = None
     ) -> T:
         """Wait until a condition on the cache is true.
 

@@ -7,6 +7,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from ...recipes.mirroring.contents import MirroredKeys
+from ...recipes.mirroring.key_dict import KeyDict, TextKey
 from ...results import KeyValue
 from .live_view import AsyncLiveView
 
@@ -35,9 +36,9 @@ class AsyncMirror(AsyncLiveView[V]):
         def get(self, key: str | bytes, /, default: Any = None) -> Any: ...
 
     @property
-    def invalid(self) -> Mapping[str, Exception]:
+    def invalid(self) -> Mapping[TextKey, Exception]:
         """The decoding error of each key with an invalid value. It keeps its last valid value."""
-        return MappingProxyType(self._contents.invalid.copy())
+        return MappingProxyType(KeyDict(self._contents.invalid))
 
     def kv(self, key: str | bytes) -> KeyValue | None:
         """Look up a key's metadata in the cache.

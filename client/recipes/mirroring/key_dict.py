@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
-from typing import Any, Self, TypeVar
+from collections.abc import ItemsView, Iterator, KeysView
+from typing import Any, TypeAlias, TypeVar
 
 from ...keys import text_of
 
 V = TypeVar("V")
 
+TextKey: TypeAlias = str | Any
+"""The key type of a mapping that yields strings, and whose lookups also accept bytes.
+
+``Mapping`` has one type for both, and ``Mapping[str | bytes, V]`` is not a ``Mapping[str, V]``.
+"""
+
 
 class KeyDict(dict[str, V]):
-    """A dict with ``str`` keys, whose lookups also accept the bytes in results and events."""
+    """A dict with ``str`` keys, whose lookups also accept the bytes in results and events.
+
+    ``copy()`` returns a plain dict, because applications reach it through a mapping proxy.
+    """
 
     __slots__ = ()
 
@@ -25,8 +35,48 @@ class KeyDict(dict[str, V]):
     def get(self, key: object, default: Any = None, /) -> Any:
         return super().get(_as_text(key), default)
 
-    def copy(self) -> Self:
-        return type(self)(self)
+    def keys(self) -> KeysView[str]:  # type: ignore[override]
+        return _Keys(self)
+
+    def items(self) -> ItemsView[str, V]:  # type: ignore[override]
+        return _Items(self)
+
+
+class _Keys(KeysView[str]):
+    """The keys of a KeyDict. A dict's own views bypass the lookup methods of a subclass."""
+
+    __slots__ = ()
+    _mapping: KeyDict[Any]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._mapping)
+
+    def __reversed__(self) -> Iterator[str]:
+        return reversed(self._mapping)
+
+    def __repr__(self) -> str:
+        return repr(dict.keys(self._mapping))
+
+
+class _Items(ItemsView[str, V]):
+    """The items of a KeyDict."""
+
+    __slots__ = ()
+    _mapping: KeyDict[V]
+
+    def __contains__(self, item: object) -> bool:
+        if isinstance(item, tuple) and len(item) == 2:
+            return (_as_text(item[0]), item[1]) in dict.items(self._mapping)
+        return False
+
+    def __iter__(self) -> Iterator[tuple[str, V]]:
+        return iter(dict.items(self._mapping))
+
+    def __reversed__(self) -> Iterator[tuple[str, V]]:
+        return reversed(dict.items(self._mapping))
+
+    def __repr__(self) -> str:
+        return repr(dict.items(self._mapping))
 
 
 def _as_text(key: Any) -> Any:

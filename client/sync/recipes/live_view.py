@@ -16,6 +16,7 @@ from ...errors import EtcdError, InvalidArgument, WaitTimedOut
 from ...keys import text_of
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
+from ...recipes.mirroring.key_dict import TextKey
 from ...results import KeyValue, RangeResult
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
@@ -34,7 +35,7 @@ FIRST_BACKOFF_SECONDS: Final = 0.5
 """Jittered, because thousands of caches lose their watch at once when a cluster is restored."""
 
 
-class LiveView(Mapping[str, V]):
+class LiveView(Mapping[TextKey, V]):
     """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
     Any number of readers may share it. A lookup is as fast as in a dict and never blocks. While no
@@ -84,7 +85,7 @@ class LiveView(Mapping[str, V]):
     def __len__(self) -> int:
         return len(self._opened().values)
 
-    def items(self) -> ItemsView[str, V]:
+    def items(self) -> ItemsView[TextKey, V]:
         """Return all keys and values.
 
         Returns:
@@ -101,7 +102,7 @@ class LiveView(Mapping[str, V]):
         return self.snapshot().values()
 
     @shielded
-    def snapshot(self) -> Mapping[str, V]:
+    def snapshot(self) -> Mapping[TextKey, V]:
         """Take a consistent snapshot of the cache.
 
         Returns:
@@ -113,7 +114,8 @@ class LiveView(Mapping[str, V]):
         contents = self._opened()
         with self._condition:
             if self._snapshot is None:
-                self._snapshot = MappingProxyType(contents.values.copy())
+                values = contents.values  # its class may accept bytes keys, unlike its copy()
+                self._snapshot = MappingProxyType(type(values)(values))
             return self._snapshot
 
     def _opened(self) -> Contents[V]:
@@ -203,7 +205,7 @@ class LiveView(Mapping[str, V]):
     @shielded
     @reentrancy_safe
     def wait_for(
-        self, condition: Callable[[Mapping[str, V]], T], *, timeout: Duration | None = None
+        self, condition: Callable[[Mapping[TextKey, V]], T], *, timeout: Duration | None = None
     ) -> T:
         """Wait until a condition on the cache is true.
 

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 from ...errors import InvalidArgument
 from ...recipes.mirroring.contents import MirroredKeys
@@ -17,8 +17,13 @@ class Party(LiveView[str]):
     """Membership in a group, and a mapping from each member's key to its value.
 
     Create it with :meth:`Client.party`. Entering ``with`` joins the group and exiting
-    leaves it. A member that crashes is removed after its ``ttl``.
+    leaves it. A member that crashes is removed after its ``ttl``. Lookups accept a key as a string
+    or as bytes.
     """
+
+    if TYPE_CHECKING:  # the inherited method accepts bytes, because the contents do
+
+        def __getitem__(self, key: str | bytes) -> str: ...
 
     def __init__(self, core: SyncCore, prefix: bytes, value: str, ttl: int) -> None:
         super().__init__(core, prefix, MirroredKeys(bytes.decode))
