@@ -15,6 +15,7 @@ from typing import (
     SupportsInt,
     TypeAlias,
     TypedDict,
+    Unpack,
     cast,
     get_args,
 )
@@ -142,6 +143,12 @@ class Config:
     """Whether to export Prometheus metrics, to the default registry or to the given one."""
     tracing: bool | TracerProvider = False
     """Whether to create OpenTelemetry spans, with the global provider or the given one."""
+
+    if TYPE_CHECKING:  # a duration may be given as a timedelta, but is always read as a float
+
+        def __init__(
+            self, *, endpoints: tuple[Endpoint, ...] = ..., **settings: Unpack[Settings]
+        ) -> None: ...
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "endpoints", self._own_endpoints())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator, Mapping
+from datetime import timedelta
 from typing import assert_type
 
 from etcd_pinwheel import (
@@ -121,6 +122,23 @@ async def awaited(etcd: AsyncClient) -> None:
         assert_type(lock, AsyncLock)
     async with AsyncClient("a:1") as entered:
         assert_type(entered, AsyncClient)
+
+
+def bytes_keys(etcd: Client, key: bytes) -> Mapping[str, int]:
+    with etcd.mirror("a", int) as mirror, etcd.party("a") as party:
+        print(key in mirror, key in party, (key, 1) in mirror.items())
+        assert_type(mirror.snapshot()[key], int)
+        assert_type(mirror.invalid[key], Exception)
+        assert_type(party[key], str)
+        mirror.wait_for(lambda cache: cache[key] > 1)
+        earlier = mirror.snapshot()
+        earlier = dict[str, int]()
+        return mirror if earlier else earlier
+
+
+def durations() -> None:
+    assert_type(Config(timeout=timedelta(seconds=1)).timeout, float)
+    Config(tiemout=3)  # type: ignore[call-arg]
 
 
 def mistakes(etcd: Client) -> None:
