@@ -328,6 +328,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _on_rejected(self, watcher: Watcher, error: CallError, now: float) -> None:
         """End a watch that the server rejected, unless a new token may help."""
         watcher.state = WatcherState.CREATING
+        watcher.is_unblocking = False
         if not self._has_password:
             self._end(watcher, error)
         elif is_about_token(error) and (

@@ -176,7 +176,7 @@ class Watcher:
         if not self.created:
             self.next_revision = self.next_revision or header.revision + 1
             self.replay.started_at(self.next_revision)
-        elif self.notify_resumed:
+        elif self.notify_resumed and not self.is_unblocking:
             self._queue.append(RawBatch(self.next_revision - 1, (), header))
         self.watch_id = watch_id
         self.state = WatcherState.LIVE

@@ -153,3 +153,13 @@ def test_a_watch_after_the_latest_revision_gets_the_progress_that_it_requests(sc
     script.do(script.machine.ask_progress(watcher, script.now))
     script.pass_time(3 * PROGRESS_RETRY_SECONDS)
     assert script.taken(watcher) == [-2]
+
+
+def test_unblocking_is_not_reported_as_a_resumption(script):
+    """A recipe would read again and open a new watch, which blocks progress again."""
+    script.watch()
+    script.write(b"other", times=5)
+    blocker = script.watch(b"other", start_revision=7, notify_resumed=True)
+    script.pass_time(60)
+    assert [request.start_revision for request in script.sent("create")] == [0, 7, 6]
+    assert script.taken(blocker) == []
