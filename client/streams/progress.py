@@ -104,13 +104,22 @@ class ProgressRequests:
         if self.refresh_at is None and (self._in_order or self._version_reads_left):
             self.refresh_at = now + self._random.uniform(*REFRESH_SECONDS)
 
-    def start_refresh_if_due(self, now: float, *, has_watches: bool) -> None:
-        """Handle the refresh timer. It stops while the stream has no live watch."""
-        if self.refresh_at is not None and self.refresh_at <= now:
-            self.refresh_at = None
-            if has_watches:
-                self.refresh()
-                self.schedule_refresh(now)
+    def start_refresh_if_due(self, now: float, *, has_watches: bool) -> bool:
+        """Handle the refresh timer, and return whether a request became due.
+
+        The timer stops while the stream has no live watch.
+        """
+        if self.refresh_at is None or self.refresh_at > now:
+            return False
+        self.refresh_at = None
+        if has_watches:
+            self.refresh()
+            self.schedule_refresh(now)
+        return has_watches
+
+    def skip_refresh(self) -> None:
+        """Drop a due background request. grpc-proxy only logs an error for each one."""
+        self._is_refresh_due = False
 
     def expire_request(self, now: float) -> bool:
         """Stop waiting for an overdue response, and return whether there was one."""

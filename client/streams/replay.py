@@ -7,6 +7,10 @@ again, followed by nothing up to its position. Anything else proves that the his
 A lagging member cannot cause a mismatch, because it has a prefix of the same history.
 
 A replay is never required. It skips revisions that have been compacted or are too far back.
+
+There is no replay through etcd's grpc-proxy. It shares one upstream watch among the watches of a
+range. After a start at a compacted revision, other watches join that dead upstream watch and never
+receive another event.
 """
 
 from __future__ import annotations

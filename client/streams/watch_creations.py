@@ -9,7 +9,7 @@ accept assigned IDs at all. Each stream therefore starts with one request at a t
 
 1. The server assigns the first ID. etcd and grpc-proxy count from 0 on every stream.
 2. If that ID is 0, the client assigns the next one.
-3. If the server uses it, further requests are pipelined.
+3. If the server uses it, further requests are pipelined. Otherwise the server is grpc-proxy.
 """
 
 from __future__ import annotations
@@ -51,6 +51,9 @@ class Creations:
         self._mode = _Mode.STARTING
         self.deadline: float | None = None
         """The time at which to abandon the stream, or None if no request is in flight."""
+        self.is_proxied = False
+        """Whether the last server to get an assigned ID ignored it. This outlasts the stream."""
+        self._has_probed = False
 
     def __bool__(self) -> bool:
         return bool(self._new or self._resuming or self._in_flight)
@@ -73,6 +76,14 @@ class Creations:
         """Start over, because a new stream may lead to a different kind of server."""
         self._ids = count(FIRST_ASSIGNED_ID)
         self._mode = _Mode.STARTING if may_pipeline else _Mode.SERIAL
+        self._has_probed = False
+
+    def try_start_probe(self) -> bool:
+        """Return whether to send a create request just to find out the kind of server."""
+        if self or self._has_probed or self._mode is not _Mode.PROBING:
+            return False
+        self._has_probed = True
+        return True
 
     def stream_lost(self) -> list[Watcher]:
         """Remove and return the watches whose request was in flight."""
@@ -103,6 +114,8 @@ class Creations:
         self.deadline = now + CREATE_TIMEOUT_SECONDS if self._in_flight else None
         if response.canceled:
             return watcher
+        if self._mode is _Mode.PROBING:
+            self.is_proxied = not has_requested_id
         if not has_requested_id:
             self._mode = _Mode.SERIAL
         elif self._mode is _Mode.STARTING:

@@ -29,6 +29,7 @@ from ...protos.errors import Code
 from ...protos.etcdserverpb import (
     ResponseHeader,
     WatchCancelRequest,
+    WatchCreateRequest,
     WatchRequest,
     WatchResponse,
 )
@@ -258,10 +259,13 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._on_progress_timers(now)
 
     def _on_progress_timers(self, now: float) -> None:
-        self._progress.start_refresh_if_due(now, has_watches=bool(self._live))
-        if self._progress.expire_request(now):
+        is_refreshing = self._progress.start_refresh_if_due(now, has_watches=bool(self._live))
+        if self._progress.expire_request(now) and not self._creations.is_proxied:
             self._unblock_progress(now)
-        self._request_progress(now)
+        if is_refreshing and self._creations.try_start_probe():
+            self._probe(now)  # progress is requested after its response
+        else:
+            self._request_progress(now)
 
     def _on_close(self, error: Exception) -> None:
         for watcher in [*self._not_served(), *self._live.values(), *self._paused]:
@@ -411,12 +415,23 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             watcher.state = WatcherState.CREATING
             watcher.attempts += 1
             watcher.requests_before = self._progress.sent
-            self._send(WatchRequest(create_request=watcher.creation(self._opened, watch_id)))
+            may_replay = not self._creations.is_proxied
+            request = watcher.creation(self._opened, watch_id, may_replay=may_replay)
+            self._send(WatchRequest(create_request=request))
         if not self._creations:
             self._resumed_at = min(self._resumed_at, now)
             self._request_progress(now)
 
+    def _probe(self, now: float) -> None:
+        """Create and cancel a second watch, whose ID reveals whether the server is grpc-proxy."""
+        keys = next(iter(self._live.values())).request
+        probe = Watcher(WatchCreateRequest(key=keys.key, range_end=keys.range_end), buffer_events=1)
+        self._enqueue(probe, now)
+        self._end(probe, None)
+
     def _request_progress(self, now: float) -> None:
+        if self._creations.is_proxied:
+            self._progress.skip_refresh()
         action = self._progress.next_action(self._opened, now)
         if isinstance(action, SendMessage):
             self._send(action.message)

@@ -156,10 +156,10 @@ class Watcher:
 
     # Creation
 
-    def creation(self, stream: int, watch_id: int) -> WatchCreateRequest:
+    def creation(self, stream: int, watch_id: int, *, may_replay: bool) -> WatchCreateRequest:
         """Return the request that starts or resumes this watch."""
-        if self.created and stream != self._stream:
-            self.replay.is_pending = True
+        has_moved = self.created and stream != self._stream
+        self.replay.is_pending = may_replay and (has_moved or self.replay.is_pending)
         self._stream = stream
         request = WatchCreateRequest()
         request.CopyFrom(self.request)

@@ -149,7 +149,8 @@ def test_a_watch_after_the_latest_revision_gets_the_progress_that_it_requests(sc
     script.write()
     watcher = script.watch(start_revision=3)
     script.pass_time(60)
-    assert len(script.sent("create")) == 1, "it is left alone until then"
+    starts = [request.start_revision for request in script.sent("create")]
+    assert starts == [3, 0], "it is left alone until then, and the other watch is the probe"
     script.do(script.machine.ask_progress(watcher, script.now))
     script.pass_time(3 * PROGRESS_RETRY_SECONDS)
     assert script.taken(watcher) == [-2]
@@ -163,3 +164,31 @@ def test_unblocking_is_not_reported_as_a_resumption(script):
     script.pass_time(60)
     assert [request.start_revision for request in script.sent("create")] == [0, 7, 6]
     assert script.taken(blocker) == []
+
+
+@pytest.mark.parametrize("watches", [1, 3])
+def test_grpc_proxy_gets_no_background_requests_and_no_replay(script, watches):
+    script.member.uses_requested_ids = False
+    watchers = [script.watch() for _ in range(watches)]
+    script.write()
+    script.write(b"other", times=5)
+    script.pass_time(600)
+    assert script.sent("progress") == []
+    assert len(script.member.watches) == watches
+    script.member.notify_progress()
+    script.settle()
+    compact_and_restart(script)
+    assert [request.start_revision for request in script.sent("create")] == [8] * watches
+    script.write()
+    assert [script.taken(watcher) for watcher in watchers] == [[2, 8]] * watches
+
+
+def test_background_requests_start_after_a_move_from_grpc_proxy_to_a_member(script):
+    script.member.uses_requested_ids = False
+    watcher = script.watch()
+    script.pass_time(LONGEST)
+    script.member.uses_requested_ids = True
+    compact_and_restart(script)
+    script.write(b"other")
+    script.pass_time(LONGEST)
+    assert watcher.next_revision == 3
