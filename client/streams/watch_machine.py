@@ -194,6 +194,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_open(self, now: float) -> None:
         self._opened += 1
+        self._cancelled.clear()
         self._progress.reset()
         # A backlog of created responses makes etcd more likely to skip fragmentation
         self._creations.stream_opened(may_pipeline=not self._oversized)
@@ -218,7 +219,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                 watcher.attempts -= 1
         orphans += self._live.values()
         self._live.clear()
-        self._cancelled.clear()
         self._progress.reset()
         for watcher in orphans:
             watcher.interrupt()

@@ -110,3 +110,12 @@ def test_an_ended_watch_no_longer_counts(script):
     assert script.taken(failed) == [2, 3]
     script.do(script.machine.remove(failed, script.now))
     assert script.machine._buffered_bytes == 0
+
+
+def test_an_unconfirmed_cancellation_does_not_affect_the_next_stream(script):
+    script.do(script.machine.remove(script.watch(), script.now))
+    script.member.responses.clear()
+    script.pass_time(60)
+    watcher = script.watch(buffer_events=1)
+    script.write(value=bytes(LARGE_EVENT_BYTES), times=3)
+    assert (script.streams, script.taken(watcher)) == (2, [2, 3, 4])
