@@ -140,6 +140,9 @@ class Renewal:
             self.next_send = max(self.next_send, self.sent_at + self.response_timeout_seconds)
 
 
+_Stream: TypeAlias = RenewalStream[Renewal]
+
+
 @dataclass(frozen=True, slots=True)
 class Resumed:
     """The subject of a Notify that the cluster may have been restored from a snapshot.
@@ -223,7 +226,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         """A heap of the times at which renewals may be due or lost."""
         self._order = count()
         self._backlog = _Backlog()
-        self._streams = {0: RenewalStream(0)}
+        self._streams: dict[int, _Stream] = {0: RenewalStream(0)}
         """The main stream and then the extra ones, by number."""
         self._numbers = count(1)
         self._demand = StreamDemand()
@@ -410,7 +413,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             if stream.is_open and not (stream.is_responsive or stream.in_flight):
                 self._probe(stream, now)
 
-    def _probe(self, stream: RenewalStream, now: float) -> None:
+    def _probe(self, stream: _Stream, now: float) -> None:
         """Send a request that no lease relies on. The balancer also awaits a first response."""
         urgent = [self._backlog.first().lease_id] if self._backlog else []
         for lease_id in chain(urgent, self._renewals):
@@ -419,7 +422,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 return
 
     def _renew(
-        self, stream: RenewalStream, lease_id: int, now: float, *, is_probe: bool = False
+        self, stream: _Stream, lease_id: int, now: float, *, is_probe: bool = False
     ) -> tuple[Renewal, ...]:
         """Send a request, and return the renewals that it serves."""
         renewals = tuple(self._renewals[lease_id])
@@ -438,9 +441,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     # Responses
 
-    def _on_response(
-        self, stream: RenewalStream, message: LeaseKeepAliveResponse, now: float
-    ) -> None:
+    def _on_response(self, stream: _Stream, message: LeaseKeepAliveResponse, now: float) -> None:
         self._check_revision(stream, message.header.revision)
         busy_seconds = now - stream.silent_since
         request = stream.responded(message.ID, now)
@@ -459,7 +460,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         if self._backlog:
             self._grow(now)
 
-    def _check_revision(self, stream: RenewalStream, revision: int) -> None:
+    def _check_revision(self, stream: _Stream, revision: int) -> None:
         """Look for signs of a restore. Revisions are comparable only within a stream."""
         if stream.revision is None:
             self._streams_seen += 1
@@ -505,7 +506,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 self._abandon_stream(_unanswered(), now)
         self._schedule_silence_check()
 
-    def _on_failure(self, stream: RenewalStream, error: Exception | None, now: float) -> None:
+    def _on_failure(self, stream: _Stream, error: Exception | None, now: float) -> None:
         """Return the requests of a lost stream to the backlog."""
         self._demand.discard_sample()
         if isinstance(error, PermissionDenied) and stream.in_flight:
@@ -548,7 +549,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     # Extra streams
 
-    def _extra_streams(self) -> list[RenewalStream]:
+    def _extra_streams(self) -> list[_Stream]:
         return list(self._streams.values())[1:]
 
     def _grow(self, now: float) -> None:
@@ -574,7 +575,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             if not stream.in_flight:
                 self._cancel(stream)
 
-    def _cancel(self, stream: RenewalStream) -> None:
+    def _cancel(self, stream: _Stream) -> None:
         del self._streams[stream.number]
         self._do(OnExtraStream(stream.number, CancelStream()))
 

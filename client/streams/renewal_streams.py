@@ -18,10 +18,10 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass, field
 from math import ceil, inf
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, Generic, NamedTuple, TypeVar
 
-if TYPE_CHECKING:
-    from .keep_alive import Renewal
+T = TypeVar("T")
+"""The machine's state of one renewal."""
 
 MIN_WINDOW: Final = 4
 WINDOW_SECONDS: Final = 0.2
@@ -41,17 +41,17 @@ HEADROOM: Final = 1.25
 """The number of streams that a review keeps for each one that was busy on average."""
 
 
-class Request(NamedTuple):
+class Request(NamedTuple, Generic[T]):
     """A keep-alive request that has no response yet."""
 
     lease_id: int
     sent_at: float
-    renewals: tuple[Renewal, ...]
+    renewals: tuple[T, ...]
     """The renewals that count this request as an attempt."""
 
 
 @dataclass(eq=False, slots=True)
-class RenewalStream:
+class RenewalStream(Generic[T]):
     """The state of one keep-alive stream."""
 
     number: int
@@ -65,7 +65,7 @@ class RenewalStream:
     """The revision in the last response, or None before the first response."""
     requests: int = 0
     """The number of requests sent so far."""
-    in_flight: deque[Request] = field(default_factory=deque)
+    in_flight: deque[Request[T]] = field(default_factory=deque)
     silent_since: float = inf
     """The start of the wait for the next response. Infinite while no request is in flight."""
     suspected_at: float = inf
@@ -88,13 +88,13 @@ class RenewalStream:
         is_overdue = self.in_flight[0].sent_at + timeout_seconds <= now
         return not is_overdue and len(self.in_flight) < MIN_WINDOW + len(self._response_times)
 
-    def sent(self, request: Request) -> None:
+    def sent(self, request: Request[T]) -> None:
         """Record a request."""
         self.requests += 1
         self.in_flight.append(request)
         self.silent_since = min(self.silent_since, request.sent_at)
 
-    def responded(self, lease_id: int, now: float) -> Request | None:
+    def responded(self, lease_id: int, now: float) -> Request[T] | None:
         """Record a response, and return its request: the oldest one for that lease, if any."""
         self.is_responsive = True
         request = next((each for each in self.in_flight if each.lease_id == lease_id), None)
