@@ -163,7 +163,7 @@ def _apply_guarded(sender: SubRequests, write: TxnRequest) -> Flow[TxnResponse]:
                 return _unwrap(reply, write)
             found = _find(reply, operation)
             if found is None and ambiguous_failures:
-                raise _lost(ambiguous_failures[-1], len(ambiguous_failures))
+                raise _lost(sender, ambiguous_failures[-1], len(ambiguous_failures))
             if found is None:  # another client deleted the slot before anything was applied
                 continue
             mark = found
@@ -327,9 +327,16 @@ def _recast(error: CallError, error_type: type[CallError], text: str) -> CallErr
     )
 
 
-def _lost(failure: AttemptError, attempts: int) -> OutcomeUnknown:
+def _lost(sender: SubRequests, failure: AttemptError, attempts: int) -> OutcomeUnknown:
     text = f"the write's marker is gone, so its outcome cannot be determined; {failure.text}"
-    return OutcomeUnknown(text, code=failure.code, rpc=KV_TXN.path, attempts=attempts)
+    return OutcomeUnknown(
+        text,
+        code=failure.code,
+        rpc=KV_TXN.path,
+        endpoint=sender.endpoint,
+        attempts=attempts,
+        elapsed_seconds=sender.elapsed_seconds,
+    )
 
 
 def _around(prefix: bytes, key: bytes, end: bytes) -> list[tuple[bytes, bytes]]:

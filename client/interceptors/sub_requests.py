@@ -36,6 +36,16 @@ class SubRequests:
         """The timeout of the next request in seconds: at least enough to fail properly."""
         return max(self._call.time_left, MIN_ATTEMPT_SECONDS)
 
+    @property
+    def endpoint(self) -> str | None:
+        """The endpoint of the last request."""
+        return self._call.endpoint
+
+    @property
+    def elapsed_seconds(self) -> float:
+        """The time since the call started."""
+        return self._call.elapsed
+
     @contextmanager
     def after_write(self) -> Iterator[None]:
         """Make an interceptor's error in a follow-up request say that the write may be applied."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import TYPE_CHECKING, Literal, TypeAlias
 
 from ...protos.etcdserverpb import (
     Compare,
@@ -22,7 +23,7 @@ from ..errors import CallError, InvalidArgument, OutcomeUnknown, Refused
 from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id
 from ..results import KeyValue, _Result
-from ..runtime.flow import Flow
+from ..runtime.flow import Flow, noting_endpoints
 from . import lease as leases
 
 
@@ -37,6 +38,24 @@ class SwapResult(_Result):
 
     def __bool__(self) -> bool:
         return self.succeeded
+
+
+if TYPE_CHECKING:
+
+    @dataclass(frozen=True, slots=True)
+    class _Created(SwapResult):
+        def __bool__(self) -> Literal[True]: ...
+
+    @dataclass(frozen=True, slots=True)
+    class _Exists(SwapResult):
+        current: KeyValue
+
+        def __bool__(self) -> Literal[False]: ...
+
+    PutIfAbsentResult: TypeAlias = _Created | _Exists
+    """A :class:`SwapResult` whose ``current`` is known to be a key if the result is false."""
+else:
+    PutIfAbsentResult = SwapResult
 
 
 def compare_and_swap(
@@ -81,7 +100,9 @@ def _swap(
     caller: Caller, request: TxnRequest, mode: Retry, timeout: Duration | None
 ) -> Flow[SwapResult]:
     lost: list[AttemptError] = []
-    response: TxnResponse = yield from caller.invoke(
+    endpoints: list[str] = []
+    started = caller.now()
+    flow = caller.invoke(
         KV_TXN,
         request,
         timeout,
@@ -89,6 +110,7 @@ def _swap(
         retry=mode,
         ambiguous_failures=lost if mode == "at_least_once" else None,
     )
+    response: TxnResponse = yield from noting_endpoints(flow, KV_TXN, endpoints)
     header = response.header
     if response.succeeded:
         return SwapResult(header.revision, header, True, None)
@@ -97,7 +119,9 @@ def _swap(
             f"a retry failed its condition, possibly because of its own write: {lost[-1].text}",
             code=lost[-1].code,
             rpc=KV_TXN.path,
-            attempts=len(lost) + 1,
+            endpoint=endpoints[-1] if endpoints else None,  # an interceptor may have responded
+            attempts=max(len(endpoints), len(lost) + 1),
+            elapsed_seconds=caller.now() - started,
             advice='retry="exactly_once" determines the outcome',
         )
     found = response.responses[0].response_range.kvs

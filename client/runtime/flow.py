@@ -160,6 +160,24 @@ def with_metadata(flow: Flow[T], metadata: Metadata) -> Flow[T]:
         return result
 
 
+def noting_endpoints(flow: Flow[T], rpc: Rpc[Any, Any], urls: list[str]) -> Flow[T]:
+    """Append the endpoint of each attempt that a flow makes for an RPC to ``urls``."""
+    try:
+        step = next(flow)
+        while True:
+            if type(step) is Send and step.rpc is rpc:
+                urls.append(step.subchannel.url)
+            try:
+                outcome = yield step
+            except BaseException as error:
+                step = flow.throw(error.with_traceback(None))
+            else:
+                step = flow.send(outcome)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+
+
 def raise_from_first_step(error: Exception) -> NoReturn:
     """Re-raise a TypeError or ValueError that a flow raised before its first step.
 

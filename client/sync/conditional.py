@@ -3,12 +3,14 @@
 
 from __future__ import annotations
 
+from typing import cast
+
 from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
 from ..operations import conditional
-from ..operations.conditional import SwapResult
+from ..operations.conditional import PutIfAbsentResult, SwapResult
 from ..results import KeyValue
 from .drivers.core import SyncCore
 
@@ -25,7 +27,7 @@ class ConditionalWrites(Configurable[SyncCore]):
         ttl: Ttl | None = None,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> SwapResult:
+    ) -> PutIfAbsentResult:
         """Write a key only if it does not exist.
 
         Example::
@@ -45,17 +47,18 @@ class ConditionalWrites(Configurable[SyncCore]):
             timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
 
         Returns:
-            A result that is true if this call created the key. Otherwise this call wrote nothing,
-            and the result's ``current`` is the existing key.
+            A :class:`.SwapResult` that is true if this call created the key. Otherwise this call
+            wrote nothing, and the result's ``current`` is the existing key.
 
         Raises:
             LeaseNotFound: The lease has expired, was revoked or never existed.
             OutcomeUnknown: The key may or may not have been written. With ``at_least_once``, this
                 includes a retry that finds the key, which an earlier attempt may have created.
         """
-        return self.compare_and_swap(
+        result = self.compare_and_swap(
             key, None, value, lease=lease, ttl=ttl, retry=retry, timeout=timeout
         )
+        return cast("PutIfAbsentResult", result)
 
     def compare_and_swap(
         self,

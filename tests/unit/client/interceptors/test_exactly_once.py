@@ -383,8 +383,10 @@ def test_with_the_slot_gone_and_an_attempt_in_doubt_it_is_not_known() -> None:
         return Fate.ANSWERED
 
     site.fates = [Fate.LOST, leases_end]
-    with pytest.raises(OutcomeUnknown, match="the write's marker is gone"):
+    with pytest.raises(OutcomeUnknown, match="the write's marker is gone") as raised:
         site.do(kv.put, "k", "v")
+    assert raised.value.endpoint == site.scene.sent[-1].subchannel.url
+    assert raised.value.elapsed_seconds > 0
     site.do(kv.put, "k", "v")
     assert times(site.store, "k") == 1
 

@@ -44,6 +44,16 @@ def test_a_lost_response_is_never_reported_as_a_failure(retry):
     assert site.store.get(b"k").version == 1
 
 
+def test_an_ambiguous_retry_reports_its_endpoint_and_duration():
+    site = Site()
+    started = site.scene.now
+    with pytest.raises(OutcomeUnknown, match="a retry failed its condition") as raised:
+        site.create("k", Fate.DONE_AND_BROKEN, retry="at_least_once")
+    error = raised.value
+    assert (error.endpoint, error.attempts) == (site.scene.sent[-1].subchannel.url, 2)
+    assert error.elapsed_seconds == site.scene.now - started > 0
+
+
 @pytest.mark.parametrize("fate", [Fate.DONE_AND_BROKEN, Fate.LOST])
 def test_exactly_once_tells_its_own_write_from_an_equal_one(fate):
     site = Site()
