@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeVar, overload
 
@@ -12,8 +12,14 @@ from .results import KeyValue
 T = TypeVar("T")
 
 
+class _KeyContainer(Container[KeyLike]):
+    """A base that makes mypy accept ``"key" in result``, although the keys are bytes."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True, eq=False)
-class GetManyResult(Mapping[bytes, KeyValue]):
+class GetManyResult(_KeyContainer, Mapping[bytes, KeyValue]):
     """The result of ``get_many``: a read-only mapping of the keys that exist, in input order.
 
     Lookups accept ``str`` and bytes. Iteration yields bytes. Each value's ``revision`` is the

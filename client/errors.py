@@ -202,6 +202,7 @@ class BulkWriteError(EtcdError):
         unknown: The keys whose write may have been applied.
         unfinished: The items of ``not_written`` and ``unknown``.
         exhausted: Whether the input was consumed to its end.
+        unread: The items that were not consumed.
     """
 
     def __init__(
@@ -213,6 +214,7 @@ class BulkWriteError(EtcdError):
         unknown: Iterable[bytes] = (),
         unfinished: Iterable[Any] = (),
         exhausted: bool = True,
+        unread: Any = (),
     ) -> None:
         self.written = tuple(written)
         """The keys whose put or deletion was applied."""
@@ -224,13 +226,21 @@ class BulkWriteError(EtcdError):
         """The items of ``not_written`` and ``unknown`` in input order, to pass to another call:
         (key, value) pairs for ``put_many``, and keys for ``delete_many``."""
         self.exhausted = exhausted
-        """Whether the input was consumed to its end. If not, the iterator's remaining items were
-        not written and are not listed."""
+        """Whether the input was consumed to its end, which a collection always is. If not, the
+        remaining items were not written and are only in ``unread``."""
+        self.unread = unread
+        """The input's iterator or async iterator, at the first item that was not consumed. It is an
+        empty tuple if ``exhausted`` is true. Otherwise, it is None in a pickled or copied error."""
         rest = "" if exhausted else ", and the rest of the input unread"
         super().__init__(
             f"bulk write stopped with {len(self.written)} written, {len(self.not_written)} not"
             f" written, {len(self.unknown)} unknown{rest}: {reason}"
         )
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        remake, (kind, state, *origin) = super().__reduce__()
+        # An empty iterable in place of the iterator would make a resumed write skip items silently
+        return remake, (kind, state | {"unread": () if self.exhausted else None}, *origin)
 
 
 class CallError(EtcdError):

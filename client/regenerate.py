@@ -38,6 +38,7 @@ CODE: Final = {
     "import Awaitable, Callable": "import Callable",
     "Iterable[KeyLike] | Iterable[KeyLike]": "Iterable[KeyLike]",
     "KeyLike]]\n        | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
+    "KeyLike]] | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
     "Awaitable[bool]": "bool",
     "Awaitable[T]": "T",
     "Awaitable[TxnResult]": "TxnResult",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterable, Callable, Iterable, Mapping
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar, overload
 
 from ..arguments import Duration
 from ..core.service_base import Configurable
@@ -48,8 +48,9 @@ class AsyncBulk(Configurable[AsyncCore]):
                 read is linearizable.
             progress: Called with the number of keys read so far, whenever it has grown.
             batch_size: Maximum number of keys per request. None means 128. Batches shrink
-                automatically to fit the server's limits and to keep responses small.
-            concurrency: Maximum number of requests in flight, from 1 to 128.
+                automatically to fit the server's limits, the size of the values and the link.
+            concurrency: Maximum number of requests in flight, from 1 to 128. A slow link gets
+                fewer.
             timeout: Timeout in seconds for each batch, including retries. None uses the client's
                 ``timeout``.
 
@@ -61,6 +62,7 @@ class AsyncBulk(Configurable[AsyncCore]):
             Compacted: ``revision`` has been compacted, or every restart hit another compaction.
             FutureRevision: ``revision`` does not exist yet.
             ReplyTooLarge: The response for a single key exceeds ``max_receive_bytes``.
+            TimedOut: A request for a single key timed out. Larger batches are split and retried.
         """
         from ..operations.bulk import GetMany
         from .bulk_runner import run
@@ -80,9 +82,46 @@ class AsyncBulk(Configurable[AsyncCore]):
         )
         return await run(core, bulk, progress)
 
+    # With only the union, mypy infers ``object`` for a dict display that mixes str and bytes
+    @overload
     async def put_many(
         self,
-        items: Mapping[Key, KeyLike]
+        items: Mapping[KeyLike, KeyLike],
+        *,
+        lease: LeaseLike | None = None,
+        progress: Callable[[int], object] | None = None,
+        batch_size: int | None = None,
+        concurrency: int = DEFAULT_CONCURRENCY,
+        retry: Retry | None = None,
+        timeout: Duration | None = None,
+    ) -> lazy.PutManyResult: ...
+    @overload
+    async def put_many(
+        self,
+        items: Mapping[Key, KeyLike],
+        *,
+        lease: LeaseLike | None = None,
+        progress: Callable[[int], object] | None = None,
+        batch_size: int | None = None,
+        concurrency: int = DEFAULT_CONCURRENCY,
+        retry: Retry | None = None,
+        timeout: Duration | None = None,
+    ) -> lazy.PutManyResult: ...
+    @overload
+    async def put_many(
+        self,
+        items: Iterable[tuple[KeyLike, KeyLike]] | AsyncIterable[tuple[KeyLike, KeyLike]],
+        *,
+        lease: LeaseLike | None = None,
+        progress: Callable[[int], object] | None = None,
+        batch_size: int | None = None,
+        concurrency: int = DEFAULT_CONCURRENCY,
+        retry: Retry | None = None,
+        timeout: Duration | None = None,
+    ) -> lazy.PutManyResult: ...
+    async def put_many(
+        self,
+        items: Mapping[Any, KeyLike]
         | Iterable[tuple[KeyLike, KeyLike]]
         | AsyncIterable[tuple[KeyLike, KeyLike]],
         *,
@@ -109,7 +148,7 @@ class AsyncBulk(Configurable[AsyncCore]):
             progress: Called with the number of items written so far, whenever it has grown. An
                 exception from it stops the operation.
             batch_size: Maximum number of items per transaction. None means 128, or 127 with
-                ``exactly_once``. Batches shrink automatically to fit the server's limits.
+                ``exactly_once``. Batches shrink automatically to fit the server and the link.
             concurrency: Maximum number of requests in flight, from 1 to 128. With 1, the batches
                 are applied in input order.
             retry: Retry mode for a batch with an unknown outcome; see :data:`.Retry`. None uses
@@ -121,8 +160,8 @@ class AsyncBulk(Configurable[AsyncCore]):
             The number of items written, and the revision of the last batch.
 
         Raises:
-            InvalidArgument: An argument is invalid, or a list, tuple, set or dict contains an
-                invalid item. Nothing was sent.
+            InvalidArgument: An argument is invalid, or a collection contains an invalid item.
+                Nothing was sent.
             BulkWriteError: A batch, the iterator or ``progress`` failed. The error lists the keys
                 that were written, were not, or may have been.
         """
@@ -161,7 +200,7 @@ class AsyncBulk(Configurable[AsyncCore]):
             progress: Called with the number of keys processed so far, whenever it has grown. An
                 exception from it stops the operation.
             batch_size: Maximum number of keys per transaction. None means 128, or 127 with
-                ``exactly_once``. Batches shrink automatically to fit the server's limits.
+                ``exactly_once``. Batches shrink automatically to fit the server and the link.
             concurrency: Maximum number of requests in flight, from 1 to 128. With 1, the batches
                 are applied in input order.
             retry: Retry mode for a batch with an unknown outcome; see :data:`.Retry`. None uses
@@ -174,8 +213,8 @@ class AsyncBulk(Configurable[AsyncCore]):
             each batch, which may have found nothing left to delete.
 
         Raises:
-            InvalidArgument: An argument is invalid, or a list, tuple, set or dict contains an
-                invalid key. Nothing was sent.
+            InvalidArgument: An argument is invalid, or a collection contains an invalid key.
+                Nothing was sent.
             BulkWriteError: A batch, the iterator or ``progress`` failed. The error lists the keys
                 that were deleted, were not, or may have been.
         """

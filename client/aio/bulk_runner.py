@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from inspect import iscoroutinefunction
 from typing import Any, TypeVar
 
 from ..errors import InvalidArgument
@@ -18,8 +19,8 @@ async def run(
     core: AsyncCore, bulk: BulkOperation[Result], progress: Callable[[int], object] | None
 ) -> Result:
     """Run a bulk operation to its end, and return its result."""
-    if progress is not None and not callable(progress):
-        raise InvalidArgument(f"progress must be a function or None; got {progress!r}")
+    if progress is not None:
+        _check_progress(progress)
     sender = AsyncBatchSender(core, bulk.input)
     core.begin()
     try:
@@ -35,6 +36,14 @@ async def run(
             raise interrupt from report
         raise
     return bulk.result()
+
+
+def _check_progress(progress: object) -> None:
+    if not callable(progress):
+        raise InvalidArgument(f"progress must be a function or None; got {progress!r}")
+    is_async = iscoroutinefunction(progress) or iscoroutinefunction(type(progress).__call__)
+    if is_async and not AsyncBatchSender.can_await:
+        raise InvalidArgument(f"progress: an async function requires AsyncClient; got {progress!r}")
 
 
 async def _drive(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import islice
 from operator import attrgetter
@@ -84,17 +84,17 @@ class BatchQueue:
         self._input.items.append(item)
         self._input_bytes += len(item[0]) + len(item[1]) + self._overhead_bytes
 
-    def take(self, blockers: Iterable[Batch] = ()) -> Batch | None:
+    def take(self, may_start: Callable[[Batch], bool]) -> Batch | None:
         """Remove and return the next batch.
 
-        Returns None if the batch needs more input, or if it has a key in common with a blocker. An
-        item that exceeds ``max_bytes`` gets a batch of its own, so that the server decides.
+        Returns None if the batch needs more input, or if ``may_start`` rejects it. An item
+        that exceeds ``max_bytes`` gets a batch of its own, so that the server decides.
         """
         run = self._returned[0] if self._returned else self._input
         if not run.items or (run is self._input and self.has_room):
             return None
         batch = self._peek(run)
-        if not all(batch.values.keys().isdisjoint(each.values) for each in blockers):
+        if not may_start(batch):
             return None
         run.start += len(batch.items)
         for _ in batch.items:

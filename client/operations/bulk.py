@@ -29,14 +29,16 @@ from ..errors import (
     Refused,
     ReplyTooLarge,
     RequestTooLarge,
+    TimedOut,
 )
 from ..interceptors.attempts import promises_no_change
 from ..interceptors.caller import Caller
 from ..keys import LeaseLike, to_lease_id
 from ..results import KeyValue
 from ..runtime.flow import Flow
-from .batching import MAX_TXN_OPS, Batch, BatchQueue, Item
+from .batching import MAX_BATCH_BYTES, MAX_TXN_OPS, Batch, BatchQueue, Item
 from .bulk_input import BulkInput
+from .bulk_window import MIN_WINDOW_BYTES, Flight, Window
 
 Result = TypeVar("Result")
 
@@ -49,6 +51,8 @@ RESPONSE_BYTES: Final = 4 * 2**20
 """The response size that read batches aim to stay below."""
 KEY_VALUE_BYTES: Final = 96
 """An upper bound on the header, revisions and framing of one key in a response."""
+FIRST_READ_KEYS: Final = 16
+"""The size of the first read batch, which is sent before the size of the values is known."""
 MAX_RESTARTS: Final = 3
 """How often a read starts over after a compaction."""
 
@@ -61,6 +65,7 @@ class BulkOperation(Generic[Result]):
 
     has_values = False
     """Whether the input consists of key-value pairs instead of keys."""
+    _timeout_remedy = "raise timeout"
 
     def __init__(
         self,
@@ -75,6 +80,10 @@ class BulkOperation(Generic[Result]):
         self._timeout_seconds = caller.resolve_timeout(timeout)
         self._prefix_bytes = len(caller.full_key(b""))
         self._queue = BatchQueue(self._batch_size, self._prefix_bytes)
+        self._request_bytes = MAX_BATCH_BYTES
+        """The size of the largest request that the server is assumed to accept."""
+        self._window = Window(self._timeout_seconds)
+        self._resize_batches()
         self._in_flight: set[Batch] = set()
         self.error: Exception | None = None
         """The first failure."""
@@ -95,7 +104,7 @@ class BulkOperation(Generic[Result]):
     @property
     def is_sequential(self) -> bool:
         """Whether the only batch in flight must end before another can start."""
-        return len(self._in_flight) == 1 and (self._window == 1 or self._queue.is_drained)
+        return len(self._in_flight) == 1 and (self._max_batches == 1 or self._queue.is_drained)
 
     @property
     def is_finished(self) -> bool:
@@ -104,22 +113,32 @@ class BulkOperation(Generic[Result]):
 
     def take(self) -> tuple[Batch, Operation] | None:
         """Return the next batch and the operation that sends it, if a batch may start now."""
-        if self.error is not None or len(self._in_flight) >= self._window:
+        if self.error is not None or len(self._in_flight) >= self._max_batches:
             return None
-        if (batch := self._queue.take(self._blockers)) is None:
+        if (batch := self._queue.take(self._may_start)) is None:
             return None
         self._in_flight.add(batch)
-        return batch, self._operation(batch)
+        flight = self._window.start(batch, self._expected_bytes(batch))
+        return batch, partial(_timed, self._operation(batch), flight)
 
     def settle(self, batch: Batch, outcome: Outcome) -> None:
         """Record the response to a batch, or the error that ended it."""
+        self._record(batch, outcome)
+        self._in_flight.remove(batch)
+        self._window.end(batch)
+
+    def _record(self, batch: Batch, outcome: Outcome) -> None:
         if not isinstance(outcome, Exception):
             self._succeeded(batch, outcome)
+            self._resize_batches()
         elif len(batch.values) > 1 and self._lower_limits(batch, outcome):
             self._queue.put_back(batch.start, batch.items, len(batch.items) // 2)
         else:
+            if isinstance(outcome, TimedOut):
+                limit = f"each batch has {self._timeout_seconds:g} s"
+                hint = f"{limit}, so on a slow link {self._timeout_remedy}"
+                outcome.advice = f"{outcome.advice}; {hint}" if outcome.advice else hint
             self._failed(batch, outcome)
-        self._in_flight.remove(batch)
 
     def fail(self, error: Exception) -> None:
         """Start no more batches."""
@@ -142,7 +161,8 @@ class BulkOperation(Generic[Result]):
         """Adapt to a server with lower limits. Return whether the batch was too large."""
         queue = self._queue
         if isinstance(error, RequestTooLarge):
-            queue.max_bytes = min(queue.max_bytes, batch.size_bytes // 2)
+            self._request_bytes = min(self._request_bytes, batch.size_bytes // 2)
+            queue.max_bytes = min(queue.max_bytes, self._request_bytes)
         elif isinstance(error, Refused) and error.text == TOO_MANY_OPS.text:
             self._batch_size = min(self._batch_size, len(batch.values) // 2)
             queue.max_items = min(queue.max_items, self._batch_size)
@@ -151,14 +171,20 @@ class BulkOperation(Generic[Result]):
         return True
 
     @property
-    def _window(self) -> int:
+    def _max_batches(self) -> int:
         """The number of batches that may be in flight."""
         return self._concurrency
 
-    @property
-    def _blockers(self) -> Iterable[Batch]:
-        """The batches that the next one must not have a key in common with."""
-        return ()
+    def _resize_batches(self) -> None:
+        """Fit the next batches to the window."""
+        self._queue.max_bytes = min(self._request_bytes, self._window.limit_bytes)
+
+    def _expected_bytes(self, batch: Batch) -> int:
+        """Return the share of the window that a batch needs."""
+        return batch.size_bytes
+
+    def _may_start(self, batch: Batch) -> bool:
+        return self._window.admits(self._expected_bytes(batch))
 
     def _operation(self, batch: Batch) -> Operation:
         """Return the operation for a batch. It may run on another thread."""
@@ -174,10 +200,19 @@ class BulkOperation(Generic[Result]):
         raise NotImplementedError
 
 
+def _timed(operation: Operation, flight: Flight, caller: Caller) -> Flow[TxnResponse]:
+    """Measure a batch where it runs, because a slow iterator or callback delays ``settle``."""
+    started = caller.now()
+    response = yield from operation(caller)
+    flight.seconds = caller.now() - started
+    return response
+
+
 class GetMany(BulkOperation[GetManyResult]):
     """A read of many keys at one revision.
 
     The first batch is sent alone. Its response pins the revision and shows the size of the values.
+    After a timeout, the read continues with a single key, and the batches double from there.
     """
 
     def __init__(
@@ -204,19 +239,38 @@ class GetMany(BulkOperation[GetManyResult]):
         self._outdated: set[Batch] = set()
         """The batches in flight that read at a revision from before the last restart."""
         self._restarts = 0
+        self._key_bytes = MIN_WINDOW_BYTES // FIRST_READ_KEYS
+        """The expected size of one key with its value."""
+        self._min_key_bytes = 0
+        """A lower bound on ``_key_bytes`` after a timeout. Each response halves it."""
         size = MAX_TXN_OPS if batch_size is None else batch_size
         super().__init__(caller, keys, size, concurrency, timeout)
 
-    def settle(self, batch: Batch, outcome: Outcome) -> None:
-        if batch not in self._outdated:
-            super().settle(batch, outcome)
-            return
-        self._outdated.remove(batch)
-        self._in_flight.remove(batch)
-        self._queue.put_back(batch.start, batch.items)
+    def _record(self, batch: Batch, outcome: Outcome) -> None:
+        is_minimal = len(batch.values) == 1 and self._window[batch].is_alone
+        if batch in self._outdated:
+            self._outdated.remove(batch)
+            self._queue.put_back(batch.start, batch.items)
+        elif isinstance(outcome, TimedOut) and not is_minimal:
+            self._window.reset()
+            self._key_bytes = self._min_key_bytes = MIN_WINDOW_BYTES
+            self._resize_batches()
+            self._queue.put_back(batch.start, batch.items)
+        else:
+            super()._record(batch, outcome)
+
+    def _resize_batches(self) -> None:
+        super()._resize_batches()
+        fitting = self._window.limit_bytes // self._key_bytes
+        if self._revision:  # until then, the size of a key is only a guess
+            fitting = min(fitting, self._response_bytes // self._key_bytes)
+        self._queue.max_items = max(1, min(self._batch_size, fitting))
+
+    def _expected_bytes(self, batch: Batch) -> int:
+        return max(batch.size_bytes, len(batch.values) * self._key_bytes)
 
     @property
-    def _window(self) -> int:
+    def _max_batches(self) -> int:
         return self._concurrency if self._revision else 1
 
     def _operation(self, batch: Batch) -> Operation:
@@ -239,8 +293,9 @@ class GetMany(BulkOperation[GetManyResult]):
         self._revision = revision
         self._read[batch.start] = batch.items, found
         self.done += len(batch.items)
-        fitting = self._response_bytes * len(batch.values) // size_bytes
-        self._queue.max_items = max(1, min(self._batch_size, fitting))
+        self._min_key_bytes //= 2
+        self._key_bytes = max(size_bytes // len(batch.values), self._min_key_bytes)
+        self._window.delivered(batch, max(size_bytes, batch.size_bytes))
 
     def _lower_limits(self, batch: Batch, error: Exception) -> bool:
         if not isinstance(error, ReplyTooLarge):
@@ -303,6 +358,8 @@ class _BulkWrite(BulkOperation[Result]):
     order. The writes to each key are therefore applied in input order.
     """
 
+    _timeout_remedy = "raise timeout, or lower batch_size and concurrency"
+
     def __init__(
         self,
         caller: Caller,
@@ -323,9 +380,10 @@ class _BulkWrite(BulkOperation[Result]):
         self._unknown: list[Batch] = []
         super().__init__(caller, given, batch_size, concurrency, timeout)
 
-    @property
-    def _blockers(self) -> Iterable[Batch]:
-        return self._in_flight
+    def _may_start(self, batch: Batch) -> bool:
+        keys = batch.values.keys()
+        is_free = all(keys.isdisjoint(other.values) for other in self._in_flight)
+        return is_free and super()._may_start(batch)
 
     def _operation(self, batch: Batch) -> Operation:
         return partial(self._write, batch)
@@ -339,6 +397,7 @@ class _BulkWrite(BulkOperation[Result]):
 
     def _succeeded(self, batch: Batch, response: TxnResponse) -> None:
         self._applied(batch, response.header.revision)
+        self._window.delivered(batch, batch.size_bytes)
 
     def _applied(self, batch: Batch, revision: int) -> None:
         keys = [key for key, _ in batch.items]
@@ -369,6 +428,7 @@ class _BulkWrite(BulkOperation[Result]):
             unknown=[key for key, _ in _in_order(unknown)],
             unfinished=unfinished if self.has_values else [key for key, _ in unfinished],
             exhausted=self._queue.is_closed,
+            unread=self.input.unread,
         )
 
 

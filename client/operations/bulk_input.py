@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterable, Callable, Mapping, Set
+from collections.abc import AsyncIterable, Callable, Iterator, Mapping, Set, Sized
 from reprlib import repr as brief
 from typing import Any, Final, NoReturn
 
@@ -12,16 +12,14 @@ from .batching import BatchQueue, Item
 
 _END: Final = object()
 _STRINGS: Final = (str, bytes, bytearray, memoryview)
-_DICT_VIEWS: Final[tuple[type, ...]] = (type({}.keys()), type({}.values()), type({}.items()))
-_IN_MEMORY: Final = (list, tuple, set, frozenset, dict, *_DICT_VIEWS)
-"""Other collections may load their items on demand, so they are consumed like iterators."""
 
 
 class BulkInput:
     """The keys or key-value pairs that the application passed.
 
-    A built-in collection is validated and queued at once, so an invalid item is rejected before
-    anything is sent. Any other iterable is consumed one batch at a time.
+    A collection, which is any iterable with a length, is validated and queued at once. An invalid
+    item is therefore rejected before anything is sent, and an error report lists every item. Any
+    other iterable is consumed one batch at a time.
     """
 
     def __init__(self, given: Any, queue: BatchQueue, *, has_values: bool) -> None:
@@ -33,6 +31,11 @@ class BulkInput:
         self._name = "items" if has_values else "keys"
         self._convert: Callable[[Any], Item] = _pair if has_values else _key
         self._iterator: Any = None
+
+    @property
+    def unread(self) -> Any:
+        """The iterator of the items that were not consumed, or an empty tuple after the last."""
+        return () if self._queue.is_closed else self._iterator
 
     def open(self, *, allow_async: bool) -> None:
         """Start iterating. Some objects, such as Django's querysets, support both protocols.
@@ -51,7 +54,7 @@ class BulkInput:
         except TypeError:
             is_async = isinstance(source, AsyncIterable)
             self._reject(" (an async iterable requires AsyncClient)" if is_async else "")
-        if isinstance(given, _IN_MEMORY) and not self.is_async:
+        if isinstance(given, Sized) and not isinstance(given, Iterator) and not self.is_async:
             for each in self._iterator:
                 self._add(each)
             self._queue.is_closed = True

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from inspect import iscoroutinefunction
 from typing import Any, TypeVar
 
 from ..errors import InvalidArgument
@@ -19,8 +20,8 @@ def run(
     core: SyncCore, bulk: BulkOperation[Result], progress: Callable[[int], object] | None
 ) -> Result:
     """Run a bulk operation to its end, and return its result."""
-    if progress is not None and not callable(progress):
-        raise InvalidArgument(f"progress must be a function or None; got {progress!r}")
+    if progress is not None:
+        _check_progress(progress)
     sender = SyncBatchSender(core, bulk.input)
     core.begin()
     try:
@@ -36,6 +37,14 @@ def run(
             raise interrupt from report
         raise
     return bulk.result()
+
+
+def _check_progress(progress: object) -> None:
+    if not callable(progress):
+        raise InvalidArgument(f"progress must be a function or None; got {progress!r}")
+    is_async = iscoroutinefunction(progress) or iscoroutinefunction(type(progress).__call__)
+    if is_async and not SyncBatchSender.can_await:
+        raise InvalidArgument(f"progress: an async function requires AsyncClient; got {progress!r}")
 
 
 def _drive(

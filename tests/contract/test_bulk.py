@@ -1,6 +1,8 @@
 """``get_many``, ``put_many`` and ``delete_many``."""
 
+import asyncio
 import pickle
+from functools import partial
 
 import pytest
 
@@ -84,6 +86,26 @@ def test_resuming_after_an_invalid_item(etcd):
     assert not error.exhausted
     etcd.put_many([*error.unfinished, *items])
     assert contents(etcd) == {"a": "1", "b": "2", "c": "3", "e": "5"}
+
+
+def test_the_error_has_the_rest_of_an_iterator(etcd):
+    with pytest.raises(BulkWriteError) as raised:
+        etcd.put_many((item for item in ITEMS.items()), lease=404, batch_size=2)
+    error = raised.value
+    assert pickle.loads(pickle.dumps(error)).unread is None
+    assert not error.exhausted
+    etcd.put_many([*error.unfinished, *error.unread])
+    assert contents(etcd) == ITEMS
+
+
+def test_the_blocking_client_rejects_an_async_callback_up_front(direct):
+    class Reporter:
+        async def __call__(self, done): ...
+
+    for progress in (asyncio.sleep, partial(asyncio.sleep), Reporter()):
+        with pytest.raises(InvalidArgument, match="an async function requires AsyncClient"):
+            direct.put_many(ITEMS, progress=progress)
+    assert contents(direct) == {}
 
 
 def test_failing_progress_callback(etcd):

@@ -334,6 +334,20 @@ async def test_cancellation_stops_the_batches(server, transport):
 
 
 @pytest.mark.release_independent
+async def test_the_report_after_asyncio_timeout(server):
+    async def items():
+        yield "a", "1"
+        limit.reschedule(0)
+        await asyncio.Event().wait()
+
+    async with AsyncClient([server.endpoint], timeout=SOON) as etcd:
+        with pytest.raises(TimeoutError) as raised:
+            async with asyncio.timeout(None) as limit:
+                await etcd.put_many(items())
+    assert raised.value.__cause__.__cause__.not_written == (b"a",)
+
+
+@pytest.mark.release_independent
 async def test_cancellation_at_every_step(server):
     """Whenever the task is canceled, the report agrees with the store."""
 

@@ -2,7 +2,9 @@
 
 import itertools
 import tracemalloc
+from collections import UserDict, deque
 from random import Random
+from types import MappingProxyType
 
 import pytest
 
@@ -21,7 +23,14 @@ from etcd_pinwheel import (
 from etcd_pinwheel.balancers.api import Consistency
 from etcd_pinwheel.client.error_handler.request_kinds import pick_info_of
 from etcd_pinwheel.client.operations.batching import MAX_BATCH_BYTES
-from etcd_pinwheel.client.operations.bulk import MAX_RESTARTS, DeleteMany, GetMany, PutMany
+from etcd_pinwheel.client.operations.bulk import (
+    FIRST_READ_KEYS,
+    MAX_RESTARTS,
+    DeleteMany,
+    GetMany,
+    PutMany,
+)
+from etcd_pinwheel.client.operations.bulk_window import Window
 from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
@@ -129,8 +138,8 @@ def test_exactly_once_leaves_room_for_the_marker():
 
 def test_batch_size_includes_the_namespace_prefix():
     model = Model(max_bytes=MAX_BATCH_BYTES)
-    model.run(PutMany, pairs(20), caller=model.scene.call.within(b"p" * 100_000))
-    assert [len(request.success) for request in model.requests] == [10, 10]
+    model.run(PutMany, pairs(30), caller=model.scene.call.within(b"p" * 100_000))
+    assert max(len(request.success) for request in model.requests) == 10
 
 
 @pytest.mark.parametrize("limits", [{"max_ops": 10}, {"max_bytes": 200}])
@@ -182,6 +191,31 @@ def test_every_key_has_one_outcome(error, outcome, seed):
     assert sorted(report.written + report.not_written + report.unknown) == list(dict(items))
     assert list(report.unfinished) == [item for item in items if item[0] not in report.written]
     assert report.exhausted
+
+
+class Rows:
+    """A collection that implements no abstract base class beyond Sized and Iterable."""
+
+    def __init__(self, items):
+        self._items = list(items.items())
+
+    def __len__(self):
+        return len(self._items)
+
+    def __iter__(self):
+        return iter(self._items)
+
+
+@pytest.mark.parametrize(
+    "collect",
+    [MappingProxyType, UserDict, Rows, lambda d: deque(d.items()), lambda d: UserDict(d).items()],
+)
+def test_every_item_of_a_collection_is_reported(collect):
+    items, refused = pairs(40), Refused("", code=Code.INVALID_ARGUMENT)
+    with pytest.raises(BulkWriteError) as raised:
+        Model().run(PutMany, collect(dict(items)), batch_size=2, fault=lambda _: refused)
+    report = raised.value
+    assert (list(report.unfinished), report.exhausted, report.unread) == (items, True, ())
 
 
 def test_a_repeated_key_is_not_written_after_an_unknown_outcome():
@@ -250,6 +284,98 @@ def test_invalid_arguments(kind, given, options, message):
         Model().start(kind, given, **options)
 
 
+# Slow links
+
+
+class Link:
+    """A model behind a link whose bandwidth the batches in flight share equally."""
+
+    def __init__(self, bytes_per_second, contents=()):
+        self.model = Model(contents)
+        self.model.scene.attempt_seconds = 0
+        self.bytes_per_second = bytes_per_second
+        self.timeouts = self.most_bytes = 0
+
+    def run(self, kind, given, **options):
+        scene, transfers = self.model.scene, []
+        bulk = self.model.start(kind, given, concurrency=8, **options)
+        while not bulk.is_finished:
+            for batch, operation in iter(bulk.take, None):
+                flow = operation(scene.call)
+                step = next(flow)
+                response = self.model.respond(step)
+                size = step.request.ByteSize() + response.ByteSize()
+                transfers.append([size, scene.now + 5, batch, flow, response])
+            self.most_bytes = max(self.most_bytes, sum(each[0] for each in transfers))
+            rate = self.bytes_per_second / len(transfers)
+            ends = [min(size / rate, deadline - scene.now) for size, deadline, *_ in transfers]
+            seconds = min(ends)
+            scene.now += seconds
+            for each in transfers:
+                each[0] -= seconds * rate
+            left, _, batch, flow, response = transfers.pop(ends.index(seconds))
+            if left < 1:
+                bulk.settle(batch, self._finish(flow.send, response))
+            else:
+                self.timeouts += 1
+                late = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
+                bulk.settle(batch, self._finish(flow.throw, late))
+        return bulk.result()
+
+    @staticmethod
+    def _finish(resume, outcome):
+        try:
+            resume(outcome)
+        except StopIteration as stop:
+            return stop.value
+        except TimedOut as error:
+            return error
+        raise AssertionError("unexpected second attempt")
+
+
+@pytest.mark.parametrize("bytes_per_second", [50_000, 1_000_000])
+@pytest.mark.parametrize("kind", [PutMany, GetMany])
+def test_no_batch_times_out_on_a_slow_link(kind, bytes_per_second):
+    contents = dict(pairs(1000, bytes(10_000)))
+    link = Link(bytes_per_second, contents)
+    link.run(kind, contents)
+    assert link.timeouts == 0
+
+
+def test_the_window_opens_on_a_fast_link():
+    link = Link(10**9)
+    link.run(PutMany, pairs(60, bytes(500_000)))
+    assert link.most_bytes > 7 * 10**6
+
+
+def test_the_window_shrinks_when_the_link_slows_down():
+    window = Window(timeout_seconds=8)
+    limits = []
+    for seconds in (0.1, 0.1, 0.1, 0.1, 1.0, 4.0, 7.0):
+        window.start("batch", window.limit_bytes).seconds = seconds
+        window.delivered("batch", window.limit_bytes)
+        window.end("batch")
+        limits.append(window.limit_bytes // 1024)
+    assert limits == [128, 256, 512, 1024, 1024, 256, 64]
+
+
+def test_a_read_recovers_from_unexpectedly_large_values():
+    contents = dict(pairs(400)) | dict(pairs(400, bytes(100_000))[100:])
+    link = Link(1_000_000, contents)
+    assert list(link.run(GetMany, contents)) == list(contents)
+    assert 0 < link.timeouts < 10
+
+
+def test_a_timeout_names_the_arguments_that_help():
+    contents = dict(pairs(100, bytes(10_000)))
+    link = Link(100, contents)
+    with pytest.raises(TimedOut, match="each batch has 5 s, so on a slow link raise timeout"):
+        link.run(GetMany, contents)
+    assert link.timeouts == 2  # the first batch, and a single key
+    with pytest.raises(BulkWriteError, match="raise timeout, or lower batch_size and concurrency"):
+        link.run(PutMany, contents)
+
+
 # Reads
 
 
@@ -311,5 +437,5 @@ def test_a_lagging_member_gets_a_linearizable_read():
 @pytest.mark.parametrize(("count", "is_small"), [(16, True), (17, False)])
 def test_long_read_batches_are_not_hedged(count, is_small):
     model = Model()
-    model.run(GetMany, dict(pairs(count)))
-    assert pick_info_of(KV_TXN, model.requests[0], Consistency.QUORUM).is_small is is_small
+    model.run(GetMany, dict(pairs(FIRST_READ_KEYS + count)))
+    assert pick_info_of(KV_TXN, model.requests[1], Consistency.QUORUM).is_small is is_small
