@@ -255,6 +255,19 @@ class TxnResult(_Result):
         return cls(header.revision, header, reply.succeeded, responses)
 
 
+@dataclass(frozen=True, slots=True)
+class SwapResult(_Result):
+    """The result of ``put_if_absent`` or ``compare_and_swap``. It is truthy if it succeeded."""
+
+    succeeded: bool
+    """Whether the condition held, so that the key was written."""
+    current: KeyValue | None
+    """The key as it was when the condition failed. None after a success, or if it did not exist."""
+
+    def __bool__(self) -> bool:
+        return self.succeeded
+
+
 def _response_of(op: pb.ResponseOp) -> PutResult | RangeResult | DeleteResult | TxnResult:
     match op.WhichOneof("response"):
         case "response_range":

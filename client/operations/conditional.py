@@ -22,23 +22,9 @@ from ..error_handler.retry_modes import Retry
 from ..errors import CallError, InvalidArgument, OutcomeUnknown, Refused
 from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id
-from ..results import KeyValue, _Result
+from ..results import KeyValue, SwapResult
 from ..runtime.flow import Flow, noting_endpoints
 from . import lease as leases
-
-
-@dataclass(frozen=True, slots=True)
-class SwapResult(_Result):
-    """The result of ``put_if_absent`` or ``compare_and_swap``. It is truthy if it succeeded."""
-
-    succeeded: bool
-    """Whether the condition held, so that the key was written."""
-    current: KeyValue | None
-    """The key as it was when the condition failed. None after a success, or if it did not exist."""
-
-    def __bool__(self) -> bool:
-        return self.succeeded
-
 
 if TYPE_CHECKING:
 

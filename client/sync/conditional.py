@@ -10,8 +10,8 @@ from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
 from ..operations import conditional
-from ..operations.conditional import PutIfAbsentResult, SwapResult
-from ..results import KeyValue
+from ..operations.conditional import PutIfAbsentResult
+from ..results import KeyValue, SwapResult
 from .drivers.core import SyncCore
 
 

@@ -110,7 +110,6 @@ if TYPE_CHECKING:
     from .client.operations.compare import mod_revision as mod_revision
     from .client.operations.compare import value as value
     from .client.operations.compare import version as version
-    from .client.operations.conditional import SwapResult as SwapResult
     from .client.operations.lease import LeaseGrant as LeaseGrant
     from .client.operations.lease import LeaseRevocation as LeaseRevocation
     from .client.operations.lease import LeaseTimeToLive as LeaseTimeToLive
@@ -152,6 +151,7 @@ if TYPE_CHECKING:
     from .client.results import KeyValue as KeyValue
     from .client.results import PutResult as PutResult
     from .client.results import RangeResult as RangeResult
+    from .client.results import SwapResult as SwapResult
     from .client.results import TxnResult as TxnResult
     from .client.streams.keep_alive import LossReason as LossReason
     from .client.streams.watch import EventType as EventType
@@ -229,7 +229,6 @@ _NAMES = {
     "client.sync.watch": "Watch",
     "client.sync.client": "Client",
     "client.operations.compare": "Compare create_revision lease mod_revision value version",
-    "client.operations.conditional": "SwapResult",
     "client.config": "Config",
     "client.interceptors.api": "Interceptor",
     "client.interceptors.call": "Call",
@@ -256,7 +255,9 @@ _NAMES = {
     "client.operations.maintenance": "Alarm AlarmType DowngradeInfo Hash HashKV Status",
     "client.operations.members": "Member",
     "client.channel.plain_password": "InsecurePasswordWarning",
-    "client.results": "CompactResult DeleteResult Header KeyValue PutResult RangeResult TxnResult",
+    "client.results": (
+        "CompactResult DeleteResult Header KeyValue PutResult RangeResult SwapResult TxnResult"
+    ),
     "client.bulk_results": "DeleteManyResult GetManyResult PutManyResult",
     "client.error_handler.retry_modes": "Retry",
     "client.operations.snapshot": "Snapshot",
