@@ -96,7 +96,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         timeout: Duration | None = None,
     ) -> lazy.PutManyResult: ...
     @overload
-    async def put_many(
+    async def put_many(  # pyright: ignore[reportOverlappingOverload]
         self,
         items: Mapping[Key, KeyLike],
         *,

@@ -370,7 +370,7 @@ class _BulkWrite(BulkOperation[Result]):
         concurrency: int,
         timeout: Duration | None,
     ) -> None:
-        self._retry = caller.retry_of(retry)
+        self._retry: Retry = caller.retry_of(retry)
         if batch_size is None:  # an exactly-once write needs one operation for its marker
             batch_size = MAX_TXN_OPS - (self._retry == "exactly_once")
         self._revision = 0

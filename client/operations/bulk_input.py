@@ -48,11 +48,11 @@ class BulkInput:
         if isinstance(given, _STRINGS):
             self._reject("" if self._has_values else " (wrap a single key in a list)")
         source: Any = given.items() if self._has_values and isinstance(given, Mapping) else given
-        self.is_async = allow_async and isinstance(source, AsyncIterable)
+        is_async = issubclass(type(source), AsyncIterable)
+        self.is_async = allow_async and is_async
         try:
             self._iterator = aiter(source) if self.is_async else iter(source)
         except TypeError:
-            is_async = isinstance(source, AsyncIterable)
             self._reject(" (an async iterable requires AsyncClient)" if is_async else "")
         if isinstance(given, Sized) and not isinstance(given, Iterator) and not self.is_async:
             for each in self._iterator:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import math
 import sys
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
 from inspect import isawaitable
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final, ParamSpec, TypeVar, cast
 
 from .async_loop import get_running_loop
 from .callbacks import report
@@ -83,7 +83,7 @@ class Event:
         return self._is_set or await self._changed.wait(seconds)
 
 
-def cleanup(work: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+def cleanup(work: F) -> F:
     """Let a coroutine function finish its cleanup inside a canceled anyio cancel scope.
 
     asyncio cancels a task once. anyio, which Starlette and FastAPI use, cancels it again at every
@@ -91,11 +91,11 @@ def cleanup(work: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[
     """
 
     @wraps(work)
-    async def protected(*args: P.args, **kwargs: P.kwargs) -> T:
+    async def protected(*args: Any, **kwargs: Any) -> Any:
         with _anyio_shield():
             return await work(*args, **kwargs)
 
-    return protected
+    return cast("F", protected)
 
 
 @contextmanager

@@ -107,7 +107,9 @@ class Replay:
                 return revision >= position and not self._awaits_last
             if revision == self._quiet_from - 1 and _fingerprint(event) == self._last_fingerprint:
                 self._awaits_last = False
-        return not (complete and events) or self.matches_progress(revision, position)
+        if not (complete and events):
+            return True
+        return self.matches_progress(events[-1].kv.mod_revision, position)
 
     def matches_progress(self, revision: int, position: int) -> bool:
         """Return whether the server may have sent every event up to ``revision`` by now."""

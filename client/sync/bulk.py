@@ -97,7 +97,7 @@ class Bulk(Configurable[SyncCore]):
         timeout: Duration | None = None,
     ) -> lazy.PutManyResult: ...
     @overload
-    def put_many(
+    def put_many(  # pyright: ignore[reportOverlappingOverload]
         self,
         items: Mapping[Key, KeyLike],
         *,
