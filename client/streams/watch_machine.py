@@ -425,7 +425,9 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _probe(self, now: float) -> None:
         """Create and cancel a second watch, whose ID reveals whether the server is grpc-proxy."""
         keys = next(iter(self._live.values())).request
-        probe = Watcher(WatchCreateRequest(key=keys.key, range_end=keys.range_end), buffer_events=1)
+        no_events = WatchCreateRequest.NOPUT, WatchCreateRequest.NODELETE
+        request = WatchCreateRequest(key=keys.key, range_end=keys.range_end, filters=no_events)
+        probe = Watcher(request, buffer_events=1)
         self._enqueue(probe, now)
         self._end(probe, None)
 

@@ -192,3 +192,10 @@ def test_background_requests_start_after_a_move_from_grpc_proxy_to_a_member(scri
     script.write(b"other")
     script.pass_time(LONGEST)
     assert watcher.next_revision == 3
+
+
+def test_the_probe_for_grpc_proxy_filters_out_all_events(script):
+    script.watch()
+    script.pass_time(60)
+    _, probe = script.sent("create")
+    assert set(probe.filters) == {probe.NOPUT, probe.NODELETE}
