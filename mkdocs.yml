@@ -138,6 +138,7 @@ nav:
       - Failover: benchmarks/failover.md
       - Routing: benchmarks/routing.md
       - Client cost: benchmarks/client.md
+      - Watches and leases: benchmarks/streams.md
       - Bundled server: benchmarks/server.md
       - Large fleets: benchmarks/fleet.md
   - Reference:

@@ -20,7 +20,7 @@ from dataclasses import asdict, dataclass
 from itertools import product
 from typing import Any, Final
 
-from benchmarks import report
+from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel import AsyncClient, Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
@@ -172,22 +172,24 @@ def main() -> None:
     parser.add_argument("--round-trip-ms", type=float, default=20, help="follower to leader")
     for name, choices in (("server", SERVERS), ("client", CLIENTS), ("transport", TRANSPORTS)):
         parser.add_argument(f"--{name}", nargs="+", choices=choices, default=choices)
-    parser.add_argument("--markdown", action="store_true", help="print the table as Markdown")
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/benchmarks/streams.md"
+    )
     options = parser.parse_args()
     if min(options.leases, options.ttl) < 1 or options.round_trip_ms < 0:
         parser.error("--leases and --ttl must be positive, and --round-trip-ms not negative")
-    console, results = report.console(), {}
+    console, facts, results = report.console(), report.machine_with_etcd(), {}
     for names in product(options.server, options.client, options.transport):
         case = Case(*names, options.leases, options.ttl, options.round_trip_ms)
         results[case] = measure(case)
         console.print(f"{', '.join(names)}: {results[case].lost:,} lost")
-    if options.markdown:
-        print(table(results).markdown())
-    else:
-        report.show(console, [table(results)])
+    report.show(console, [table(results)])
     runs = [asdict(case) | asdict(result) for case, result in results.items()]
-    path = report.save_json("leases", {"machine": report.machine_with_etcd(), "runs": runs})
+    path = report.save_json("leases", {"machine": facts, "runs": runs})
     console.print(f"results: {path}")
+    if options.write_docs:
+        text = pages.section(facts, [table(results)])
+        console.print(f"page: {pages.write('streams', text, topic='leases')}")
 
 
 if __name__ == "__main__":

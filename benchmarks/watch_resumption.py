@@ -12,11 +12,12 @@ import statistics
 import sys
 import time
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Final
 
+from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel import Client, put
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 TIMEOUT_SECONDS: Final = 120.0
@@ -58,20 +59,27 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--watches", type=int, default=1000)
     parser.add_argument("--round-trip-ms", type=float, default=20.0)
     parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--etcd", type=Path, help="an etcd binary; the default is the newest")
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/benchmarks/streams.md"
+    )
     options = parser.parse_args(arguments)
     if options.watches < 1 or options.runs < 1 or options.round_trip_ms < 0:
         parser.error("--watches and --runs must be positive, and --round-trip-ms not negative")
-    binary = options.etcd or etcd_binary()
-    print(f"{options.watches:,} watches, {options.round_trip_ms:g} ms round trip")
-    for name, member in (
-        (str(binary), LocalMember(binary=binary)),
-        ("bundled server", LocalMember()),
-    ):
-        with member:
+    console, facts, rows = report.console(), report.machine_with_etcd(), []
+    for name, binary in (("etcd", etcd_binary()), ("bundled", None)):
+        with LocalMember(binary=binary) as member:
             seconds = measure(member, options.watches, options.round_trip_ms / 1000, options.runs)
-        median, slowest = statistics.median(seconds), max(seconds)
-        print(f"{name}: median {median:.2f} s, slowest {slowest:.2f} s of {options.runs} runs")
+        rows.append((name, f"{statistics.median(seconds):.2f}", f"{max(seconds):.2f}"))
+    table = Table(
+        f"Time to resume {options.watches:,} watches at a {options.round_trip_ms:g} ms round trip",
+        ("Server", "Median (s)", "Slowest (s)"),
+        rows,
+        f"{report.counted(options.runs, 'run')} with Client.",
+    )
+    report.show(console, [table])
+    if options.write_docs:
+        text = pages.section(facts, [table])
+        console.print(f"page: {pages.write('streams', text, topic='watches')}")
     return 0
 
 
