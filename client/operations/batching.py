@@ -88,7 +88,7 @@ class BatchQueue:
         """Remove and return the next batch.
 
         Returns None if the batch needs more input, or if ``may_start`` rejects it. An item
-        that exceeds ``max_bytes`` gets a batch of its own, so that the server decides.
+        that exceeds ``max_bytes`` gets a separate batch, so that the server decides.
         """
         run = self._returned[0] if self._returned else self._input
         if not run.items or (run is self._input and self.has_room):

@@ -54,7 +54,7 @@ KEY_VALUE_BYTES: Final = 96
 FIRST_READ_KEYS: Final = 16
 """The size of the first read batch, which is sent before the size of the values is known."""
 MAX_RESTARTS: Final = 3
-"""How often a read starts over after a compaction."""
+"""The number of times that a read starts over after a compaction."""
 
 
 class BulkOperation(Generic[Result]):

@@ -1,4 +1,4 @@
-"""Which ways of leaving a job's block use up an attempt, in virtual time."""
+"""The ways of leaving a job's block that use up an attempt, in virtual time."""
 
 import asyncio
 from datetime import timedelta
