@@ -23,7 +23,7 @@ from tests.support.client.virtual_loop import fresh_loop
 
 pytestmark = pytest.mark.usefixtures("virtual_time")
 
-State = tuple[int, int] | None
+State = tuple[int, int, bytes] | None
 
 
 class Observer:
@@ -99,7 +99,7 @@ class Observer:
 
 
 def state(leader: Any) -> State:
-    return (leader.create_revision, leader.mod_revision) if leader else None
+    return (leader.create_revision, leader.mod_revision, leader.key) if leader else None
 
 
 def leads(store: Store) -> State:
