@@ -102,6 +102,13 @@ def clusters() -> Iterator[LocalCluster]:
 def cluster(clusters: LocalCluster) -> LocalCluster:
     """The cluster, without a fault."""
     restore_cluster(clusters)
+
+    def has_caught_up() -> bool:
+        """A watch on a lagging member would deliver the writes of the previous test."""
+        revisions = [status.revision for status in clusters.statuses().values()]
+        return len(revisions) == len(clusters.members) and len(set(revisions)) == 1
+
+    eventually(has_caught_up, "all members have the same revision", clusters.statuses)
     return clusters
 
 
