@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcd_pinwheel import (
+    Client,
     NotSent,
 )
 from etcd_pinwheel.client.streams.release import RELEASE_SECONDS, RETRY_SECONDS, Backlog
@@ -71,3 +72,14 @@ def test_the_backlog_drops_what_it_cannot_do() -> None:
     has_threads = True
     backlog.add(2)
     assert list(backlog.tasks()) == [2]
+
+
+def test_slow_claims_leave_half_of_the_time_for_the_leases(monkeypatch):
+    clock = [0.0]
+    claim, lease = Thing(clock, 100.0), Thing(clock, 1.0)
+    client = Client("127.0.0.1:1")
+    monkeypatch.setattr(client._caller, "now", lambda: clock[0])
+    client._core.claims[b"claim"] = claim
+    client._core.leases.add(lease)
+    client.close(timeout=4)
+    assert (claim.allowed, lease.allowed, lease.released) == (2.0, 2.0, True)
