@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
@@ -19,7 +18,7 @@ from ..arguments import Duration, Ttl
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
 from ..error_handler.retry_modes import Retry
-from ..errors import CallError, InvalidArgument, OutcomeUnknown, Refused
+from ..errors import InvalidArgument, OutcomeUnknown
 from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id
 from ..results import KeyValue, SwapResult
@@ -119,19 +118,9 @@ def _swap_with_ttl(
     caller: Caller, request: TxnRequest, ttl: int, mode: Retry, timeout: Duration | None
 ) -> Flow[SwapResult]:
     """Write the key on a new lease, and revoke the lease if the key was definitely not written."""
-    deadline = caller.deadline(timeout)
-    lease_id = (yield from leases.grant(caller, ttl, timeout=caller.left(deadline))).id
-    request.success[0].request_put.lease = lease_id
-    try:
-        result = yield from _swap(caller, request, mode, caller.left(deadline))
-    except Refused:
-        yield from _revoke(caller, lease_id, deadline)
-        raise
-    if not result:
-        yield from _revoke(caller, lease_id, deadline)
-    return result
 
+    def write(lease_id: int, seconds: float) -> Flow[SwapResult]:
+        request.success[0].request_put.lease = lease_id
+        return _swap(caller, request, mode, seconds)
 
-def _revoke(caller: Caller, lease_id: int, deadline: float) -> Flow[None]:
-    with suppress(CallError):  # then it expires
-        yield from leases.revoke(caller, lease_id, timeout=caller.left(deadline))
+    return leases.write_on_new_lease(caller, ttl, timeout, write, is_written=bool)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from operator import attrgetter
 from typing import Final, Literal, TypeAlias, TypeVar
 
@@ -18,7 +17,7 @@ from ...protos.etcdserverpb import (
 from ...protos.rpcs import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE
 from ..arguments import INT64_MAX, Duration, Ttl, set_flags, set_numbers, whole_number
 from ..error_handler.retry_modes import Retry
-from ..errors import CallError, FutureRevision, InvalidArgument, Refused
+from ..errors import FutureRevision, InvalidArgument
 from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
 from ..results import CompactResult, DeleteResult, KeyValue, PutResult, RangeResult
@@ -237,14 +236,12 @@ def _put_for(
     caller: Caller, request: PutRequest, ttl: int, mode: Retry, timeout: Duration | None
 ) -> Flow[PutResult]:
     """Write a key on a new lease that is never renewed."""
-    deadline = caller.deadline(timeout)
-    request.lease = (yield from leases.grant(caller, ttl, timeout=caller.left(deadline))).id
-    try:
-        return (yield from _put(caller, request, mode, caller.left(deadline)))
-    except Refused:  # an application that keeps retrying must not fill etcd with leases
-        with suppress(CallError):  # then it expires
-            yield from leases.revoke(caller, request.lease, timeout=caller.left(deadline))
-        raise
+
+    def write(lease_id: int, seconds: float) -> Flow[PutResult]:
+        request.lease = lease_id
+        return _put(caller, request, mode, seconds)
+
+    return leases.write_on_new_lease(caller, ttl, timeout, write)
 
 
 def delete(

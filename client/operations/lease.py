@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
@@ -21,11 +23,11 @@ from ...protos.rpcs import (
 from ..arguments import INT64_MAX, INT64_MIN, Duration, Ttl, flag, whole_number, whole_seconds
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
-from ..errors import InvalidArgument, LeaseNotFound
+from ..errors import CallError, InvalidArgument, LeaseNotFound, Refused
 from ..interceptors.caller import Caller
 from ..keys import LeaseLike, to_lease_id
 from ..results import Header
-from ..runtime.flow import Flow
+from ..runtime.flow import Flow, T
 from .until_known import until_known
 
 MAX_TTL_SECONDS: Final = 9_000_000_000
@@ -117,6 +119,35 @@ def list_(caller: Caller, *, timeout: Duration | None = None) -> Flow[tuple[int,
     """List the lease IDs."""
     response = yield from caller.invoke(LEASE_LEASE_LEASES, LeaseLeasesRequest(), timeout)
     return tuple(lease.ID for lease in response.leases)
+
+
+def write_on_new_lease(
+    caller: Caller,
+    ttl: int,
+    timeout: Duration | None,
+    write: Callable[[int, float], Flow[T]],
+    is_written: Callable[[T], bool] = lambda _: True,
+) -> Flow[T]:
+    """Grant a lease that is never renewed, and run ``write(lease_id, seconds_left)``.
+
+    The lease is revoked if the key was definitely not written, so that an application that keeps
+    retrying does not fill etcd with leases.
+    """
+    deadline = caller.deadline(timeout)
+    lease_id = (yield from grant(caller, ttl, timeout=caller.left(deadline))).id
+
+    def discard() -> Flow[None]:
+        with suppress(CallError):  # then it expires
+            yield from revoke(caller, lease_id, timeout=caller.left(deadline))
+
+    try:
+        result = yield from write(lease_id, caller.left(deadline))
+    except Refused:
+        yield from discard()
+        raise
+    if not is_written(result):
+        yield from discard()
+    return result
 
 
 def to_ttl(ttl: Ttl) -> int:
