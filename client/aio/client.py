@@ -376,9 +376,7 @@ class AsyncClient(AsyncNamespace):
             await self._release_and_end(deadline)
 
     async def _release_and_end(self, deadline: float) -> None:
-        held = self._core.close(ClientClosed("the client is closed"))
-        leases = [each for each in held if each in self._core.leases]
-        claims = [each for each in held if each not in self._core.leases]
+        claims, leases = self._core.close(ClientClosed("the client is closed"))
         now, share = self._caller.now, self._core.share
         try:
             # A job whose lease ends first uses up an attempt, so claims go first. They get only

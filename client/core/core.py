@@ -155,12 +155,12 @@ class ClientCore(Generic[AnyPump]):
             (pump,) = self._keep_alive
             return cast("KeepAliveMachine", pump.machine), pump
 
-    def close(self, error: EtcdError) -> list[Any]:
-        """End all streams with ``error``, and return the locks and leases to release.
+    def close(self, error: EtcdError) -> tuple[list[Any], list[Any]]:
+        """End all streams with ``error``, and return the claims and the leases to release.
 
         Their users have been notified of the loss by then.
         """
-        held = [*self.claims.values(), *self.leases]
+        held = list(self.claims.values()), list(self.leases)
         for pump in self._pumps():
             pump.close(error)
         return held

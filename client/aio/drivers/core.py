@@ -87,10 +87,10 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         """Stop the background work, waiting up to ``seconds``. Return whether there was any."""
         return not self.runtime.has_outlived_loop() and await stop_all(self._running, seconds)
 
-    def close(self, error: EtcdError) -> list[Any]:
+    def close(self, error: EtcdError) -> tuple[list[Any], list[Any]]:
         """End all streams; see :meth:`.ClientCore.close`. Raises WrongEventLoop."""
         if self.runtime.has_outlived_loop():  # nothing is waiting for them anymore
-            return []
+            return [], []
         return super().close(error)
 
     async def _drain_backlog(self) -> None:
