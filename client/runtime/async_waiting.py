@@ -9,17 +9,15 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
 from inspect import isawaitable
-from typing import Any, Final, ParamSpec, TypeVar, cast
+from typing import Any, ParamSpec, TypeVar, cast
 
 from .async_loop import get_running_loop
 from .callbacks import report
+from .flow import GRACE_SECONDS
 
 P = ParamSpec("P")
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
-
-GRACE_SECONDS: Final = 0.5
-"""Long enough for a write across continents, and short enough not to delay a shutdown."""
 
 
 async def sleep(seconds: float) -> None:

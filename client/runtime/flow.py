@@ -29,6 +29,10 @@ T = TypeVar("T")
 DEADLINE_TEXT: Final = "Deadline Exceeded"
 """gRPC's message for a call whose deadline has passed."""
 
+GRACE_SECONDS: Final = 0.5
+"""The time that a write gets to finish after its caller is canceled or interrupted. It is long
+enough for a write across continents, and short enough not to delay a shutdown."""
+
 REQUIRE_LEADER: Final[Metadata] = (("hasleader", "true"),)
 """Makes a member without a leader reject a call or end a stream, instead of going silent."""
 

@@ -15,10 +15,11 @@ from contextlib import suppress
 from functools import update_wrapper
 from inspect import iscoroutine
 from types import TracebackType
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar
 
 from ..errors import InvalidArgument
 from . import callbacks, reentrancy
+from .flow import GRACE_SECONDS
 from .helper_threads import Job, locked
 from .interrupts import postponable as postponable
 from .interrupts import rest, wait
@@ -28,9 +29,6 @@ from .threads import ClientThread
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-GRACE_SECONDS: Final = 0.5
-"""The same grace period as in async_waiting.py."""
 
 
 def sleep(seconds: float) -> None:
