@@ -8,7 +8,7 @@ from contextlib import suppress
 from random import Random, SystemRandom
 from typing import TypeVar
 
-from ...arguments import INT64_MIN, Duration, Ttl, in_seconds, whole_number
+from ...arguments import INT64_MIN, Duration, Ttl, whole_number
 from ...error_handler.retry_modes import Retry
 from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refused, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, to_bytes
@@ -90,7 +90,7 @@ def transact(
 ) -> T:
     """Run a function and commit its writes, retrying until its reads do not conflict."""
     check_isolation(isolation)
-    deadline = kv._caller.deadline(in_seconds(timeout))
+    deadline = kv._caller.deadline(timeout)
     attempt, attempts = StmAttempt(isolation), 1
     while True:
         began = kv._caller.now()
@@ -163,7 +163,7 @@ class _UpdateWithTtl:
         self._kv = kv
         self._key = key
         self._ttl_seconds = ttl_seconds
-        self._deadline = kv._caller.deadline(in_seconds(timeout))
+        self._deadline = kv._caller.deadline(timeout)
         self._lease_id = 0
         """The lease that this update has granted, or 0."""
         self._is_attaching = False
