@@ -39,7 +39,7 @@ class TelemetryInterceptor(Interceptor):
             flow = proceed(call)
             step = next(flow)
             while True:
-                # A login is a call of its own. For the call that needs it, it counts as a wait.
+                # A login is a separate call. For the call that needs it, it counts as a wait.
                 if type(step) is Send and step.rpc is call.rpc:
                     url, reason = step.subchannel.url, ""
                 else:

@@ -101,7 +101,7 @@ def _swap(
         return SwapResult(header.revision, header, True, None)
     if lost:  # the value proves nothing, because another client may write the same one
         raise OutcomeUnknown(
-            f"a retry failed its condition, possibly because of its own write: {lost[-1].text}",
+            f"a retry failed its condition, but an earlier attempt may be applied: {lost[-1].text}",
             code=lost[-1].code,
             rpc=KV_TXN.path,
             endpoint=endpoints[-1] if endpoints else None,  # an interceptor may have responded

@@ -37,7 +37,7 @@ from .kv import Order, SortBy, range_request
 from .until_known import until_known
 
 MAX_DEPTH: Final = 49
-"""How many transactions may enclose an operation. protobuf parses messages up to 100 levels deep,
+"""The maximum nesting depth of an operation. protobuf parses messages up to 100 levels deep,
 and each transaction takes two, so the response to a deeper operation could not be read."""
 
 

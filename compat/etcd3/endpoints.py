@@ -16,7 +16,7 @@ Options: TypeAlias = Sequence[tuple[str, Any]]
 """grpcio's channel arguments."""
 
 _RESOLVER: Final = re.compile(r"^(ipv4:|ipv6:|dns:///)")
-"""How a target for grpcio may begin; with the first two, programs have given it several hosts."""
+"""The scheme prefixes of grpcio targets. Applications use the first two to list several hosts."""
 _WITH_PORT: Final = re.compile(r"(\[.*\]|[^:]*):(\d+)")
 _NAME_OVERRIDE: Final = "grpc.ssl_target_name_override"
 _NOT_NEEDED: Final = {"grpc.max_receive_message_length", "grpc.max_send_message_length"}
