@@ -90,7 +90,8 @@ def test_downgrade(connect, own_server):
         with pytest.raises(Refused):
             call("3.1")
     assert not etcd.maintenance.status().downgrade.enabled
-    assert etcd.maintenance.enable_downgrade(previous) == current
+    # The leader may lower the cluster version before it responds.
+    assert etcd.maintenance.enable_downgrade(previous) in (current, previous)
     assert etcd.maintenance.status().downgrade.target_version.startswith(previous)
     etcd.maintenance.cancel_downgrade()
     assert not etcd.maintenance.status().downgrade.enabled

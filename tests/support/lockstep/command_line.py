@@ -30,7 +30,8 @@ _CLUSTER = re.compile(r'(?<=ETCD_INITIAL_CLUSTER=")[^"]+')
 _EXCUSED = (
     (re.compile('"clientURLS"'), '"clientURLs"'),  # 3.5, with --hex
     (re.compile(r'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n'), r"\1"),  # a second time, 3.5.1
-    (re.compile(r"(?<=Downgrade cancel success, cluster version )3\.\d"), "OLD OR NEW"),
+    # The leader changes the cluster version on a timer
+    (re.compile(r"(Downgrade (?:enable|cancel) success, cluster version )3\.\d"), r"\1OLD OR NEW"),
     (re.compile(r"(memberID:\d+) +"), r"\1 "),  # 3.7: one space or two, as each build decides
 )
 """What is left to chance, and slips of etcdctl that nobody wants to have."""

@@ -294,31 +294,38 @@ def test_status(etcd: Any, server: Any) -> None:
         etcd.maintenance.status("127.0.0.1:1")
 
 
+def await_storage_version(maintenance: Any, expected: str) -> None:
+    """It follows the cluster version with a delay. A new etcd briefly reports 3.5.0."""
+    assert wait_until(lambda: maintenance.status().storage_version == expected, 30)
+
+
 @since("3.7")
-def test_a_downgrade_is_validated_enabled_and_canceled(own_server: Any, connect: Any) -> None:
-    """Use a new member, so the test ends before etcd's 4-second downgrade check first runs."""
-    server = own_server
-    maintenance = connect([server.endpoint]).maintenance
-    assert wait_until(lambda: bool(maintenance.status().storage_version))
-    status = maintenance.status(server.endpoint)
-    assert status.downgrade == DowngradeInfo(enabled=False, target_version="")
-    assert status.storage_version == "3.7.0"
-    assert status.db_size_quota_bytes == 2 << 30
+def test_a_downgrade_is_validated(own_server: Any, connect: Any) -> None:
+    maintenance = connect([own_server.endpoint]).maintenance
+    await_storage_version(maintenance, "3.7.0")
     for target in ("3.6", "3.6.0"):
-        assert maintenance.validate_downgrade(target).startswith("3.7")
-    assert not maintenance.status(server.endpoint).downgrade.enabled
-    assert maintenance.enable_downgrade("3.6").startswith("3.7")
-    try:
-        assert maintenance.status().downgrade == DowngradeInfo(True, "3.6.0")
-        with pytest.raises(Refused, match="cluster has a downgrade job in progress"):
-            maintenance.enable_downgrade("3.6")
-    finally:
-        assert maintenance.cancel_downgrade().startswith("3.7")
-    assert not maintenance.status(server.endpoint).downgrade.enabled
+        assert maintenance.validate_downgrade(target) == "3.7"
     with pytest.raises(Refused, match="invalid downgrade target version"):
         maintenance.validate_downgrade("3.5")
     with pytest.raises(Refused, match="wrong downgrade target version format"):
         maintenance.enable_downgrade("the last one")
+    status = maintenance.status(own_server.endpoint)
+    assert status.downgrade == DowngradeInfo(enabled=False, target_version="")
+    assert status.db_size_quota_bytes == 2 << 30
+
+
+@since("3.7")
+def test_a_downgrade_is_enabled_and_canceled(own_server: Any, connect: Any) -> None:
+    """The leader lowers the cluster version on a timer, so wait for that instead of racing it."""
+    maintenance = connect([own_server.endpoint]).maintenance
+    await_storage_version(maintenance, "3.7.0")
+    assert maintenance.enable_downgrade("3.6") in ("3.7", "3.6")
+    assert maintenance.status().downgrade == DowngradeInfo(True, "3.6.0")
+    await_storage_version(maintenance, "3.6.0")
+    with pytest.raises(Refused, match="cluster has a downgrade job in progress"):
+        maintenance.enable_downgrade("3.5")
+    assert maintenance.cancel_downgrade() in ("3.6", "3.7")
+    assert not maintenance.status(own_server.endpoint).downgrade.enabled
 
 
 def test_hashes(etcd: Any, server: Any) -> None:
