@@ -10,6 +10,9 @@ accept assigned IDs at all. Each stream therefore starts with one request at a t
 1. The server assigns the first ID. etcd and grpc-proxy count from 0 on every stream.
 2. If that ID is 0, the client assigns the next one.
 3. If the server uses it, further requests are pipelined. Otherwise the server is grpc-proxy.
+
+A stream with a single watch does not get that far by itself, so it sends *probes*: watches without
+events that are canceled at once.
 """
 
 from __future__ import annotations
@@ -29,6 +32,8 @@ MAX_IN_FLIGHT: Final = 128
 FIRST_ASSIGNED_ID: Final = 1_000_000
 """Far above the ID that a server would choose for the second watch on a stream."""
 AUTO_ID: Final = 0
+MAX_PROBES: Final = 2
+"""One for each step that precedes pipelining. The server may reject them."""
 
 
 class _Mode(Enum):
@@ -53,7 +58,9 @@ class Creations:
         """The time at which to abandon the stream, or None if no request is in flight."""
         self.is_proxied = False
         """Whether the last server to get an assigned ID ignored it. This outlasts the stream."""
-        self._has_probed = False
+        self._is_identified = False
+        """Whether any stream has determined ``is_proxied``."""
+        self._probes = 0
 
     def __bool__(self) -> bool:
         return bool(self._new or self._resuming or self._in_flight)
@@ -76,14 +83,30 @@ class Creations:
         """Start over, because a new stream may lead to a different kind of server."""
         self._ids = count(FIRST_ASSIGNED_ID)
         self._mode = _Mode.STARTING if may_pipeline else _Mode.SERIAL
-        self._has_probed = False
+        self._probes = 0
 
     def try_start_probe(self) -> bool:
         """Return whether to send a create request just to find out the kind of server."""
-        if self or self._has_probed or self._mode is not _Mode.PROBING:
+        if self or self._probes or self._mode is not _Mode.PROBING:
             return False
-        self._has_probed = True
+        self._probes += 1
         return True
+
+    def try_start_probe_before_replay(self, stream: int) -> Watcher | None:
+        """Return the next watch to resume, if a probe must precede it.
+
+        A replay is unsafe through grpc-proxy (replay.py), and the first stream may have ended
+        before it revealed the kind of server.
+        """
+        if self._is_identified or self._in_flight or self._new or not self._resuming:
+            return None
+        if self._probes >= MAX_PROBES or self._mode is _Mode.SERIAL:
+            return None
+        watcher = next(iter(self._resuming))
+        if not watcher.needs_replay(stream):
+            return None
+        self._probes += 1
+        return watcher
 
     def stream_lost(self) -> list[Watcher]:
         """Remove and return the watches whose request was in flight."""
@@ -116,6 +139,7 @@ class Creations:
             return watcher
         if self._mode is _Mode.PROBING:
             self.is_proxied = not has_requested_id
+            self._is_identified = True
         if not has_requested_id:
             self._mode = _Mode.SERIAL
         elif self._mode is _Mode.STARTING:

@@ -263,7 +263,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._progress.expire_request(now) and not self._creations.is_proxied:
             self._unblock_progress(now)
         if is_refreshing and self._creations.try_start_probe():
-            self._probe(now)  # progress is requested after its response
+            # Progress is requested after the probe's response
+            self._probe(next(iter(self._live.values())), now)
         else:
             self._request_progress(now)
 
@@ -410,6 +411,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._create_next(now)
 
     def _create_next(self, now: float) -> None:
+        if resuming := self._creations.try_start_probe_before_replay(self._opened):
+            self._probe(resuming, now)
         while started := self._creations.start_next(now):
             watcher, watch_id = started
             watcher.state = WatcherState.CREATING
@@ -422,13 +425,13 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._resumed_at = min(self._resumed_at, now)
             self._request_progress(now)
 
-    def _probe(self, now: float) -> None:
-        """Create and cancel a second watch, whose ID reveals whether the server is grpc-proxy."""
-        keys = next(iter(self._live.values())).request
+    def _probe(self, watcher: Watcher, now: float) -> None:
+        """Create and cancel a watch on the same keys, whose ID reveals grpc-proxy."""
+        keys = watcher.request
         no_events = WatchCreateRequest.NOPUT, WatchCreateRequest.NODELETE
         request = WatchCreateRequest(key=keys.key, range_end=keys.range_end, filters=no_events)
         probe = Watcher(request, buffer_events=1)
-        self._enqueue(probe, now)
+        self._enqueue(probe, now, is_new=True)
         self._end(probe, None)
 
     def _request_progress(self, now: float) -> None:

@@ -156,10 +156,13 @@ class Watcher:
 
     # Creation
 
+    def needs_replay(self, stream: int) -> bool:
+        """Return whether the watch has history that it has not verified on this stream."""
+        return self.replay.is_pending or (self.created and stream != self._stream)
+
     def creation(self, stream: int, watch_id: int, *, may_replay: bool) -> WatchCreateRequest:
         """Return the request that starts or resumes this watch."""
-        has_moved = self.created and stream != self._stream
-        self.replay.is_pending = may_replay and (has_moved or self.replay.is_pending)
+        self.replay.is_pending = may_replay and self.needs_replay(stream)
         self._stream = stream
         request = WatchCreateRequest()
         request.CopyFrom(self.request)

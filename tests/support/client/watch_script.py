@@ -17,6 +17,12 @@ from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
 
+def without_probes(machine):
+    """Return the machine as if it knew that its server is etcd, for tests that script responses."""
+    machine._creations._is_identified = True
+    return machine
+
+
 class Member:
     """A store and one watch stream, with the rules of etcd's watchable store."""
 

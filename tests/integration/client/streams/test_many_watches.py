@@ -95,3 +95,23 @@ def test_watches_resume_through_etcds_grpc_proxy(server, direct, tmp_path):
             write_all(direct, keys, value)
             proxy.heal()
             assert_next_events(watches, value)
+
+
+@pytest.mark.parametrize("make", ["etcd"])
+def test_single_watches_resume_through_grpc_proxy_after_a_compaction(server, direct, tmp_path):
+    """A replay of the compacted event would leave a dead upstream watch in the proxy."""
+    with ExitStack() as stack:
+        address = stack.enter_context(grpc_proxy(server.endpoint, tmp_path))
+        with Client(address, timeout=SOON) as probe:
+            probe.get("ready")
+        proxy = stack.enter_context(FaultProxy(address))
+        clients = [stack.enter_context(Client(proxy.endpoint, timeout=SOON)) for _ in range(8)]
+        watches = [client.watch("k").open() for client in clients]
+        direct.put("k", "1")
+        assert {watch.next_event(SOON).text for watch in watches} == {"1"}
+        proxy.refuse()
+        direct.compact(direct.put("other", "").revision)
+        proxy.heal()
+        for value in "23":
+            direct.put("k", value)
+            assert {watch.next_event(SOON).text for watch in watches} == {value}

@@ -39,6 +39,7 @@ from etcd_pinwheel.client.streams.watcher import RawBatch, Watcher, WatcherState
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
+from tests.support.client.watch_script import without_probes
 
 CLUSTER = 7
 OVERSIZED = ReplyTooLarge("Received message larger than max", code=Code.RESOURCE_EXHAUSTED)
@@ -62,7 +63,7 @@ class Script:
     """A fake pump that tracks the time and records the machine's actions."""
 
     def __init__(self) -> None:
-        self.machine = WatchMachine(Random(1), linger_seconds=5.0)
+        self.machine = without_probes(WatchMachine(Random(1), linger_seconds=5.0))
         self.now = 100.0
         self.sent: list[Any] = []
         self.seen: list[Any] = []

@@ -2,12 +2,13 @@
 
 import pytest
 
-from etcd_pinwheel.client.errors import Compacted
+from etcd_pinwheel.client.errors import Compacted, PermissionDenied
 from etcd_pinwheel.client.streams.progress import (
     MAX_VERSION_READS,
     PROGRESS_RETRY_SECONDS,
     REFRESH_SECONDS,
 )
+from etcd_pinwheel.client.streams.watch_creations import MAX_PROBES
 from etcd_pinwheel.client.streams.watcher import WatcherState
 from tests.support.client.watch_script import WatchScript
 
@@ -192,6 +193,44 @@ def test_background_requests_start_after_a_move_from_grpc_proxy_to_a_member(scri
     script.write(b"other")
     script.pass_time(LONGEST)
     assert watcher.next_revision == 3
+
+
+@pytest.mark.parametrize(("is_proxied", "start"), [(True, 3), (False, 2)])
+def test_the_server_is_identified_once_before_the_first_replay(script, is_proxied, start):
+    script.member.uses_requested_ids = not is_proxied
+    watcher = script.watch()
+    script.write()
+    script.sent("create")
+    for probes in (MAX_PROBES, 0):
+        script.disconnect()
+        script.reconnect()
+        script.settle()
+        starts = [request.start_revision for request in script.sent("create")]
+        assert starts == [0] * probes + [start]
+        assert len(script.member.watches) == 1
+    script.write()
+    assert script.taken(watcher) == [2, 3]
+
+
+def test_rejected_probes_do_not_hide_the_error_of_a_watch(script):
+    watcher = script.watch()
+    script.sent("create")
+    script.member.denied.add(b"k")
+    compact_and_restart(script)
+    assert len(script.sent("create")) == MAX_PROBES + 1
+    assert isinstance(watcher.error, PermissionDenied)
+
+
+def test_a_watch_resumes_if_the_stream_breaks_during_a_probe(script):
+    watcher = script.watch()
+    for round_trips in range(MAX_PROBES + 1):
+        script.disconnect()
+        script.reconnect()
+        for _ in range(round_trips):
+            script.round_trip()
+    script.settle()
+    assert_delivers_only_the_next_write(script, watcher)
+    assert len(script.member.watches) == 1
 
 
 def test_the_probe_for_grpc_proxy_filters_out_all_events(script):

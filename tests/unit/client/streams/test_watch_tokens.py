@@ -31,6 +31,7 @@ from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code, Refusal
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
+from tests.support.client.watch_script import without_probes
 
 OLD_TOKEN = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"
 OLD_STORE = "rpc error: code = InvalidArgument desc = etcdserver: revision of auth store is old"
@@ -51,8 +52,8 @@ class Script:
     """A fake pump for a client with a password."""
 
     def __init__(self, *, has_password: bool = True, awaits_tokens: bool = False) -> None:
-        self.machine = WatchMachine(
-            Random(1), has_password=has_password, awaits_tokens=awaits_tokens
+        self.machine = without_probes(
+            WatchMachine(Random(1), has_password=has_password, awaits_tokens=awaits_tokens)
         )
         self.now = 100.0
         self.created: list[bytes] = []
