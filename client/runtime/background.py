@@ -55,7 +55,8 @@ class Background:
         """Abort the work at its current wait. Repeated calls do not interrupt its cleanup."""
         if self.is_caller:
             self.is_ending = True
-        elif not self._is_interrupted and self._thread.is_alive():  # not alive in a forked child
+        # In a forked child, the thread is not alive and its wait belongs to the parent
+        elif not self._is_interrupted and (self._thread.is_starting or self._thread.is_alive()):
             self._is_interrupted = True
             self._job.interrupt()
 

@@ -151,8 +151,7 @@ class HelperPool:
         """Stop and join the idle threads. Busy threads exit after their job, and are not joined."""
         self._jobs.put(None)
         for thread in list(self._idle):
-            with suppress(RuntimeError):  # not started yet
-                thread.join()
+            thread.join()
 
     def _begin(self) -> None:
         if not self._add():

@@ -7,9 +7,15 @@ import sys
 import threading
 from collections.abc import Callable
 from functools import partial
+from time import sleep
+from typing import Final
 
 from ..errors import InvalidArgument
 from . import reentrancy
+from .clock import monotonic
+
+START_SECONDS: Final = 2.0
+"""The maximum wait for a thread to start. Its starter may have been interrupted."""
 
 
 class ClientThread(threading.Thread):
@@ -17,6 +23,9 @@ class ClientThread(threading.Thread):
 
     At interpreter shutdown, daemon threads stop wherever they are and new threads never run.
     ``join`` therefore returns immediately at that point.
+
+    A thread is registered before it is started, so that closing the client never misses it. Another
+    thread may therefore join it before ``start`` has returned.
     """
 
     def __init__(self, work: Callable[[], None], name: str = "") -> None:
@@ -24,19 +33,33 @@ class ClientThread(threading.Thread):
         full_name = f"etcd-pinwheel {name}".rstrip()
         served = partial(reentrancy.serve, work, reentrancy.current_depth())
         super().__init__(target=served, name=full_name, daemon=True)
+        self.is_starting = True
+        """Whether ``start`` has yet to return or raise."""
 
     def start(self) -> None:
         """Start the thread, or raise RuntimeError if that is not possible."""
-        if sys.is_finalizing():
-            raise RuntimeError("cannot start a thread during interpreter shutdown")
-        super().start()
+        try:
+            if sys.is_finalizing():
+                raise RuntimeError("cannot start a thread during interpreter shutdown")
+            super().start()
+        finally:
+            self.is_starting = False
 
     def is_alive(self) -> bool:
         return super().is_alive() and not sys.is_finalizing()
 
+    def await_start(self, timeout: float | None = None) -> None:
+        """Wait until ``start`` has returned or raised, for at most :data:`START_SECONDS`."""
+        deadline = monotonic() + (START_SECONDS if timeout is None else min(timeout, START_SECONDS))
+        # Poll, because a signal handler could interrupt the starter while it holds a lock
+        while self.is_starting and not sys.is_finalizing() and monotonic() < deadline:
+            sleep(0.001)
+
     def join(self, timeout: float | None = None) -> None:
-        if self.ident is None or self.is_alive():
-            super().join(timeout)
+        began = monotonic()
+        self.await_start(timeout)
+        if self.is_alive():
+            super().join(None if timeout is None else max(began + timeout - monotonic(), 0.0))
 
 
 def allows_daemon_threads() -> bool:

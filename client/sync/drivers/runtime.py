@@ -59,7 +59,7 @@ class SyncRuntime:
         self._timers = Timers(monotonic)
         self._wake: Callable[[], None] | None = None
         """The callback of the pending timer."""
-        self._threads: set[threading.Thread] = set()
+        self._threads: set[ClientThread] = set()
         self._looking_up: set[threading.Thread] = set()
         """Threads that wait for a resolver, which may take any time."""
         _runtimes.add(self)
@@ -155,7 +155,7 @@ class SyncRuntime:
             work()
             return
         for earlier in list(self._threads):  # one that removed itself could no longer be joined
-            if earlier.ident is not None and not earlier.is_alive():
+            if not (earlier.is_starting or earlier.is_alive()):
                 self._threads.discard(earlier)
         thread = ClientThread(work)
         self._threads.add(thread)
@@ -201,6 +201,7 @@ class SyncRuntime:
         self._transport.close_all(subchannels)
         self._timers.end()
         for thread in self._threads - {threading.current_thread()}:
+            thread.await_start()
             while thread.is_alive() and thread not in self._looking_up:
                 wait(None, thread.join, RESOLVER_SECONDS)
 

@@ -1,0 +1,79 @@
+"""Stopping and joining a thread that another thread is still starting."""
+
+import threading
+from contextlib import contextmanager, suppress
+
+import pytest
+
+from etcd_pinwheel import Config
+from etcd_pinwheel.client.runtime import threads
+from etcd_pinwheel.client.runtime.background import Background, stop_all
+from etcd_pinwheel.client.runtime.interrupts import wait
+from etcd_pinwheel.client.runtime.threads import ClientThread
+from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
+
+PATIENCE = 30.0
+
+
+@contextmanager
+def delayed_start(monkeypatch, launch, *, fails=False):
+    """Call ``launch`` on another thread, and hold up the thread that it starts until a join waits.
+
+    Yields the thread that is held up.
+    """
+    start, held = threading.Thread.start, []
+    arrived, released = threading.Event(), threading.Event()
+
+    def delayed(thread):
+        held.append(thread)
+        arrived.set()
+        released.wait(PATIENCE)
+        if fails:
+            raise RuntimeError("can't start new thread")
+        start(thread)
+
+    def run():
+        with suppress(RuntimeError):
+            launch()
+
+    launcher = threading.Thread(target=run)
+    monkeypatch.setattr(threading.Thread, "start", delayed)
+    monkeypatch.setattr(threads, "START_SECONDS", PATIENCE)
+    monkeypatch.setattr(threads, "sleep", lambda _: released.set())
+    start(launcher)
+    try:
+        assert arrived.wait(PATIENCE)
+        yield held[0]
+    finally:
+        released.set()
+        launcher.join()
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_background_work_is_stopped_while_its_thread_is_starting(monkeypatch, fails):
+    running, forever = set(), threading.Event()
+
+    def launch():
+        Background(lambda: wait(forever.set, forever.wait), running)
+
+    with delayed_start(monkeypatch, launch, fails=fails) as thread:
+        assert stop_all(running, PATIENCE)
+        assert (thread.ident is None, thread.is_alive()) == (fails, False)
+    assert not running
+
+
+@pytest.mark.parametrize("end", [SyncRuntime.at_exit, lambda runtime: runtime.close_all([])])
+def test_a_runtime_waits_for_a_thread_that_is_starting(monkeypatch, end):
+    runtime, done = SyncRuntime(Config(endpoints="127.0.0.1:1")), threading.Event()
+    monkeypatch.setattr("etcd_pinwheel.client.sync.drivers.runtime.EXIT_SECONDS", PATIENCE)
+    with delayed_start(monkeypatch, lambda: runtime.in_background(done.set)):
+        end(runtime)
+        assert done.is_set()
+
+
+@pytest.mark.parametrize("timeout", [None, 0])
+def test_joining_a_thread_that_is_never_started_returns(monkeypatch, timeout):
+    monkeypatch.setattr(threads, "START_SECONDS", 0.01)
+    thread = ClientThread(pytest.fail)
+    thread.join(timeout)
+    assert not thread.is_alive()
