@@ -146,15 +146,13 @@ CallFailed: TypeAlias = AttemptFailed
 """The former name, which the cause of a pickled error still has."""
 
 
-def with_metadata(flow: Flow[T], metadata: Metadata) -> Flow[T]:
-    """Add metadata to the requests of a flow that bypasses the interceptor chain."""
+def wrap_steps(flow: Flow[T], execute: Callable[[Step], Flow[Any]]) -> Flow[T]:
+    """Run a flow, with ``execute`` in place of each step. The flow gets its result or error."""
     try:
         step = next(flow)
         while True:
-            if metadata and type(step) is Send:
-                step = step._replace(metadata=override(metadata, step.metadata or ()))
             try:
-                outcome = yield step
+                outcome = yield from execute(step)
             except BaseException as error:
                 step = flow.throw(error.with_traceback(None))
             else:
@@ -162,24 +160,28 @@ def with_metadata(flow: Flow[T], metadata: Metadata) -> Flow[T]:
     except StopIteration as stop:
         result: T = stop.value
         return result
+
+
+def with_metadata(flow: Flow[T], metadata: Metadata) -> Flow[T]:
+    """Add metadata to the requests of a flow that bypasses the interceptor chain."""
+
+    def execute(step: Step) -> Flow[Any]:
+        if metadata and type(step) is Send:
+            step = step._replace(metadata=override(metadata, step.metadata or ()))
+        return (yield step)
+
+    return wrap_steps(flow, execute)
 
 
 def noting_endpoints(flow: Flow[T], rpc: Rpc[Any, Any], urls: list[str]) -> Flow[T]:
     """Append the endpoint of each attempt that a flow makes for an RPC to ``urls``."""
-    try:
-        step = next(flow)
-        while True:
-            if type(step) is Send and step.rpc is rpc:
-                urls.append(step.subchannel.url)
-            try:
-                outcome = yield step
-            except BaseException as error:
-                step = flow.throw(error.with_traceback(None))
-            else:
-                step = flow.send(outcome)
-    except StopIteration as stop:
-        result: T = stop.value
-        return result
+
+    def execute(step: Step) -> Flow[Any]:
+        if type(step) is Send and step.rpc is rpc:
+            urls.append(step.subchannel.url)
+        return (yield step)
+
+    return wrap_steps(flow, execute)
 
 
 def raise_from_first_step(error: Exception) -> NoReturn:

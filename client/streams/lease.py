@@ -16,7 +16,7 @@ from ..operations.lease import LeaseGrant as LeaseGrant
 from ..operations.lease import grant_lease, lease_not_found, time_to_live, to_chosen_id, to_ttl
 from ..operations.until_known import until_known
 from ..runtime.clock import clock_that_counts_sleep
-from ..runtime.flow import Flow, Send
+from ..runtime.flow import Flow, Send, Step, wrap_steps
 from .keep_alive import LossReason, Renewal
 
 # Pickles from earlier releases look for these two classes here
@@ -88,20 +88,16 @@ def _with_send_time(flow: Flow[_Result], rpc: Rpc[Any, Any]) -> Flow[tuple[_Resu
     """
     started_at = clock_that_counts_sleep()
     send_times: dict[int, float] = {}
-    try:
-        step = next(flow)
-        while True:
-            sent_at = clock_that_counts_sleep()
-            try:
-                response = yield step
-            except BaseException as error:
-                step = flow.throw(error.with_traceback(None))
-            else:
-                if isinstance(step, Send) and step.rpc is rpc:
-                    send_times.setdefault(response.ID, sent_at)
-                step = flow.send(response)
-    except StopIteration as stop:
-        return stop.value, send_times.get(stop.value.id, started_at)
+
+    def execute(step: Step) -> Flow[Any]:
+        sent_at = clock_that_counts_sleep()
+        response = yield step
+        if isinstance(step, Send) and step.rpc is rpc:
+            send_times.setdefault(response.ID, sent_at)
+        return response
+
+    result = yield from wrap_steps(flow, execute)
+    return result, send_times.get(result.id, started_at)
 
 
 def renewed_ttl(renewal: Renewal) -> int:
