@@ -56,10 +56,9 @@ class Creations:
         self._mode = _Mode.STARTING
         self.deadline: float | None = None
         """The time at which to abandon the stream, or None if no request is in flight."""
-        self.is_proxied = False
-        """Whether the last server to get an assigned ID ignored it. This outlasts the stream."""
-        self._is_identified = False
-        """Whether any stream has determined ``is_proxied``."""
+        self.is_proxied: bool | None = None
+        """Whether the last server to get an assigned ID ignored it, or None if none has got one.
+        This outlasts the stream."""
         self._probes = 0
 
     def __bool__(self) -> bool:
@@ -98,7 +97,7 @@ class Creations:
         A replay is unsafe through grpc-proxy (replay.py), and the first stream may have ended
         before it revealed the kind of server.
         """
-        if self._is_identified or self._in_flight or self._new or not self._resuming:
+        if self.is_proxied is not None or self._in_flight or self._new or not self._resuming:
             return None
         if self._probes >= MAX_PROBES or self._mode is _Mode.SERIAL:
             return None
@@ -139,7 +138,6 @@ class Creations:
             return watcher
         if self._mode is _Mode.PROBING:
             self.is_proxied = not has_requested_id
-            self._is_identified = True
         if not has_requested_id:
             self._mode = _Mode.SERIAL
         elif self._mode is _Mode.STARTING:

@@ -19,7 +19,7 @@ from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
 def without_probes(machine):
     """Return the machine as if it knew that its server is etcd, for tests that script responses."""
-    machine._creations._is_identified = True
+    machine._creations.is_proxied = False
     return machine
 
 
