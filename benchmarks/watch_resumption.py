@@ -16,12 +16,11 @@ from typing import Final
 
 from benchmarks import pages, report
 from benchmarks.real_etcd import etcd_binary
-from etcd_pinwheel import Client, put
+from etcd_pinwheel import Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 TIMEOUT_SECONDS: Final = 120.0
-MAX_TXN_OPS: Final = 128
 SETTLE_SECONDS: Final = 1.5
 """Long enough for the client to count its stream as healthy and reset its backoff."""
 
@@ -40,9 +39,7 @@ def measure(member: LocalMember, watches: int, round_trip_seconds: float, runs: 
         for run in range(runs):
             time.sleep(SETTLE_SECONDS)
             proxy.stall()
-            for first in range(0, watches, MAX_TXN_OPS):
-                puts = (put(key, str(run)) for key in keys[first : first + MAX_TXN_OPS])
-                writer.txn().then(*puts).commit()
+            writer.put_many(dict.fromkeys(keys, str(run)))
             began = time.perf_counter()
             proxy.cut()
             proxy.heal()

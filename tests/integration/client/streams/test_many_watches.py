@@ -5,7 +5,7 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
-from etcd_pinwheel import Client, PermissionDenied, put
+from etcd_pinwheel import Client, PermissionDenied
 from etcd_pinwheel.client.streams.watch_creations import FIRST_ASSIGNED_ID, MAX_IN_FLIGHT
 from etcd_pinwheel.server_stub.local import FaultProxy
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
@@ -19,8 +19,7 @@ KEYS = [f"a/{number}" for number in range(MAX_IN_FLIGHT + 20)]
 
 
 def write_all(client, keys, value):
-    for first in range(0, len(keys), 100):
-        client.txn().then(*(put(key, value) for key in keys[first : first + 100])).commit()
+    client.put_many(dict.fromkeys(keys, value))
 
 
 def assert_next_events(watches, value):
@@ -73,6 +72,8 @@ def grpc_proxy(endpoint, data_dir):
     command = [ETCD, "grpc-proxy", "start", *flags]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL, env=ENVIRONMENT) as process:
         try:
+            with Client(address, timeout=SOON) as probe:
+                probe.get("ready")
             yield address
         finally:
             process.kill()
@@ -85,8 +86,6 @@ def test_watches_resume_through_etcds_grpc_proxy(server, direct, tmp_path):
     keys = KEYS[:30]
     with ExitStack() as stack:
         address = stack.enter_context(grpc_proxy(server.endpoint, tmp_path))
-        with Client(address, timeout=SOON) as probe:
-            probe.get("ready")
         proxy = stack.enter_context(FaultProxy(address))
         client = stack.enter_context(Client(proxy.endpoint, timeout=SOON))
         watches = {key: client.watch(key).open() for key in keys}
@@ -102,8 +101,6 @@ def test_single_watches_resume_through_grpc_proxy_after_a_compaction(server, dir
     """A replay of the compacted event would leave a dead upstream watch in the proxy."""
     with ExitStack() as stack:
         address = stack.enter_context(grpc_proxy(server.endpoint, tmp_path))
-        with Client(address, timeout=SOON) as probe:
-            probe.get("ready")
         proxy = stack.enter_context(FaultProxy(address))
         clients = [stack.enter_context(Client(proxy.endpoint, timeout=SOON)) for _ in range(8)]
         watches = [client.watch("k").open() for client in clients]
