@@ -26,7 +26,7 @@ import psutil
 
 from etcd_pinwheel.protos import etcdserverpb, rpcs
 from etcd_pinwheel.server_stub.api.call import Call, Method
-from etcd_pinwheel.server_stub.listener import Front
+from etcd_pinwheel.server_stub.listener import Listener
 
 REPLY = etcdserverpb.PutResponse(
     header=etcdserverpb.ResponseHeader(
@@ -43,7 +43,7 @@ async def serve_front() -> None:
     async def put(request: Any, call: Call) -> Any:
         return REPLY
 
-    front = Front({rpcs.KV_PUT.path: Method(rpcs.KV_PUT, put)})
+    front = Listener({rpcs.KV_PUT.path: Method(rpcs.KV_PUT, put)})
     _, port = await front.listen("127.0.0.1", 0)
     print(port, flush=True)
     await asyncio.Event().wait()

@@ -13,10 +13,10 @@ from contextlib import suppress
 from typing import Final
 
 from .apply.requests import UnknownRequest
-from .auth.signed_tokens import TokenKeyError
+from .auth.jwt_tokens import TokenKeyError
 from .cluster.standalone import NotAMember
 from .config import Settings
-from .config.start_line import start_line
+from .config.startup_log import start_line
 from .logs import configure
 from .member.joining import JoinRefused
 from .member.lifecycle import CannotListen, MemberRemoved

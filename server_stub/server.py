@@ -9,14 +9,14 @@ import ssl
 from collections.abc import Sequence
 from typing import Final, Self
 
-from .accepting import bind, bind_path, close_listener
+from .acceptor import bind, bind_path, close_listener
 from .api import debug_routes, gateway_routes, http_routes, services
 from .api.call import ClientBytes
-from .caller_certificates import ANY_CALLER, CallerRules
+from .client_certificates import ANY_CALLER, CallerRules
 from .config import Settings
 from .config.values import Url
 from .latencies import CALL_BOUNDS_SECONDS, Latencies
-from .listener import GRPC_OVERHEAD_BYTES, Front, Limits, Origins
+from .listener import GRPC_OVERHEAD_BYTES, Limits, Listener, Origins
 from .member import lifecycle
 from .member.member import Member
 from .storage.data_dir import refuse_foreign
@@ -47,7 +47,7 @@ class Server:
         """Set once the server has started."""
         self.client_addresses: list[tuple[str, int]] = []
         """The addresses bound for ``--listen-client-urls``, in that order."""
-        self._fronts: list[Front] = []
+        self._fronts: list[Listener] = []
 
     async def __aenter__(self) -> Self:
         await self.start()
@@ -123,9 +123,9 @@ class Server:
         is_shared = not settings.listen_client_http_urls
         served = web if is_shared else {}
         slow_seconds = settings.slow_request_seconds
-        client = Front(methods, served, limits, origins, callers, traffic, slow_seconds)
-        http = Front({}, web, limits, origins, callers)
-        metrics = Front({}, routes, limits, origins, callers)
+        client = Listener(methods, served, limits, origins, callers, traffic, slow_seconds)
+        http = Listener({}, web, limits, origins, callers)
+        metrics = Listener({}, routes, limits, origins, callers)
         tls = None if loaded is None else loaded.context
         if loaded is not None:
             self.member.background.start(keep_fresh([loaded]))
@@ -135,7 +135,7 @@ class Server:
         await self._open(metrics, settings.listen_metrics_urls, tls)
 
     async def _open(
-        self, front: Front, urls: Sequence[Url], tls: ssl.SSLContext | None
+        self, front: Listener, urls: Sequence[Url], tls: ssl.SSLContext | None
     ) -> list[tuple[str, int]]:
         """Open the address of each URL; one with TLS and one without may have the same."""
         bound: dict[tuple[str, int], tuple[str, int]] = {}
@@ -147,7 +147,7 @@ class Server:
         return [bound[url.address] for url in urls]
 
     async def _open_one(
-        self, front: Front, url: Url, tls: ssl.SSLContext | None, also_plain: bool
+        self, front: Listener, url: Url, tls: ssl.SSLContext | None, also_plain: bool
     ) -> tuple[str, int]:
         try:
             if url.is_socket:

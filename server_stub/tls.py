@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Self
 
-from .caller_certificates import CallerRules, RevocationList
+from .client_certificates import CallerRules, RevocationList
 from .config import PeerTlsSettings, TlsSettings
 from .self_signed import ensure_certificate
 

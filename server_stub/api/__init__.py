@@ -21,9 +21,9 @@ def services(member: Member) -> Mapping[str, Method]:
     from .cluster import Cluster
     from .downgrades import Downgrades
     from .election import Election
-    from .guard import guarded
     from .header import Headers
     from .health import Health
+    from .interceptor import guarded
     from .kv import KV
     from .lease import Lease
     from .lock import Lock

@@ -30,7 +30,7 @@ from ...protos.rpc import Rpc
 from ..auth.keys import FROM_KEY
 from ..auth.store import check_length
 from ..auth.user import ROOT_NAME
-from ..services.access import Access
+from ..services.authentication import Authenticator
 from ..services.passwords import Passwords
 from ..services.proposals import Proposals
 from ..services.reads import Reads
@@ -61,7 +61,7 @@ class Auth:
 
     def __init__(
         self,
-        access: Access,
+        access: Authenticator,
         passwords: Passwords,
         proposals: Proposals,
         reads: Reads,
@@ -143,7 +143,7 @@ class Auth:
         """Return the roles of a user: anyone's to root, one's own to everybody."""
         await self._reads.barrier()
         if request.name != call.user.name:
-            self._access.rights.check_root(call.user)
+            self._access.authorizer.check_root(call.user)
         reply = AuthUserGetResponse(roles=self._store.user(request.name).roles)
         self._headers.fill(reply.header)
         return reply
@@ -151,7 +151,7 @@ class Auth:
     async def UserList(self, request: AuthUserListRequest, call: Call) -> AuthUserListResponse:
         """Return the names of all users."""
         await self._reads.barrier()
-        self._access.rights.check_root(call.user)
+        self._access.authorizer.check_root(call.user)
         reply = AuthUserListResponse(users=self._store.user_names)
         self._headers.fill(reply.header)
         return reply
@@ -160,7 +160,7 @@ class Auth:
         """Return the permissions of a role: any to root, those of one's own roles to everybody."""
         await self._reads.barrier()
         if not self._store.has_role(call.user.name, request.role):
-            self._access.rights.check_root(call.user)
+            self._access.authorizer.check_root(call.user)
         role = self._store.role(request.role)
         permissions = [_ALL_KEYS] if request.role == ROOT_NAME else role.keyPermission
         reply = AuthRoleGetResponse(perm=permissions)
@@ -170,7 +170,7 @@ class Auth:
     async def RoleList(self, request: AuthRoleListRequest, call: Call) -> AuthRoleListResponse:
         """Return the names of all roles."""
         await self._reads.barrier()
-        self._access.rights.check_root(call.user)
+        self._access.authorizer.check_root(call.user)
         reply = AuthRoleListResponse(roles=self._store.role_names)
         self._headers.fill(reply.header)
         return reply

@@ -16,7 +16,7 @@ from ...protos.etcdserverpb import (
     MemberUpdateResponse,
 )
 from ..apply.membership import Membership
-from ..services.access import token_in
+from ..services.authentication import token_in
 from ..services.learner_promotion import LearnerPromotion
 from ..services.reads import Reads
 from ..services.reconfiguration import Reconfiguration, checked_urls

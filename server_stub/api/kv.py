@@ -29,14 +29,16 @@ from ..config import Settings
 from ..member.compactor import Compactor
 from ..mvcc.slices import Work, run_to_end
 from ..mvcc.store import Store
-from ..services.access import Access
+from ..services.authentication import Authenticator
 from ..services.member_kinds import MemberKinds
 from ..services.proposals import Proposals
 from ..services.reads import Reads
 from ..version import UNDECIDED_VERSION, release_of
 from . import txn_compat
 from .call import Call, Method, Pieces
-from .checks import (
+from .header import Headers
+from .slice_runner import SliceRunner
+from .validation import (
     check_delete,
     check_put,
     check_range,
@@ -45,8 +47,6 @@ from .checks import (
     is_read_only,
     is_serializable,
 )
-from .header import Headers
-from .turns import Turns
 
 T = TypeVar("T")
 
@@ -65,7 +65,7 @@ class KV:
         store: Store,
         applier: Applier,
         compactor: Compactor,
-        access: Access,
+        access: Authenticator,
         kinds: MemberKinds,
         headers: Headers,
         settings: Settings,
@@ -78,10 +78,10 @@ class KV:
         self._access = access
         self._kinds = kinds
         self._membership = applier.membership
-        self._rights = access.rights
+        self._authorizer = access.authorizer
         self._headers = headers
         self._settings = settings
-        self._turns = Turns()
+        self._slices = SliceRunner()
 
     def methods(self) -> tuple[Method, ...]:
         """The RPCs of the service."""
@@ -100,10 +100,10 @@ class KV:
         with self._proposals.durations.timed("range"):
             if not request.serializable:
                 await self._catch_up(call)
-            self._rights.check_read(call.user, request.key, request.range_end)
+            self._authorizer.check_read(call.user, request.key, request.range_end)
             with self._reads.range_durations.timed("range"):
                 answer = await self._read(lambda: read_range_in_slices(self._store.read(), request))
-            self._rights.check_current(call.user)
+            self._authorizer.check_current(call.user)
         self._headers.fill(answer.head.header)
         if len(answer.pieces) == 1:
             return answer.message()
@@ -122,7 +122,7 @@ class KV:
         """
         for _ in range(READ_ATTEMPTS):
             try:
-                return await self._turns.run(begin())
+                return await self._slices.run(begin())
             except Refused as refused:
                 if refused.refusal is not COMPACTED:
                     raise
@@ -139,19 +139,19 @@ class KV:
         check_stream(request)
         if not request.serializable:
             await self._catch_up(call)
-        self._rights.check_read(call.user, request.key, request.range_end)
+        self._authorizer.check_read(call.user, request.key, request.range_end)
         if request.count_only or not request.range_end or request.sort_target:
             answer = await self._read(lambda: read_range_in_slices(self._store.read(), request))
             self._headers.fill(answer.head.header)
             *first, last = map(RangeResponse.FromString, answer.pieces)
             for piece in first:
-                self._rights.check_current(call.user)
+                self._authorizer.check_current(call.user)
                 yield RangeStreamResponse(range_response=piece)
             last.MergeFrom(answer.head)
             yield RangeStreamResponse(range_response=last)
             return
         async for piece in self._pieces(request):
-            self._rights.check_current(call.user)
+            self._authorizer.check_current(call.user)
             yield RangeStreamResponse(range_response=piece)
 
     async def _pieces(self, request: RangeRequest) -> AsyncIterator[RangeResponse]:
@@ -216,9 +216,9 @@ class KV:
             with self._proposals.durations.timed("readonly_txn"):
                 if not is_serializable(request):
                     await self._catch_up(call)
-                self._rights.check_txn(call.user, request)
+                self._authorizer.check_txn(call.user, request)
                 reply, answers = await self._read(lambda: self._writes.read_txn(request))
-                self._rights.check_current(call.user)
+                self._authorizer.check_current(call.user)
             self._headers.fill(reply.header)
             pieces = [piece for answer in answers for piece in answer.in_txn()]
             if all(len(answer.pieces) == 1 for answer in answers):
@@ -234,13 +234,13 @@ class KV:
 
     async def _check_for_etcds(self, request: TxnRequest, call: Call) -> None:
         txn_compat.check_puts(request)
-        if self._access.is_on and not self._rights.is_root(call.user):
+        if self._access.is_on and not self._authorizer.is_root(call.user):
             txn_compat.check_no_inverted_range(request)
         release = release_of(self._membership.version or UNDECIDED_VERSION)
         revisions = txn_compat.past_revisions(request)
         if revisions and release < txn_compat.CHECKS_ALL_RANGES:
             await self._reads.barrier()
-            self._rights.check_txn(call.user, request)
+            self._authorizer.check_txn(call.user, request)
             store = self._store
             txn_compat.check_revisions(revisions, store.compacted_revision, store.revision)
 

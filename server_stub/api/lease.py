@@ -23,7 +23,7 @@ from ...protos.etcdserverpb import (
 )
 from ..apply.quota import LEASE_COST_BYTES
 from ..lease.lessor import Lessor
-from ..services.access import Access
+from ..services.authentication import Authenticator
 from ..services.lease_renewal import LeaseRenewal
 from ..services.proposals import Proposals
 from ..services.request_ids import RequestIds
@@ -40,7 +40,7 @@ class Lease:
         renewal: LeaseRenewal,
         lessor: Lessor,
         ids: RequestIds,
-        access: Access,
+        access: Authenticator,
         headers: Headers,
     ) -> None:
         self._proposals = proposals
@@ -48,7 +48,7 @@ class Lease:
         self._lessor = lessor
         self._ids = ids
         self._access = access
-        self._rights = access.rights
+        self._authorizer = access.authorizer
         self._headers = headers
 
     def methods(self) -> tuple[Method, ...]:
@@ -88,8 +88,8 @@ class Lease:
         async for request in requests:
             if self._access.is_on:
                 user = await self._access.user_of(call.metadata, call.common_name)
-                self._rights.check_known(user)
-                self._rights.check_lease_writes(user, request.ID)
+                self._authorizer.check_known(user)
+                self._authorizer.check_lease_writes(user, request.ID)
             reply = LeaseKeepAliveResponse(ID=request.ID)
             self._headers.fill(reply.header)
             try:
@@ -104,11 +104,11 @@ class Lease:
     ) -> LeaseTimeToLiveResponse:
         """Return how long a lease has left; TTL is -1 for one that does not exist."""
         if request.keys:
-            self._rights.check_lease_reads(call.user, request.ID)
+            self._authorizer.check_lease_reads(call.user, request.ID)
         reply = await self._renewal.time_to_live(request)
         if request.keys:
-            self._rights.check_current(call.user)
-            self._rights.check_reads(call.user, reply.keys)  # more may have joined meanwhile
+            self._authorizer.check_current(call.user)
+            self._authorizer.check_reads(call.user, reply.keys)  # more may have joined meanwhile
         self._headers.fill(reply.header)
         return reply
 
@@ -117,7 +117,7 @@ class Lease:
         leases = self._lessor.leases()
         if self._access.is_on:
             for lease in leases:
-                self._rights.check_lease_reads(call.user, lease.id)
+                self._authorizer.check_lease_reads(call.user, lease.id)
         reply = LeaseLeasesResponse(leases=[LeaseStatus(ID=lease.id) for lease in leases])
         self._headers.fill(reply.header)
         return reply

@@ -91,7 +91,7 @@ class Maintenance:
         if request.action not in AlarmRequest.AlarmAction.values():  # it would crash etcd
             raise Refused(UNKNOWN_METHOD)
         if request.action != AlarmRequest.GET:  # before it is in the log: an etcd would apply it
-            self._applier.rights.check_root(call.user)
+            self._applier.authorizer.check_root(call.user)
         entry = call.user.signed(InternalRaftRequest(alarm=request))
         reply = cast("AlarmResponse", await self._proposals.propose(entry))
         self._headers.fill(reply.header)

@@ -21,8 +21,8 @@ from ..member.member import Member
 from .call import ClientBytes, Method
 from .call_metrics import call_metrics
 from .exposition import CONTENT_TYPE, Family, page
+from .metric_sources import COUNTERS, GAUGES, HISTOGRAMS, PEER_HISTOGRAMS, PEER_READINGS
 from .probes import Results
-from .readings import COUNTERS, GAUGES, HISTOGRAMS, PEER_HISTOGRAMS, PEER_READINGS
 
 _REASONS: Final = {
     MEMBER_NOT_FOUND.text: "membership: ID not found",

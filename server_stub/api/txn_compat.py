@@ -12,7 +12,7 @@ from typing import Final
 from ...protos.errors import COMPACTED, FUTURE_REVISION, KEY_NOT_FOUND, PERMISSION_DENIED, Refused
 from ...protos.etcdserverpb import Compare, DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest
 from ..auth.keys import FROM_KEY
-from .checks import written_keys
+from .validation import written_keys
 
 CHECKS_ALL_RANGES: Final = (3, 7)
 """In earlier releases only the member that has proposed a txn looks at its ranges."""

@@ -26,7 +26,7 @@ from ...protos.etcdserverpb import (
     WatchRequest,
 )
 from ...protos.mvccpb import Event, KeyValue
-from ..services.access import Access
+from ..services.authentication import Authenticator
 from .call import Call, Pieces
 from .kv import KV
 from .lease import Lease
@@ -53,7 +53,7 @@ class Entry:
 class Contest:
     """The queues, as requests to the other services: so users need their permissions."""
 
-    def __init__(self, access: Access, kv: KV, lease: Lease, watch: Watch) -> None:
+    def __init__(self, access: Authenticator, kv: KV, lease: Lease, watch: Watch) -> None:
         self._access = access
         self._kv = kv
         self._lease = lease

@@ -19,7 +19,7 @@ from ...protos.etcdserverpb import (
 from ..config import Settings
 from ..mvcc.watch_stream import DuplicateWatchId, EmptyWatchRange, WatchBatch
 from ..mvcc.watchable import WatchableStore
-from ..services.access import Access
+from ..services.authentication import Authenticator
 from ..services.watcher_sync import WatcherSync
 from .call import Call, Method
 from .header import Headers
@@ -43,7 +43,7 @@ class Watch:
         self,
         store: WatchableStore,
         sync: WatcherSync,
-        access: Access,
+        access: Authenticator,
         headers: Headers,
         settings: Settings,
     ) -> None:
@@ -95,7 +95,7 @@ class _Stream:
         sync: WatcherSync,
         headers: Headers,
         settings: Settings,
-        access: Access,
+        access: Authenticator,
         call: Call,
     ) -> None:
         self._store = store
@@ -170,7 +170,7 @@ class _Stream:
     async def _check(self, request: WatchCreateRequest) -> None:
         """Raise ``Refused`` if the caller may not read what it wants to watch."""
         user = await self._access.user_of(self._call.metadata, self._call.common_name)
-        self._access.rights.check_read(user, request.key or b"\0", request.range_end)
+        self._access.authorizer.check_read(user, request.key or b"\0", request.range_end)
 
     def _create(self, request: WatchCreateRequest) -> None:
         reply = WatchResponse(created=True)

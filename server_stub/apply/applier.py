@@ -38,7 +38,7 @@ from ...protos.membershippb import (
     ClusterVersionSetRequest,
     DowngradeInfoSetRequest,
 )
-from ..auth.rights import Rights
+from ..auth.authorizer import Authorizer
 from ..auth.store import TOKEN_TTL_SECONDS, AuthStore
 from ..lease.lessor import Lessor
 from ..mvcc.backend import Backend, Bucket
@@ -95,7 +95,7 @@ class Applier:
         self.membership = membership
         self.quota = quota
         self.auth = AuthStore(backend, token_ttl_seconds)
-        self.rights = Rights(self.auth, lessor)
+        self.authorizer = Authorizer(self.auth, lessor)
         self.kind = ""
         """Of the request that was applied last: its field in the entry."""
         self.is_busy = False
@@ -203,7 +203,7 @@ class Applier:
         if cost and NOSPACE in self.alarms.active:
             raise Refused(NO_SPACE)
         if name not in WITHOUT_EFFECT:
-            self.rights.check_entry(name, request, message)
+            self.authorizer.check_entry(name, request, message)
         if kind.cost is None:
             return (yield from kind.apply(message, now))
         has_room = self.quota.has_room_for(cost)

@@ -9,8 +9,8 @@ from typing import Protocol
 
 from ...http2.deadlines import Deadlines
 from ..api.call import ClientBytes, HttpHandler, Method
-from ..caller_certificates import CallerRules
-from ..caller_certificates import common_name as name_in
+from ..client_certificates import CallerRules
+from ..client_certificates import common_name as name_in
 from .limits import Limits
 from .origins import Origins
 from .request_log import RequestLog

@@ -20,7 +20,7 @@ from ...http2.stream import Stream
 from ...protos.errors import Code, Refusal, Refused
 from ..api.call import Call, Method, Pieces
 from .context import FrontContext
-from .refusals import CONTENT_TYPE, status_fields, trailers_only
+from .rejections import CONTENT_TYPE, status_fields, trailers_only
 from .request_head import RequestHead
 from .request_log import trace_of
 from .requests import Requests

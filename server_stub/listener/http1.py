@@ -14,7 +14,7 @@ import h11
 
 from ..api.call import HttpResponse
 from .context import FrontContext, common_name, peer_name
-from .http_answer import BODY_TOO_LARGE, Client, answer, origin_form, plain_text
+from .http_dispatch import BODY_TOO_LARGE, Client, answer, origin_form, plain_text
 from .linger import linger
 
 _log = logging.getLogger(__name__)

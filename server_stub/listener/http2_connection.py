@@ -17,10 +17,10 @@ from ...protos import errors
 from .context import FrontContext, common_name, peer_name
 from .grpc_call import GrpcCall, ManyRequestsCall, OneRequestCall
 from .http2_request import PlainRequest
-from .http_answer import path_of
+from .http_dispatch import path_of
 from .limits import Limits
 from .linger import linger
-from .refusals import RejectedStream, refuse_request
+from .rejections import RejectedStream, refuse_request
 from .request_head import RequestHead, parse
 
 _log = logging.getLogger(__name__)

@@ -13,7 +13,7 @@ from ...http2.server import ServerSide
 from ...http2.stream import Stream
 from ..api.call import HttpResponse
 from .context import FrontContext
-from .http_answer import BODY_TOO_LARGE, Client, answer
+from .http_dispatch import BODY_TOO_LARGE, Client, answer
 from .request_head import RequestHead
 
 

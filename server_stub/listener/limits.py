@@ -11,7 +11,7 @@ GRPC_OVERHEAD_BYTES: Final = 512 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The limits of a :class:`.Front`. The defaults are etcd's, where etcd has the limit.
+    """The limits of a :class:`.Listener`. The defaults are etcd's, where etcd has the limit.
 
     Bytes are counted per connection.
     """

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING
 from ...lazy import lazy_attributes
 
 if TYPE_CHECKING:
-    from .any_member import AnyMember as AnyMember
+    from .base_member import AnyMember as AnyMember
     from .calls import CallFailed as CallFailed
     from .calls import MemberStatus as MemberStatus
     from .cluster import LocalCluster as LocalCluster

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import EllipsisType
 from typing import TYPE_CHECKING, Final, Self
 
-from .any_member import READY_SECONDS, STATUS_SECONDS, AnyMember, Place
+from .base_member import READY_SECONDS, STATUS_SECONDS, AnyMember, Place
 from .calls import CallFailed, Login, MemberStatus, statuses_of
 from .errors import LocalMemberError
 from .in_process_member import InProcessMember

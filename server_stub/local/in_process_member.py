@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final, Unpack
 
 from ..extras import how_to_install
-from .any_member import STOP_SECONDS, AnyMember, Place
+from .base_member import STOP_SECONDS, AnyMember, Place
 from .errors import LocalMemberError
 from .loop_thread import LoopThread
 

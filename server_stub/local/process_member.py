@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, Self, Unpack
 
-from .any_member import STOP_SECONDS, AnyMember, Place
+from .base_member import STOP_SECONDS, AnyMember, Place
 from .errors import LocalMemberError
 from .guard import Guard
 from .output import Output

@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Final, cast
 
-from ..accepting import ProtocolServer, bind
+from ..acceptor import ProtocolServer, bind
 from .errors import LocalMemberError
 from .ports import HOST, ReservedPorts
 

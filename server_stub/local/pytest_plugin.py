@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from .any_member import AnyMember
+    from .base_member import AnyMember
     from .cluster import LocalCluster
 
 MARKER = "etcd_options"

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
 
-from ..accepting import socket_path
+from ..acceptor import socket_path
 from ..cluster.membership import Cluster, ClusterMember
 from ..config import Settings
 from ..peers import ClusterInfo, FormerProtocol, PeerUnreachable

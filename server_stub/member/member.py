@@ -7,7 +7,7 @@ import random
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from ..auth.signed_tokens import SignedTokens
+from ..auth.jwt_tokens import SignedTokens
 from ..config import Settings
 from ..lease.clock import LeaseClock
 from ..peers import PeerLimits, Peers
@@ -15,7 +15,7 @@ from ..replication.consensus import Consensus
 from ..replication.periodic_snapshots import PeriodicSnapshots
 from ..replication.raft_events import RaftEvents
 from ..replication.state_transfer import StateTransfer
-from ..services.access import Access
+from ..services.authentication import Authenticator
 from ..services.automatic_promotion import AutomaticPromotion
 from ..services.corruption import CorruptionChecks
 from ..services.hashing import Hashing
@@ -163,7 +163,7 @@ class Member:
         self.hashing = Hashing(self.store)
         self.passwords = Passwords(self.settings.bcrypt_cost)
         tls = self.settings.tls
-        self.access = Access(
+        self.access = Authenticator(
             applier,
             self.reads,
             self.proposals,

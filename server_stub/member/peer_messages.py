@@ -18,7 +18,7 @@ from ..raft.core import Raft
 from ..raft.messages import Message
 from ..replication.consensus import Consensus
 from ..replication.state_transfer import StateTransfer
-from ..services.access import Access
+from ..services.authentication import Authenticator
 from ..services.hashing import Hashing
 from ..services.learner_promotion import LearnerPromotion
 from ..services.lease_renewal import LeaseRenewal
@@ -42,7 +42,7 @@ class PeerMessages:
         hashing: Hashing,
         removal: Removal,
         reads: Reads,
-        access: Access,
+        access: Authenticator,
     ) -> None:
         self._raft = raft
         self._consensus = consensus
@@ -110,7 +110,7 @@ class PeerMessages:
     async def check_root(self, token: str) -> None:
         """Refuse a client without the role root, while authentication is on."""
         if self._access.is_on:
-            self._access.rights.check_root(await self._access.user_of({"token": token}, ""))
+            self._access.authorizer.check_root(await self._access.user_of({"token": token}, ""))
 
     async def promote(self, learner: int) -> Sequence[ClusterMember]:
         """Make a learner a voter as the leader."""

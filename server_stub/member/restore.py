@@ -30,7 +30,7 @@ from ..mvcc.restoring import bump_revision
 from ..storage.backend import BackendError, LmdbBackend, map_size_for
 from ..storage.data_dir import DataDirError, is_bbolt, locked_directory
 from ..storage.directories import DIRECTORY_MODE, sync_directory
-from ..storage.exchange import NameTooLong, load
+from ..storage.etcd_format import NameTooLong, load
 from ..storage.lmdb_pages import PageDamaged, check_pages
 from ..storage.position import CONF_STATE_KEY, CONSISTENT_INDEX_KEY, TERM_KEY
 from ..storage.read_only import ReadOnlyBackend

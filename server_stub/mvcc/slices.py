@@ -3,7 +3,7 @@
 Work whose length depends on the store is a generator: it yields after each slice and returns the
 result. :func:`run_to_end` runs it in one go. Where heartbeats and small calls must not wait, the
 event loop runs one slice per turn: log entries in :mod:`..replication.consensus`, reads in
-:mod:`..api.turns`.
+:mod:`..api.slice_runner`.
 """
 
 from __future__ import annotations

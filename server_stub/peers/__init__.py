@@ -5,8 +5,8 @@ Begin with :class:`.Peers`, one member's side of it. It calls the member through
 """
 
 from .bootstrap import fetch_cluster
-from .former_protocol import FormerProtocol
 from .http_client import Questions
+from .legacy_protocol import FormerProtocol
 from .limits import PeerLimits
 from .peers import Peers
 from .receiver import ClusterInfo, PeerUnreachable, Receiver, UnusableSnapshot

@@ -12,10 +12,10 @@ from http import HTTPStatus
 from ..cluster.membership import members_from_json
 from ..version import release_of
 from .connection import Connection, Request, Response
-from .dialing import Dialer
-from .former_protocol import FormerProtocol
+from .dialer import Dialer
 from .headers import CLUSTER_ID, OF_A_STRANGER, is_bundled
 from .http_client import MEMBERS, VERSION
+from .legacy_protocol import FormerProtocol
 from .limits import PeerLimits
 from .receiver import ClusterInfo, PeerUnreachable
 

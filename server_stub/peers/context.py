@@ -11,9 +11,9 @@ from collections.abc import Coroutine
 from typing import Any
 
 from ..rate_limited_log import RateLimitedLog
-from . import former_protocol
+from . import legacy_protocol
 from .connection import Connection
-from .dialing import Dialer
+from .dialer import Dialer
 from .headers import Identity, Program
 from .limits import PeerLimits
 from .receiver import Receiver
@@ -36,7 +36,7 @@ class TransportContext:
         self.identity = identity
         self.limits = limits
         self.tick_seconds = tick_seconds
-        greeting = former_protocol.greeting(identity.cluster_id, identity.id)
+        greeting = legacy_protocol.greeting(identity.cluster_id, identity.id)
         self.dialer = Dialer(tls_client, limits, self.track, greeting)
         self.receiver: Receiver
         """Set by :meth:`.peers.Peers.start`, before anything can arrive."""

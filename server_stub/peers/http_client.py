@@ -79,7 +79,7 @@ class Questions:
     ) -> None:
         self._calls = calls
         self._is_bundled = is_bundled
-        self._turns = asyncio.Semaphore(context.limits.max_calls)
+        self._slices = asyncio.Semaphore(context.limits.max_calls)
         self._renewals = Renewals(context, calls)
 
     async def probe(self, timeout_seconds: float) -> None:
@@ -141,7 +141,7 @@ class Questions:
 
     async def _in_turn(self, request: Request, body: bytes, losses: int) -> Response:
         """Ask once few enough questions are open, unless the member was lost meanwhile."""
-        async with self._turns:
+        async with self._slices:
             if losses != self._calls.losses:
                 raise PeerUnreachable("the member was lost")
             return await self._calls.call(request, body)

@@ -9,7 +9,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Final
 
-from ..caller_certificates import ANY_CALLER, CallerRules
+from ..client_certificates import ANY_CALLER, CallerRules
 from ..raft.messages import Message
 from ..version import SERVER_VERSION, Release
 from .connection import Connection, Request, Response
@@ -19,12 +19,12 @@ from .headers import TARGET, Caller, Identity, Rejected
 from .http_client import Questions
 from .http_handlers import NOT_FOUND, Answers, check_method
 from .limits import PeerLimits
-from .listening import Listener
+from .listener import Listener
 from .peer import Peer
 from .pipeline import MESSAGE
 from .receiver import PeerUnreachable, Receiver
-from .snapshot_receiving import SnapshotReceiver
-from .snapshot_sending import SNAPSHOT, SnapshotSender
+from .snapshot_receiver import SnapshotReceiver
+from .snapshot_sender import SNAPSHOT, SnapshotSender
 from .streams import STREAMS
 from .traffic import Traffic
 from .wire import BadMessage, check_plain, decode

@@ -41,7 +41,7 @@ from ..raft.core import Ready
 from ..raft.messages import Message
 from ..storage.backend import BackendError, LmdbBackend
 from ..storage.directories import sync_directory
-from ..storage.exchange import NameTooLong, export, export_state, import_state
+from ..storage.etcd_format import NameTooLong, export, export_state, import_state
 from ..storage.read_only import ReadOnlyBackend
 from ..storage.snapshot import SnapshotFiles
 from ..storage.wal import Wal

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from ....server_stub.local.any_member import AnyMember
+from ....server_stub.local.base_member import AnyMember
 from ....server_stub.local.calls import MemberStatus
 from ....server_stub.local.cluster import LocalCluster
 from .orders import BadOrder, Order

@@ -29,7 +29,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     TxnRequest,
 )
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
-from etcd_pinwheel.server_stub.api.checks import check_txn
+from etcd_pinwheel.server_stub.api.validation import check_txn
 from etcd_pinwheel.server_stub.apply.ranges import read_range
 from tests.support.client.store_streams import TTL, Request, StoreStreams
 from tests.support.client.unreliable_store import MAX_TXN_OPS, UnreliableStore

@@ -13,7 +13,7 @@ from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refused
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, RangeRequest
 from etcd_pinwheel.protos.mvccpb import KeyValue
-from etcd_pinwheel.server_stub.api.checks import check_txn
+from etcd_pinwheel.server_stub.api.validation import check_txn
 from etcd_pinwheel.server_stub.apply.applier import Applier
 from etcd_pinwheel.server_stub.apply.membership import Membership
 from etcd_pinwheel.server_stub.apply.quota import Quota

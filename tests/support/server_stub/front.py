@@ -22,7 +22,7 @@ from hyperframe.frame import (
 from etcd_pinwheel.protos import etcdserverpb, rpcs
 from etcd_pinwheel.protos.errors import Code, Refusal, Refused
 from etcd_pinwheel.server_stub.api.call import Call, HttpRequest, HttpResponse, Method
-from etcd_pinwheel.server_stub.listener import Front, Limits
+from etcd_pinwheel.server_stub.listener import Limits, Listener
 
 
 @dataclass
@@ -120,7 +120,7 @@ async def broken(request: HttpRequest) -> HttpResponse:
 class Served:
     """A running front."""
 
-    front: Front
+    front: Listener
     services: Services
     host: str
     port: int
@@ -146,7 +146,7 @@ async def serve() -> AsyncIterator[Serve]:
                 Method(rpcs.WATCH_WATCH, services.watch),
             ]
             routes = {"/hello": hello, "/broken": broken}
-            front = Front({m.rpc.path: m for m in methods}, routes, Limits(**limits))
+            front = Listener({m.rpc.path: m for m in methods}, routes, Limits(**limits))
             host, port = await front.listen("127.0.0.1", 0, ssl)
             stack.push_async_callback(front.close, 0.0)
             return Served(front, services, host, port)
@@ -168,7 +168,7 @@ def serve_factory() -> Callable[[], AbstractContextManager[Served]]:
                     Method(rpcs.KV_PUT, services.put),
                     Method(rpcs.WATCH_WATCH, services.watch),
                 ]
-                front = Front({m.rpc.path: m for m in methods}, {"/hello": hello})
+                front = Listener({m.rpc.path: m for m in methods}, {"/hello": hello})
                 return Served(front, services, *await front.listen("127.0.0.1", 0))
 
             served = runner.run(start())

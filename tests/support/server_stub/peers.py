@@ -15,7 +15,7 @@ import pytest
 
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.protos.etcdserverpb import LeaseTimeToLiveResponse
-from etcd_pinwheel.server_stub.accepting import ProtocolServer, bind
+from etcd_pinwheel.server_stub.acceptor import ProtocolServer, bind
 from etcd_pinwheel.server_stub.cluster.membership import ClusterMember
 from etcd_pinwheel.server_stub.local import FaultProxy, ReservedPorts
 from etcd_pinwheel.server_stub.mvcc.hashing import KVHash

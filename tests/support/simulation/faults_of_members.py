@@ -7,7 +7,7 @@ from typing import Any
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.protos.errors import Refused
 from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry
-from etcd_pinwheel.server_stub.auth.rights import Rights
+from etcd_pinwheel.server_stub.auth.authorizer import Authorizer
 from etcd_pinwheel.server_stub.auth.tokens import SimpleTokens
 from etcd_pinwheel.server_stub.auth.user import ANYBODY
 from etcd_pinwheel.server_stub.lease.lessor import Lease, Lessor
@@ -112,10 +112,10 @@ def progress_sent_before_events(patch: Patch) -> None:
 
 def permission_checked_before_and_not_at_apply(patch: Patch) -> None:
     """27: a write is checked when it is proposed, and not against what the log says by then."""
-    check, write = Rights.check_entry, Service.write
+    check, write = Authorizer.check_entry, Service.write
 
     def checked_first(service: Service, operation: Operation) -> None:
-        request, rights = operation.request, service.member.parts.applier.rights
+        request, rights = operation.request, service.member.parts.applier.authorizer
         user = service._identify(operation) or ANYBODY
         name = next(field.name for field, _ in request.ListFields() if field.name != "header")
         try:
@@ -126,7 +126,7 @@ def permission_checked_before_and_not_at_apply(patch: Patch) -> None:
             write(service, operation)
 
     patch(Service, "write", checked_first)
-    patch(Rights, "check_entry", lambda *_: None)
+    patch(Authorizer, "check_entry", lambda *_: None)
 
 
 def token_outlives_its_user(patch: Patch) -> None:

@@ -135,7 +135,7 @@ class Service:
             operation.has_bad_token()
             return
         try:
-            self.member.parts.applier.rights.check_read(user, operation.key)
+            self.member.parts.applier.authorizer.check_read(user, operation.key)
         except Refused:
             operation.fails("refused")
             return

@@ -11,7 +11,7 @@ from hyperframe.frame import DataFrame, GoAwayFrame, PingFrame
 
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
-from etcd_pinwheel.server_stub.listener import Front, http2_connection
+from etcd_pinwheel.server_stub.listener import Listener, http2_connection
 from tests.support.server_stub.inprocess.sockets import caller, is_over, nothing_left_open
 from tests.support.server_stub.inprocess.stubs import Stubs
 
@@ -139,7 +139,7 @@ async def test_nothing_is_left_behind(serve: Any, raw: Any) -> None:
 async def test_a_port_in_use_is_an_error_that_names_it(serve: Any) -> None:
     served = await serve()
     with pytest.raises(OSError, match=f"{served.port}") as caught:
-        await Front({}).listen("127.0.0.1", served.port)
+        await Listener({}).listen("127.0.0.1", served.port)
     assert "127.0.0.1" in str(caught.value)
 
 
@@ -149,13 +149,13 @@ async def test_a_port_is_free_again_at_once(serve: Any, raw: Any) -> None:
     client.send(*client.put(1))
     await client.trailers(1)
     await served.front.close(0)
-    again = Front({})
+    again = Listener({})
     assert await again.listen("127.0.0.1", served.port) == ("127.0.0.1", served.port)
     await again.close()
 
 
 async def test_host_names_and_no_host() -> None:
-    front = Front({})
+    front = Listener({})
     host, port = await front.listen("localhost", 0)
     assert host == "127.0.0.1"
     reader, writer = await asyncio.open_connection("127.0.0.1", port)

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from etcd_pinwheel.protos import raftpb
-from etcd_pinwheel.server_stub.peers import PeerLimits, UnusableSnapshot, snapshot_sending
+from etcd_pinwheel.server_stub.peers import PeerLimits, UnusableSnapshot, snapshot_sender
 from etcd_pinwheel.server_stub.peers.frames import with_length
 from etcd_pinwheel.server_stub.peers.wire import Encoder
 from tests.support.server_stub.peers import (
@@ -138,14 +138,14 @@ async def test_an_interrupted_transfer(make, proxy, database, monkeypatch, fault
         "shrink": lambda: database.write_bytes(b""),
         "change": lambda: database.write_bytes(b"date" * (1 << 20)),
     }
-    in_thread, reads = snapshot_sending.in_thread, iter(range(10_000))
+    in_thread, reads = snapshot_sender.in_thread, iter(range(10_000))
 
     async def faulty(work):
         if next(reads) == 100:
             faults[fault]()
         return await in_thread(work)
 
-    monkeypatch.setattr(snapshot_sending, "in_thread", faulty)
+    monkeypatch.setattr(snapshot_sender, "in_thread", faulty)
     assert not await a.peers.send_snapshot(snapshot(A, B), database)
     await soon(lambda: b.peers.traffic[A].snapshot_receive_failures)
     assert files(b) == b.receiver.snapshots == []

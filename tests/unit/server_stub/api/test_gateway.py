@@ -19,7 +19,7 @@ from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.api import gateway
 from etcd_pinwheel.server_stub.api.call import Call, HttpRequest, HttpResponse, Method
 from etcd_pinwheel.server_stub.api.gateway import Gateway
-from etcd_pinwheel.server_stub.listener import Front, Limits
+from etcd_pinwheel.server_stub.listener import Limits, Listener
 from etcd_pinwheel.server_stub.listener.http1 import Http1Connection
 from tests.support.paths import DATA
 
@@ -230,7 +230,7 @@ Connect = Callable[[], Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWrite
 
 @pytest.fixture
 async def connect(services: Services) -> AsyncIterator[Connect]:
-    front = Front({}, services.routes, Limits(linger_seconds=0.05, max_message_bytes=50_000))
+    front = Listener({}, services.routes, Limits(linger_seconds=0.05, max_message_bytes=50_000))
     address = await front.listen("127.0.0.1", 0)
     yield lambda: asyncio.open_connection(*address)
     await front.close()

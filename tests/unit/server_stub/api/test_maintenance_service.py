@@ -39,7 +39,7 @@ from etcd_pinwheel.server_stub.api.snapshots import (
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.store import Store
 from etcd_pinwheel.server_stub.storage.backend import BackendError, LmdbBackend
-from etcd_pinwheel.server_stub.storage.exchange import load
+from etcd_pinwheel.server_stub.storage.etcd_format import load
 from etcd_pinwheel.server_stub.version import CLUSTER_VERSION, SERVER_VERSION
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
 

@@ -27,7 +27,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     TxnRequest,
     TxnResponse,
 )
-from etcd_pinwheel.server_stub.api.checks import (
+from etcd_pinwheel.server_stub.api.validation import (
     MAX_NESTING,
     NESTED_TOO_DEEPLY,
     check_delete,

@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel.protos import authpb
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos.errors import Refused
-from etcd_pinwheel.server_stub.auth.rights import Rights
+from etcd_pinwheel.server_stub.auth.authorizer import Authorizer
 from etcd_pinwheel.server_stub.auth.store import AuthStore
 from etcd_pinwheel.server_stub.auth.user import User
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
@@ -63,7 +63,7 @@ def test_each_key_counts(
         lessor.attach(LEASE, key)
     for key in detached:
         lessor.detach(key)
-    rights, ann = Rights(store, lessor), User("ann", store.revision)
+    rights, ann = Authorizer(store, lessor), User("ann", store.revision)
     for check in (rights.check_lease_writes, rights.check_lease_reads):
         if allowed:
             check(ann, LEASE)
@@ -78,5 +78,5 @@ def test_many_keys_under_one_permission_are_one_comparison(store: Counted) -> No
     lessor.grant(LEASE, 60, 0.0)
     for number in range(1000):
         lessor.attach(LEASE, b"a%d" % number)
-    Rights(store, lessor).check_lease_writes(User("ann", store.revision), LEASE)
+    Authorizer(store, lessor).check_lease_writes(User("ann", store.revision), LEASE)
     assert store.asked == 1

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from etcd_pinwheel.server_stub.caller_certificates import CallerRules
+from etcd_pinwheel.server_stub.client_certificates import CallerRules
 from etcd_pinwheel.server_stub.config import PeerTlsSettings
 from etcd_pinwheel.server_stub.peers import PeerLimits, PeerUnreachable, fetch_cluster
 from etcd_pinwheel.server_stub.tls import PeerTls, TlsError, peer_tls

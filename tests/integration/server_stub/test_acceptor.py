@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_pinwheel.server_stub.accepting import (
+from etcd_pinwheel.server_stub.acceptor import (
     Acceptor,
     ProtocolServer,
     bind,

@@ -12,9 +12,9 @@ from http import HTTPStatus
 from typing import Any, Final, cast
 from urllib.parse import urlsplit
 
-from ..accepting import Acceptor, bind, bind_path, bound_to, socket_path
-from ..caller_certificates import CallerRules
-from . import former_protocol
+from ..acceptor import Acceptor, bind, bind_path, bound_to, socket_path
+from ..client_certificates import CallerRules
+from . import legacy_protocol
 from .connection import BadHttp, Connection, Request, Response
 from .context import TransportContext
 from .headers import Rejected
@@ -24,7 +24,7 @@ Serve = Callable[[Connection, Request], Awaitable[Response | None]]
 
 _LAST: Final = {"connection": "close"}
 _OTHER_PROTOCOLS: Final[Mapping[bytes, str]] = {
-    former_protocol.BEGINNING: former_protocol.ADVICE,
+    legacy_protocol.BEGINNING: legacy_protocol.ADVICE,
     b"\x16\x03": "TLS on a port without TLS",
     b"PRI * HTTP/2": "HTTP/2, or gRPC: this is not the port for clients",
 }
@@ -116,9 +116,9 @@ class Listener:
 
     async def _first_request(self, connection: Connection) -> Request | None:
         beginning = await connection.beginning()
-        if beginning.startswith(former_protocol.BEGINNING):
+        if beginning.startswith(legacy_protocol.BEGINNING):
             connection.write(self._context.dialer.greeting)
-        elif beginning.startswith(former_protocol.MAGIC):  # it only wants to know what this is
+        elif beginning.startswith(legacy_protocol.MAGIC):  # it only wants to know what this is
             return None
         for known, reason in _OTHER_PROTOCOLS.items():
             if beginning.startswith(known):

@@ -10,7 +10,7 @@ from ..mvcc.slices import Work
 T = TypeVar("T")
 
 
-class Turns:
+class SliceRunner:
     """Does long work in slices: one slice in each turn of the loop, however many callers there are.
 
     The first slice is done at once: small work has no others, and never waits.

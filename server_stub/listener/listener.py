@@ -7,7 +7,7 @@ import socket
 import ssl as tls
 from collections.abc import Mapping
 
-from ..accepting import (
+from ..acceptor import (
     ProtocolServer,
     bind,
     bind_path,
@@ -15,7 +15,7 @@ from ..accepting import (
     descriptors_for_clients,
 )
 from ..api.call import ClientBytes, HttpHandler, Method
-from ..caller_certificates import ANY_CALLER, CallerRules
+from ..client_certificates import ANY_CALLER, CallerRules
 from .connection import UnknownConnection
 from .context import FrontContext
 from .limits import Limits
@@ -23,7 +23,7 @@ from .origins import Origins
 from .request_log import RequestLog
 
 
-class Front:
+class Listener:
     """Serves gRPC methods and HTTP handlers at the client port.
 
     ``methods`` are the RPCs by path, ``routes`` the HTTP handlers by path. Not thread-safe: use it

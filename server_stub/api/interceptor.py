@@ -23,11 +23,11 @@ from ...protos.errors import (
 from ...protos.etcdserverpb import MemberListRequest, RangeRequest, TxnRequest
 from ..raft.core import Raft
 from ..raft.messages import NO_MEMBER
-from ..services.access import Access
+from ..services.authentication import Authenticator
 from ..services.stream_cutoff import StreamCutoff
+from .auth_requirements import NEEDS, Need
 from .call import Call, Method
-from .checks import is_read_only, is_serializable
-from .needs import NEEDS, Need
+from .validation import is_read_only, is_serializable
 
 
 class Served(IntEnum):
@@ -93,7 +93,7 @@ left out: a balancer that asks it would then send writes, too.
 
 
 def guarded(
-    method: Method, raft: Raft, cutoff: StreamCutoff, access: Access, learner_reads: str
+    method: Method, raft: Raft, cutoff: StreamCutoff, access: Authenticator, learner_reads: str
 ) -> Method:
     """Return `method` behind the guard; ``learner_reads`` is the setting of that name."""
     need = NEEDS.get(method.rpc.path, Need.NOBODY)
@@ -114,9 +114,9 @@ def guarded(
         try:
             call.user = await access.user_of(call.metadata, call.common_name)
             if need is Need.ROOT:
-                access.rights.check_root(call.user)
+                access.authorizer.check_root(call.user)
             elif need is Need.USER:
-                access.rights.check_known(call.user)
+                access.authorizer.check_known(call.user)
         except Refused:
             if method.check is not None:
                 method.check(request)

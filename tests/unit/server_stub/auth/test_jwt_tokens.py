@@ -13,7 +13,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
-from etcd_pinwheel.server_stub.auth.signed_tokens import SignedTokens, TokenKeyError
+from etcd_pinwheel.server_stub.auth.jwt_tokens import SignedTokens, TokenKeyError
 from etcd_pinwheel.server_stub.auth.user import User
 from etcd_pinwheel.server_stub.config.settings import JwtSettings
 from tests.support.certificates import sign

@@ -12,7 +12,7 @@ from etcd_pinwheel.server_stub.bbolt.reader import BboltReader
 from etcd_pinwheel.server_stub.bbolt.writer import BboltWriter
 from etcd_pinwheel.server_stub.mvcc.backend import CLUSTER_VERSION_KEY, DOWNGRADE_KEY, Bucket
 from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
-from etcd_pinwheel.server_stub.storage.exchange import NameTooLong, export, load
+from etcd_pinwheel.server_stub.storage.etcd_format import NameTooLong, export, load
 from etcd_pinwheel.server_stub.storage.position import CONF_STATE_KEY
 
 

@@ -11,7 +11,7 @@ from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import NO_LEADER, NOT_SUPPORTED_FOR_LEARNER, Refusal, Refused
 from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.api.call import Call, Method
-from etcd_pinwheel.server_stub.api.guard import LEARNER_SERVES, guarded
+from etcd_pinwheel.server_stub.api.interceptor import LEARNER_SERVES, guarded
 
 READ = {"request_range": {"key": b"k"}}
 STALE_READ = {"request_range": {"key": b"k", "serializable": True}}

@@ -20,7 +20,7 @@ from .context import TransportContext
 from .frames import NUMBER
 from .headers import Rejected
 from .receiver import UnusableSnapshot
-from .snapshot_sending import DIGEST, digest_header
+from .snapshot_sender import DIGEST, digest_header
 from .traffic import Traffic
 from .wire import BadMessage, check_ends, decode
 

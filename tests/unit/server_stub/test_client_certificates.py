@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from etcd_pinwheel.server_stub.caller_certificates import CallerRules, RevocationList
+from etcd_pinwheel.server_stub.client_certificates import CallerRules, RevocationList
 from tests.support.certificates import sign
 from tests.support.server_stub.inprocess.revocations import revocation_list
 

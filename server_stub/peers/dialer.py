@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 from urllib.parse import urlsplit
 
-from ..accepting import socket_path
-from . import former_protocol
+from ..acceptor import socket_path
+from . import legacy_protocol
 from .connection import Connection, NoAnswer
 from .limits import PeerLimits
 from .receiver import PeerUnreachable
@@ -30,7 +30,7 @@ class Dialer:
     limits: PeerLimits
     opened: Callable[[Connection], None] = lambda _: None
     """Called with every connection that is made."""
-    greeting: bytes = field(default_factory=former_protocol.greeting)
+    greeting: bytes = field(default_factory=legacy_protocol.greeting)
 
     async def dial(self, url: str) -> Connection:
         """Connect to a URL within ``connect_seconds``. Raises ``PeerUnreachable``."""
@@ -56,7 +56,7 @@ class Dialer:
             raise PeerUnreachable(f"{url}: no answer within {seconds:g} s") from None
         except (OSError, ValueError) as error:
             if isinstance(error, NoAnswer) and await self._speaks_former_protocol(url):
-                raise former_protocol.FormerProtocol(f"{url}: {former_protocol.ADVICE}") from None
+                raise legacy_protocol.FormerProtocol(f"{url}: {legacy_protocol.ADVICE}") from None
             raise PeerUnreachable(f"{url}: {error}") from None
 
     async def _speaks_former_protocol(self, url: str) -> bool:
@@ -66,7 +66,7 @@ class Dialer:
                 connection = await self._connect(url)
                 try:
                     connection.write(self.greeting)
-                    return (await connection.beginning()).startswith(former_protocol.BEGINNING)
+                    return (await connection.beginning()).startswith(legacy_protocol.BEGINNING)
                 finally:
                     connection.abort()
         return False

@@ -40,7 +40,7 @@ class Leases(Protocol):
         ...
 
 
-class Rights:
+class Authorizer:
     """Compares requests with the auth store. While authentication is off, all is allowed."""
 
     def __init__(self, store: AuthStore, leases: Leases) -> None:

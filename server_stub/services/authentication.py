@@ -21,7 +21,7 @@ from ...protos.etcdserverpb import (
     InternalRaftRequest,
 )
 from ..apply.applier import Applier
-from ..auth.signed_tokens import SignedTokens
+from ..auth.jwt_tokens import SignedTokens
 from ..auth.tokens import new_prefix
 from ..auth.user import ANYBODY, User
 from .passwords import Passwords
@@ -41,7 +41,7 @@ def token_in(metadata: Mapping[str, str | bytes]) -> str | None:
     return token if isinstance(token, str) else None
 
 
-class Access:
+class Authenticator:
     """Identifies the callers of this member."""
 
     def __init__(
@@ -60,7 +60,7 @@ class Access:
         ``by_certificate``: whether the common name of a client's certificate is its user.
         """
         self.store = applier.auth
-        self.rights = applier.rights
+        self.authorizer = applier.authorizer
         self._applier = applier
         self._reads = reads
         self._proposals = proposals
