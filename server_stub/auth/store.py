@@ -41,8 +41,15 @@ class AuthStore:
     Invariant: every change but switching on increases ``revision`` by one, in the same batch.
     """
 
-    def __init__(self, backend: Backend, token_ttl_seconds: float = TOKEN_TTL_SECONDS) -> None:
+    def __init__(
+        self,
+        backend: Backend,
+        token_ttl_seconds: float = TOKEN_TTL_SECONDS,
+        *,
+        is_legacy: Callable[[], bool] = lambda: False,
+    ) -> None:
         self._backend = backend
+        self._is_legacy = is_legacy
         self._users: dict[str, authpb.User] = {}
         self._roles: dict[str, authpb.Role] = {}
         self._key_sets: dict[str, tuple[KeySet, KeySet]] = {}
