@@ -1,6 +1,6 @@
-"""Writes docs/server/differences.md from the table.
+"""Generator of docs/server/differences.md from tests/data/known_differences.toml.
 
-python tests/support/lockstep/document.py
+python -m tests.support.lockstep.document
 """
 
 from __future__ import annotations
@@ -14,14 +14,20 @@ DOCUMENT = ROOT / "docs" / "server" / "differences.md"
 INTRODUCTION = """\
 # Differences from etcd
 
-The server follows the behaviour of etcd 3.7. The tests compare it with a real one, answer by
-answer. This table is the complete list of what may differ: a difference that is not in it fails a
-test, and so does a row that is not needed.
+The bundled server implements etcd 3.7, and differential tests compare its responses with those of
+a real etcd. The table below lists every difference that those tests find. An unlisted difference
+fails a test, and so does a row that no longer applies.
 
-Not there at all: the v2 API, the discovery services, etcd's proxies (`etcd gateway`, `etcd
-grpc-proxy`), and watches of the JSON gateway over WebSocket.
+## Unsupported features
 
-| What | etcd 3.7 | Here | Why |
+- The v2 API
+- Bootstrapping through a discovery service or DNS SRV records
+- etcd's proxies, `etcd gateway` and `etcd grpc-proxy`
+- WebSocket watches on the JSON gateway
+
+## Behavior
+
+| Case | etcd 3.7 | Bundled server | Reason |
 | --- | --- | --- | --- |
 """
 
