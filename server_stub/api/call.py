@@ -95,8 +95,8 @@ class Method:
     rpc: Rpc[Any, Any]
     serve: Callable[[Any, Call], Any]
     check: Callable[[Any], object] | None = None
-    """Raises ``Refused`` for bad arguments. A caller who is refused hears of them first, as from
-    etcd."""
+    """Raises ``Refused`` for invalid arguments, and may be async. As in etcd, that error takes
+    precedence over an authentication error."""
     counts: Counts = field(default_factory=Counts, compare=False)
 
 

@@ -10,6 +10,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import aclosing
 from dataclasses import replace
 from enum import IntEnum
+from inspect import isawaitable
 from typing import Any, Final
 
 from ...protos import rpcs
@@ -118,8 +119,8 @@ def guarded(
             elif need is Need.USER:
                 access.authorizer.check_known(call.user)
         except Refused:
-            if method.check is not None:
-                method.check(request)
+            if method.check is not None and isawaitable(checking := method.check(request)):
+                await checking
             raise
 
     async def serve_user(request: Any, call: Call) -> Any:

@@ -43,7 +43,7 @@ from .validation import (
     check_put,
     check_range,
     check_stream,
-    check_txn,
+    check_txn_in_slices,
     is_read_only,
     is_serializable,
 )
@@ -211,7 +211,7 @@ class KV:
     async def Txn(self, request: TxnRequest, call: Call) -> TxnResponse | Pieces:
         """Execute a txn; one that only reads does not go through the log."""
         await self._proposals.check_room(txn_cost(request))
-        self._check_txn(request)
+        await self._check_txn(request)
         if is_read_only(request):
             with self._proposals.durations.timed("readonly_txn"):
                 if not is_serializable(request):
@@ -244,8 +244,8 @@ class KV:
             store = self._store
             txn_compat.check_revisions(revisions, store.compacted_revision, store.revision)
 
-    def _check_txn(self, request: TxnRequest) -> None:
-        check_txn(request, self._settings.max_txn_ops)
+    async def _check_txn(self, request: TxnRequest) -> None:
+        await self._slices.run(check_txn_in_slices(request, self._settings.max_txn_ops))
 
     async def Compact(self, request: CompactionRequest, call: Call) -> CompactionResponse:
         """Compact old revisions; if the request says so, wait until they are deleted."""

@@ -12,7 +12,6 @@ from typing import Final
 from ...protos.errors import COMPACTED, FUTURE_REVISION, KEY_NOT_FOUND, PERMISSION_DENIED, Refused
 from ...protos.etcdserverpb import Compare, DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest
 from ..auth.keys import FROM_KEY
-from .validation import written_keys
 
 CHECKS_ALL_RANGES: Final = (3, 7)
 """In earlier releases only the member that has proposed a txn looks at its ranges."""
@@ -29,9 +28,9 @@ def check_puts(request: TxnRequest) -> None:
             for op in _all_of(branch)
             if op.request_put.ignore_value or op.request_put.ignore_lease
         ]
-        if kept and any(
-            end == FROM_KEY and key <= max(kept) for key, end in written_keys(branch)[1]
-        ):
+        deletes = (op.request_delete_range for op in _all_of(branch))
+        last = max(kept, default=None)
+        if last and any(each.range_end == FROM_KEY and each.key <= last for each in deletes):
             raise Refused(KEY_NOT_FOUND)
 
 

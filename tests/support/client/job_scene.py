@@ -29,8 +29,9 @@ from etcd_pinwheel.protos.etcdserverpb import (
     TxnRequest,
 )
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
-from etcd_pinwheel.server_stub.api.validation import check_txn
+from etcd_pinwheel.server_stub.api.validation import check_txn_in_slices
 from etcd_pinwheel.server_stub.apply.ranges import read_range
+from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from tests.support.client.store_streams import TTL, Request, StoreStreams
 from tests.support.client.unreliable_store import MAX_TXN_OPS, UnreliableStore
 from tests.support.client.virtual_loop import fresh_loop, seed_jitter
@@ -69,7 +70,7 @@ class RealStore(UnreliableStore):
         if isinstance(request, LeaseGrantRequest):
             request.ID = request.ID or next(self._lease_ids)
         if isinstance(request, TxnRequest):
-            check_txn(request, MAX_TXN_OPS)
+            run_to_end(check_txn_in_slices(request, MAX_TXN_OPS))
         try:
             answer: Message = self.apply(InternalRaftRequest(**{FIELDS[type(request)]: request}))
         except Refused as refused:

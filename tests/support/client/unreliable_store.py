@@ -13,12 +13,13 @@ from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refused
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, RangeRequest
 from etcd_pinwheel.protos.mvccpb import KeyValue
-from etcd_pinwheel.server_stub.api.validation import check_txn
+from etcd_pinwheel.server_stub.api.validation import check_txn_in_slices
 from etcd_pinwheel.server_stub.apply.applier import Applier
 from etcd_pinwheel.server_stub.apply.membership import Membership
 from etcd_pinwheel.server_stub.apply.quota import Quota
 from etcd_pinwheel.server_stub.apply.ranges import read_range
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
+from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from etcd_pinwheel.server_stub.mvcc.store import Store
 from tests.support.server_stub.memory_backend import MemoryBackend
 
@@ -154,7 +155,7 @@ class UnreliableStore:
                 assert isinstance(send.request, RangeRequest)
                 return read_range(self.store, send.request)
             if request.HasField("txn"):
-                check_txn(request.txn, MAX_TXN_OPS)
+                run_to_end(check_txn_in_slices(request.txn, MAX_TXN_OPS))
             return self.apply(request)
         except Refused as refused:
             return AttemptFailed(refused.refusal.wire_code, refused.refusal.text)

@@ -33,7 +33,7 @@ from etcd_pinwheel.server_stub.api.validation import (
     check_delete,
     check_put,
     check_range,
-    check_txn,
+    check_txn_in_slices,
     is_read_only,
     is_serializable,
 )
@@ -153,7 +153,10 @@ TXNS: list[tuple[str, dict[str, Any], Refusal | None]] = [
     ("fields", "refusal"), [row[1:] for row in TXNS], ids=[row[0] for row in TXNS]
 )
 def test_transactions(fields: dict[str, Any], refusal: Refusal | None) -> None:
-    assert refusal_of(lambda: check_txn(TxnRequest(**fields), MAX_OPS)) is refusal
+    assert (
+        refusal_of(lambda: run_to_end(check_txn_in_slices(TxnRequest(**fields), MAX_OPS)))
+        is refusal
+    )
 
 
 def within_each_other(txns: int, *ops: RequestOp) -> TxnRequest:
@@ -167,10 +170,15 @@ def within_each_other(txns: int, *ops: RequestOp) -> TxnRequest:
 
 def test_nested_txns() -> None:
     deepest = within_each_other(MAX_NESTING, put(b"k"))
-    assert refusal_of(lambda: check_txn(deepest, 128)) is None
+    assert refusal_of(lambda: run_to_end(check_txn_in_slices(deepest, 128))) is None
     deeper = within_each_other(MAX_NESTING + 1, put(b"k"))
-    assert refusal_of(lambda: check_txn(deeper, 128)) is NESTED_TOO_DEEPLY
-    assert refusal_of(lambda: check_txn(deeper, MAX_OPS)) is TOO_MANY_OPS
+    assert refusal_of(lambda: run_to_end(check_txn_in_slices(deeper, 128))) is NESTED_TOO_DEEPLY
+    assert refusal_of(lambda: run_to_end(check_txn_in_slices(deeper, MAX_OPS))) is TOO_MANY_OPS
+
+
+def test_validation_never_descends_below_the_nesting_limit() -> None:
+    request = within_each_other(5_000, put(b"k"))
+    assert refusal_of(lambda: run_to_end(check_txn_in_slices(request, 10**6))) is NESTED_TOO_DEEPLY
 
 
 def test_what_passes_can_be_parsed_by_members_and_clients() -> None:
@@ -181,7 +189,7 @@ def test_what_passes_can_be_parsed_by_members_and_clients() -> None:
     compare = Compare(key=b"k", version=1)
     ops = (get(b"k"), put(b"k", prev_kv=True), nested(compare=[compare], success=[get(b"k")]))
     deepest = within_each_other(MAX_NESTING - 1, *ops)
-    check_txn(deepest, 128)
+    run_to_end(check_txn_in_slices(deepest, 128))
     request = parse_request(InternalRaftRequest(txn=deepest).SerializeToString())
     assert request.txn == deepest
     reply = run_to_end(writes.txn(request.txn))
