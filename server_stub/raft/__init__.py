@@ -1,5 +1,5 @@
-"""Raft with learners, as one pure state machine. The driver sends, saves and waits.
+"""Raft with learners, as a sans-I/O state machine modeled on etcd-io/raft.
 
-Start at :class:`.core.Raft`; :mod:`.node` has the state, :mod:`.invariants` what always holds. The
-design is etcd-io/raft's. "Paper" is the extended Raft paper, "thesis" is Ongaro's dissertation.
+Start at :class:`.core.Raft`. :mod:`.node` holds the state, and :mod:`.invariants` checks it. In
+citations, "paper" is the extended Raft paper and "thesis" is Ongaro's dissertation.
 """

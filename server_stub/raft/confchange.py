@@ -1,14 +1,14 @@
-"""Cluster configurations, and the changes from one to the next.
+"""Cluster configurations and configuration changes, including joint consensus.
 
-A simple change moves at most one voter, so that the quorums before and after it overlap. Any other
-change goes through a joint configuration, in which decisions need a majority of the old voters
-(outgoing) and one of the new voters (incoming). A voter that becomes a learner in a joint change
-stays a voter until the cluster leaves the joint configuration; until then it is in `learners_next`.
+A simple change adds or removes at most one voter, so the old and new quorums overlap. Any other
+change goes through a joint configuration, in which a decision needs a majority of both the outgoing
+and the incoming voters. A voter that a joint change demotes to learner keeps its vote, and is
+listed in `learners_next`, until the cluster leaves the joint configuration.
 
-This module decides what a change *does*. The core decides *when* it takes effect: when it is
-applied.
+This module computes the result of a change. :mod:`.membership` switches to that result when the
+change is applied.
 
-Source: Raft thesis, chapter 4; etcd's raft library for the meaning of each kind of change.
+Source: Raft thesis, chapter 4, and etcd-io/raft for the meaning of each change type.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ AnyChange: TypeAlias = raftpb.ConfChange | raftpb.ConfChangeV2
 
 
 class ChangeRefused(Exception):
-    """A change or a stored configuration that breaks an invariant."""
+    """A configuration change or a stored configuration that violates an invariant."""
 
 
 class Change(NamedTuple):
-    """One step of a change. `node_id` 0: the applier rejected the change, and nothing happens."""
+    """One step of a configuration change. A `node_id` of 0 marks a rejected step, a no-op."""
 
     type: int
     node_id: int
@@ -36,23 +36,22 @@ class Change(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Configuration:
-    """The voters and learners, and whether a change of voters is in progress.
+    """The voters and learners of a cluster, including the state of a joint change.
 
-    An empty configuration is valid: the member does not know its peers yet.
+    The configuration is empty until the member learns about its peers.
     """
 
     voters: Joint = NO_VOTERS
     learners: frozenset[int] = frozenset()
     """Invariant: no member is both voter and learner."""
     learners_next: frozenset[int] = frozenset()
-    """Voters that become learners when the joint configuration ends. Invariant: they are in
-    `outgoing`."""
+    """Outgoing voters that become learners when the cluster leaves the joint configuration."""
     auto_leave: bool = False
-    """The leader ends the joint configuration automatically. Invariant: only when joint."""
+    """Whether the leader leaves the joint configuration automatically. False unless joint."""
 
     @classmethod
     def from_conf_state(cls, state: raftpb.ConfState) -> Configuration:
-        """Read a stored configuration; raises :class:`ChangeRefused` if it breaks an invariant."""
+        """Load a stored configuration, or raise :class:`ChangeRefused` if it is invalid."""
         return checked(
             cls(
                 Joint.of(frozenset(state.voters), frozenset(state.voters_outgoing)),
@@ -63,7 +62,7 @@ class Configuration:
         )
 
     def to_conf_state(self) -> raftpb.ConfState:
-        """Return the configuration in the format of snapshots and the store."""
+        """Return the configuration as the ConfState that snapshots and the backend store."""
         return raftpb.ConfState(
             voters=sorted(self.voters.incoming.voters),
             voters_outgoing=sorted(self.voters.outgoing.voters),
@@ -74,15 +73,15 @@ class Configuration:
 
     @property
     def is_joint(self) -> bool:
-        """Whether a change of voters is under way."""
+        """Whether this is a joint configuration."""
         return self.voters.is_joint
 
     def members(self) -> frozenset[int]:
-        """Return the voters of both halves and the learners."""
+        """Return the incoming voters, the outgoing voters and the learners."""
         return self.voters.ids | self.learners
 
     def violation(self) -> str | None:
-        """Return a broken invariant; None if all hold."""
+        """Describe the first violated invariant, or return None if all hold."""
         incoming, outgoing = self.voters.incoming.voters, self.voters.outgoing.voters
         if 0 in self.members():
             return "0 is not a valid id"
@@ -100,14 +99,14 @@ class Configuration:
 
 
 def checked(configuration: Configuration) -> Configuration:
-    """Return `configuration`, or raise :class:`ChangeRefused` if it breaks an invariant."""
+    """Return `configuration`, or raise :class:`ChangeRefused` if it violates an invariant."""
     if violation := configuration.violation():
         raise ChangeRefused(violation)
     return configuration
 
 
 def simple(configuration: Configuration, changes: Iterable[Change]) -> Configuration:
-    """Apply changes that together move at most one voter; the result is not joint."""
+    """Apply changes that add or remove at most one voter in total, without joint consensus."""
     if configuration.is_joint:
         raise ChangeRefused("can't apply simple config change in joint config")
     after = _with(configuration, changes)
@@ -119,7 +118,7 @@ def simple(configuration: Configuration, changes: Iterable[Change]) -> Configura
 def enter_joint(
     configuration: Configuration, changes: Iterable[Change], auto_leave: bool
 ) -> Configuration:
-    """Apply any changes; decisions then need the old and the new voters."""
+    """Apply `changes` and enter a joint configuration of the old and new voters."""
     if configuration.is_joint:
         raise ChangeRefused("config is already joint")
     before = configuration.voters.incoming.voters
@@ -130,7 +129,7 @@ def enter_joint(
 
 
 def leave_joint(configuration: Configuration) -> Configuration:
-    """End the joint configuration: only the incoming voters remain, and `learners_next` learn."""
+    """Leave the joint configuration: drop the outgoing voters and demote `learners_next`."""
     if not configuration.is_joint:
         raise ChangeRefused("can't leave a non-joint config")
     return checked(
@@ -142,7 +141,7 @@ def leave_joint(configuration: Configuration) -> Configuration:
 
 
 def _with(configuration: Configuration, changes: Iterable[Change]) -> Configuration:
-    """Return `configuration` after all changes, however many voters they move."""
+    """Apply `changes` to `configuration`, with no limit on how many voters change."""
     for change in changes:
         if change.node_id != 0:
             configuration = _with_one(configuration, change)
@@ -175,7 +174,7 @@ def _moved(
     learners: frozenset[int] = frozenset(),
     learners_next: frozenset[int] = frozenset(),
 ) -> Configuration:
-    """Move `node` to the given sets; the outgoing voters stay as they are."""
+    """Move `node` into the given sets, leaving the outgoing voters unchanged."""
     incoming, outgoing = configuration.voters.incoming.voters, configuration.voters.outgoing.voters
     return Configuration(
         Joint.of(incoming - node | voters, outgoing),
@@ -186,13 +185,13 @@ def _moved(
 
 
 def changes_of(change: AnyChange) -> tuple[Change, ...]:
-    """Return the steps of a change of either version."""
+    """Return the steps of a ConfChange or a ConfChangeV2."""
     singles = (change,) if isinstance(change, raftpb.ConfChange) else change.changes
     return tuple(Change(single.type, single.node_id) for single in singles)
 
 
 def leaves_joint(change: AnyChange) -> bool:
-    """Return whether this is the empty change, which ends the joint configuration."""
+    """Return whether `change` is the empty ConfChangeV2, which leaves a joint configuration."""
     return (
         isinstance(change, raftpb.ConfChangeV2)
         and not change.changes
@@ -201,10 +200,11 @@ def leaves_joint(change: AnyChange) -> bool:
 
 
 def enters_joint(change: AnyChange) -> bool:
-    """Return whether a change goes through a joint configuration.
+    """Return whether `change` enters a joint configuration.
 
-    It does if it has several steps or asks for it. Several steps that together move one voter would
-    not need it, but that depends on the configuration, and the proposer must know in advance.
+    That is the case if it has several steps or requests a joint transition. Several steps that
+    change only one voter in total would not need joint consensus. But that depends on the
+    configuration, and the proposer must know the outcome in advance.
     """
     return isinstance(change, raftpb.ConfChangeV2) and (
         len(change.changes) > 1 or change.transition != raftpb.ConfChangeTransitionAuto
@@ -218,7 +218,7 @@ def is_rejected(change: AnyChange) -> bool:
 
 
 def changed(configuration: Configuration, change: AnyChange) -> Configuration:
-    """Return the configuration after a committed change; raises :class:`ChangeRefused`."""
+    """Return the configuration after a committed change, or raise :class:`ChangeRefused`."""
     if leaves_joint(change):
         return leave_joint(configuration)
     if is_rejected(change):
@@ -230,7 +230,7 @@ def changed(configuration: Configuration, change: AnyChange) -> Configuration:
 
 
 def decode_change(entry: raftpb.Entry) -> AnyChange:
-    """Return the change in a log entry of either conf-change type."""
+    """Decode an EntryConfChange or EntryConfChangeV2 entry."""
     if entry.Type == raftpb.EntryConfChangeV2:
         return raftpb.ConfChangeV2.FromString(entry.Data)
     return raftpb.ConfChange.FromString(entry.Data)

@@ -1,4 +1,4 @@
-"""The settings of one member's Raft."""
+"""Raft settings."""
 
 from __future__ import annotations
 
@@ -7,38 +7,36 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Config:
-    """Settings of one :class:`.core.Raft`; the defaults are etcd's.
+    """The settings of a :class:`.core.Raft`, with etcd's defaults.
 
     Raises:
-        ValueError: a setting is invalid; the text names it.
+        ValueError: A setting is invalid. The message names it.
     """
 
     id: int
-    """This member; never 0."""
+    """This member's ID, which must not be 0."""
     election_ticks: int = 10
-    """A follower starts an election after one to two times this many ticks without a leader."""
+    """The minimum election timeout. The randomized timeout is up to twice as long."""
     heartbeat_ticks: int = 1
     pre_vote: bool = True
-    """Check that an election can be won before starting it (thesis 9.6)."""
+    """Whether to run a pre-vote before incrementing the term (thesis 9.6)."""
     check_quorum: bool = True
-    """A leader without an active quorum steps down, and members that have a leader refuse to
-    vote."""
+    """Whether a leader steps down without an active quorum, and followers honor its lease."""
     step_down_on_removal: bool = True
-    """A leader steps down when its own removal or demotion is applied."""
+    """Whether a leader steps down when it applies its own removal or demotion."""
     lease_reads: bool = False
-    """Answer reads without contacting a quorum, relying on bounded clock drift (thesis 6.4.1)."""
+    """Whether reads skip the quorum check, relying on bounded clock drift (thesis 6.4.1)."""
     max_message_bytes: int = 1 << 20
-    """Maximum payload of the entries in one append or in one message of forwarded proposals. A
-    larger entry is sent alone."""
+    """Maximum entry payload of a MsgApp or a forwarded MsgProp. A larger entry is sent alone."""
     max_inflight_messages: int = 512
-    """Maximum number of unanswered appends to one member."""
+    """Maximum number of in-flight appends per member."""
     max_inflight_bytes: int = 64 << 20
-    """Maximum payload of the unanswered appends to one member."""
+    """Maximum payload of the in-flight appends per member."""
     max_uncommitted_bytes: int = 1 << 30
-    """Maximum payload of uncommitted proposals; further ones are refused."""
+    """Maximum payload of uncommitted entries. Further proposals are dropped."""
 
     def __post_init__(self) -> None:
-        """Check the settings."""
+        """Validate the settings."""
         for name in (
             "id",
             "heartbeat_ticks",
@@ -47,13 +45,15 @@ class Config:
             "max_uncommitted_bytes",
         ):
             if getattr(self, name) < 1:
-                raise ValueError(f"{name} must be positive, is {getattr(self, name)}")
+                raise ValueError(f"{name} must be positive; got {getattr(self, name)}")
         if self.max_message_bytes < 0:
-            raise ValueError(f"max_message_bytes must not be negative: {self.max_message_bytes}")
+            raise ValueError(
+                f"max_message_bytes must not be negative; got {self.max_message_bytes}"
+            )
         if self.election_ticks <= self.heartbeat_ticks:
             raise ValueError(
                 f"election_ticks ({self.election_ticks}) must exceed "
                 f"heartbeat_ticks ({self.heartbeat_ticks})"
             )
         if self.lease_reads and not self.check_quorum:
-            raise ValueError("lease_reads needs check_quorum")
+            raise ValueError("lease_reads requires check_quorum")

@@ -1,12 +1,12 @@
-"""Raft for one member, as a pure state machine.
+"""The Raft state machine of one member.
 
-The driver passes in every input: ticks, messages, proposals. After each one it
+The driver feeds it ticks, messages and proposals. After each input, the driver:
 
-1. sends what :meth:`Raft.messages` returns;
-2. unless a save is running, takes :meth:`Raft.ready`, makes it durable, calls :meth:`Raft.saved`
-   and sends :meth:`Raft.messages` again;
-3. applies :meth:`Raft.committed` in order. It calls :meth:`Raft.apply_change` for each membership
-   change and :meth:`Raft.applied` for all entries.
+1. Sends the result of :meth:`Raft.messages`.
+2. Persists the result of :meth:`Raft.ready`, unless a save is in progress. It then calls
+   :meth:`Raft.saved` and sends :meth:`Raft.messages` again.
+3. Applies the result of :meth:`Raft.committed` in order. It calls :meth:`Raft.apply_change` for
+   each configuration change, and :meth:`Raft.applied` for all entries.
 """
 
 from __future__ import annotations
@@ -24,16 +24,15 @@ from .node import Node, ProposalDropped, ReadState, Ready, Role
 __all__ = ["LogLost", "ProposalDropped", "Raft", "ReadState", "Ready", "Role"]
 
 _WITHOUT_TERM = frozenset({raftpb.MsgProp, raftpb.MsgReadIndex, raftpb.MsgTransferLeader})
-"""Requests to the leader, which are valid in any term."""
+"""Requests to the leader that carry no term, because they are valid in any term."""
 
 
 class Raft(Node):
-    """The Raft state of one member.
+    """One member's Raft state machine.
 
-    Readable attributes: ``id``, ``term``, ``vote``, ``role``, ``leader`` (0: none known), ``log``,
-    ``configuration``, ``progress`` (of each member, while leading), ``transferee``, ``refused``
-    (messages ignored as invalid), ``dropped`` (forwarded proposals not accepted), and the
-    properties below.
+    Besides the properties, callers may read ``id``, ``term``, ``vote``, ``role``, ``leader`` (0 if
+    unknown), ``log``, ``configuration``, ``progress`` (only on the leader), ``transferee``,
+    ``invalid_messages`` and ``dropped``. :class:`.node.Node` describes them.
     """
 
     def __init__(
@@ -45,15 +44,15 @@ class Raft(Node):
         random: Callable[[int], int],
         snapshot: Callable[[], raftpb.Snapshot | None] = lambda: None,
     ) -> None:
-        """Start as a follower, from durable state.
+        """Start as a follower from persisted state.
 
-        ``log.applied`` is the index that `conf_state` belongs to. ``random(n)`` returns an integer
-        in [0, n). ``snapshot()`` returns the snapshot to send to a member that needs compacted
-        entries, or None if there is none now; only its metadata is read.
+        `conf_state` is the configuration as of ``log.applied``. ``random(n)`` returns an integer in
+        [0, n). ``snapshot()`` returns the snapshot for a member that needs compacted entries, or
+        None if none is available yet. Raft reads only the snapshot's metadata.
 
         Raises:
-            LogLost: the log ends before an entry known to be committed.
-            ChangeRefused: `conf_state` breaks an invariant.
+            LogLost: The log is missing committed entries.
+            ChangeRefused: `conf_state` violates an invariant.
         """
         configuration = Configuration.from_conf_state(conf_state)
         super().__init__(config, log, hard_state, configuration, random, snapshot)
@@ -63,7 +62,7 @@ class Raft(Node):
         self._saved_state: tuple[int, int] = (self.term, self.vote)
         self._saved_commit: int = hard_state.commit
         self._may_save_commit = False
-        """Whether to save a change of the commit index alone: at most once a tick."""
+        """Whether a commit index change alone may trigger a save, which happens once per tick."""
 
     # Inputs.
 
@@ -77,13 +76,13 @@ class Raft(Node):
             election.tick(self)
 
     def step(self, message: Message) -> None:
-        """Process a message from the network; ignore and count an invalid one.
+        """Process a message from a peer. An invalid message is counted and ignored.
 
         Raises:
-            LogLost: the leader knows that this member stored entries that its log lacks.
+            LogLost: The log is missing entries that this member acknowledged to the leader.
         """
         if self._is_invalid(message):
-            self.refused += 1
+            self.invalid_messages += 1
             return
         if message.term > self.term:
             if not election.on_higher_term(self, message):
@@ -97,7 +96,7 @@ class Raft(Node):
             self._step_follower(message)
 
     def _is_invalid(self, message: Message) -> bool:
-        """Whether no correct member would send this message to this member."""
+        """Return whether no correct peer could have sent `message` to this member."""
         type_ = message.type
         return (
             type_ in LOCAL
@@ -121,7 +120,7 @@ class Raft(Node):
             case raftpb.MsgTransferLeader:
                 election.transfer(self, message.vote)
             case raftpb.MsgApp | raftpb.MsgHeartbeat | raftpb.MsgSnap:
-                self.refused += 1  # a term has one leader
+                self.invalid_messages += 1  # a term has one leader
 
     def _step_follower(self, message: Message) -> None:
         match message.type:
@@ -148,50 +147,50 @@ class Raft(Node):
                 self.read_states.append(ReadState(message.index, message.context))
 
     def _follow(self, leader: int) -> None:
-        """Record contact with the leader of this term; a candidate has lost the election."""
+        """Record contact with the current term's leader, and become a follower if campaigning."""
         if self.role is not Role.FOLLOWER:
             self.become_follower(self.term, leader)
         self.leader = leader
         self.election_elapsed = 0
 
     def propose(self, data: bytes) -> None:
-        """Append `data` to the log, or forward it to the leader. A forwarded proposal may get lost.
+        """Append `data` to the log, or forward it to the leader. A forwarded proposal can be lost.
 
         Raises:
-            ProposalDropped: there is no leader, or this leader accepts no proposals now.
+            ProposalDropped: There is no leader, or this leader is not accepting proposals.
         """
         proposals.propose(self, data)
 
     def propose_change(self, change: AnyChange) -> None:
-        """Propose a membership change.
+        """Propose a configuration change.
 
         Raises:
-            ProposalDropped: as for :meth:`propose`, or an earlier change is not applied yet.
+            ProposalDropped: As for :meth:`propose`, or an earlier change is still unapplied.
         """
         proposals.propose_change(self, change)
 
     def apply_change(self, change: AnyChange) -> raftpb.ConfState:
-        """Apply a committed membership change and return the resulting configuration.
+        """Apply a committed configuration change and return the resulting configuration.
 
-        Call this when its entry is applied. If the applier rejects the change, pass it with node id
-        0.
+        Call this when the change's entry is applied. If the applier rejects the change, pass it
+        with a node ID of 0.
 
         Raises:
-            ChangeRefused: the change is impossible; nothing has changed.
+            ChangeRefused: The change is invalid. The configuration is unchanged.
         """
         membership.apply_change(self, change)
         return self.config_state()
 
     def read_index(self, context: bytes) -> None:
-        """Request a read index; :meth:`reads` returns the answer.
+        """Request a read index, which :meth:`reads` returns later.
 
-        The request gets lost if there is no leader or the leader changes: retry with a new
+        The request is dropped if there is no leader or the leader changes. Retry it with a new
         `context`.
         """
         reads.read_index(self, context)
 
     def transfer_leader(self, target: int) -> None:
-        """Transfer leadership to `target`. No effect unless it is a voter and there is a leader."""
+        """Transfer leadership to `target`, if it is a voter and there is a leader."""
         if self.role is Role.LEADER:
             election.transfer(self, target)
         elif self.leader != NO_MEMBER:
@@ -202,9 +201,9 @@ class Raft(Node):
         election.start(self)
 
     def forget_leader(self) -> None:
-        """Forget the leader, which is known to be down, so that this member can vote at once.
+        """Forget a leader that is known to be down, so that this member can vote immediately.
 
-        No effect with lease reads: the leader relies on not being forgotten.
+        This is a no-op with lease reads, which rely on followers honoring the leader's lease.
         """
         if self.role is Role.FOLLOWER and not self.config.lease_reads:
             self.leader = NO_MEMBER
@@ -215,14 +214,14 @@ class Raft(Node):
             replication.on_unreachable(self.progress[member])
 
     def report_snapshot(self, member: int, ok: bool) -> None:
-        """Record whether the snapshot for `member` was transferred."""
+        """Record whether the snapshot transfer to `member` succeeded."""
         if member in self.progress:
             replication.on_snapshot_status(self.progress[member], ok)
 
     # Outputs.
 
     def messages(self) -> list[Message]:
-        """Return and clear the messages that may be sent now, even while a save is running."""
+        """Drain the messages that are safe to send now, even during a save."""
         if self.role is Role.LEADER:
             replication.flush(self)
         if self.forwards:
@@ -234,19 +233,19 @@ class Raft(Node):
         return taken
 
     def _must_save(self) -> bool:
-        """Whether there are entries, a term or a vote that are not durable yet."""
+        """Return whether the term, the vote or any entry is not durable yet."""
         return self.log.saved < self.log.last_index or (self.term, self.vote) != self._saved_state
 
     def ready(self) -> Ready | None:
-        """Return what to save next; None if there is nothing to save, or a save is running.
+        """Return the state to persist next, or None if there is none or a save is in progress.
 
-        The commit index is saved together with other changes, or alone once a tick.
+        The commit index is saved along with other changes, or by itself at most once per tick.
         """
         if self._saving is not None:
             return None
         must_sync = self._must_save()
         commit = min(self.log.committed, self.log.saved)
-        if self.log.snapshot is not None:  # on restart a snapshot counts only if it is committed
+        if self.log.snapshot is not None:  # a restart ignores an uncommitted snapshot
             commit = self.log.snapshot.metadata.index
         if not must_sync and not (self._may_save_commit and commit > self._saved_commit):
             return None
@@ -264,10 +263,10 @@ class Raft(Node):
     def saved(self, ready: Ready) -> None:
         """Record that `ready` is durable, and release the messages that waited for it.
 
-        Only now do this member's own vote and acknowledgement count.
+        This member's own vote and acknowledgments count toward a quorum only from this point.
         """
         if ready is not self._saving:
-            raise ValueError("this is not the save that is running")
+            raise ValueError("saved() must be called with the Ready that is being saved")
         self._saving = None
         if ready.snapshot is not None:
             self.log.installed(ready.snapshot)
@@ -282,7 +281,7 @@ class Raft(Node):
             election.count_own_vote(self)
 
     def committed(self, limit: int) -> list[raftpb.Entry]:
-        """Return up to `limit` entries to apply: committed, saved here, and not returned before."""
+        """Return the next entries to apply: up to `limit` that are committed and saved locally."""
         return self.log.take(limit)
 
     def applied(self, index: int) -> None:
@@ -290,11 +289,11 @@ class Raft(Node):
         membership.on_applied(self, index)
 
     def reads(self) -> list[ReadState]:
-        """Return and clear the answers to :meth:`read_index`."""
+        """Drain the results of :meth:`read_index`."""
         taken, self.read_states = self.read_states, []
         return taken
 
-    # State.
+    # ProgressState.
 
     @property
     def commit_index(self) -> int:
@@ -308,7 +307,7 @@ class Raft(Node):
 
     @property
     def is_leader(self) -> bool:
-        """Whether this member leads, as far as it knows."""
+        """Whether this member considers itself the leader."""
         return self.role is Role.LEADER
 
     @property
@@ -317,10 +316,10 @@ class Raft(Node):
         return self.id in self.configuration.learners
 
     def has_heard_from(self, member: int) -> bool:
-        """Whether this leader has heard from `member` within an election timeout.
+        """Return whether this leader has heard from `member` within the last election timeout.
 
-        Unlike the activity that check-quorum resets after each check, this is valid at any moment.
-        A member that answers heartbeats is heard from, however late its answers arrive.
+        The result is valid at any time, unlike `recent_active`, which each quorum check resets.
+        Every heartbeat response counts, however late it arrives.
         """
         progress = self.progress.get(member)
         if progress is None or progress.last_active_tick is None:
@@ -332,9 +331,9 @@ class Raft(Node):
         return self.configuration.to_conf_state()
 
     def check(self) -> None:
-        """Assert every invariant that concerns one member alone.
+        """Check the invariants that involve only this member.
 
         Raises:
-            AssertionError: what is broken, and where.
+            AssertionError: An invariant is violated. The message names it and the member.
         """
         invariants.check(self, self._saved_state)

@@ -1,11 +1,12 @@
-"""Elections: who may lead, and who must stop (paper 5.2, 5.4.1; thesis 3.10, 4.2.3, 9.6).
+"""Leader election and leadership transfer (paper 5.2, 5.4.1; thesis 3.10, 4.2.3, 9.6).
 
-A pre-vote checks that an election can be won, without starting a term. With check-quorum, a leader
-without an active quorum steps down, and in return members that hear from a leader refuse to vote.
-Only both together keep a member that was cut off from disrupting the others when it returns.
+Pre-vote checks that an election can be won before the term is incremented. With check-quorum, a
+leader without an active quorum steps down, and in return members that hear from a leader ignore
+vote requests. It takes both to keep a partitioned member from disrupting the cluster when it
+rejoins.
 
-A candidate's own vote counts once it is durable, and its vote requests are not sent before (see
-`Node.send_after_save`). So a leader's term is always durable.
+A candidate counts its own vote, and sends its vote requests, only after the vote is durable (see
+`Node.send_after_save`). A leader's term is therefore always durable.
 """
 
 from __future__ import annotations
@@ -20,27 +21,27 @@ from .quorum import Vote
 
 
 class Campaign(Enum):
-    """How a member tries to become leader."""
+    """The type of a campaign."""
 
     PRE_VOTE = "pre-vote"
     ELECTION = "election"
     TRANSFER = "transfer"
-    """An election that the leader requested: it starts at once and ignores the leader's lease."""
+    """An election requested by the leader. It skips pre-vote and overrides the leader's lease."""
 
 
 # Campaigning.
 
 
 def is_promotable(node: Node) -> bool:
-    """Whether this member may lead: it is a voter, as far as it knows, and has its log."""
+    """Return whether this member can become leader: it is a voter with no pending snapshot."""
     return node.id in node.configuration.voters and node.log.snapshot is None
 
 
 def has_unapplied_change(node: Node) -> bool:
-    """Whether a membership change is committed and not applied yet.
+    """Return whether a configuration change is committed but not yet applied.
 
-    Campaigning then would be unsafe, because a quorum of the old members may no longer be one. This
-    is one of the three rules for changes that take effect when applied (etcd#7625).
+    Campaigning in that state is unsafe, because a quorum of the old configuration may not be a
+    quorum of the current one. See the three rules in :mod:`.membership` (etcd#7625).
     """
     log = node.log
     return any(
@@ -50,7 +51,7 @@ def has_unapplied_change(node: Node) -> bool:
 
 
 def hup(node: Node, campaign: Campaign) -> None:
-    """Start a campaign, unless this member already leads or must not campaign now."""
+    """Start a campaign, unless this member is already the leader or may not campaign now."""
     if node.role is Role.LEADER or not is_promotable(node) or has_unapplied_change(node):
         return
     if campaign is Campaign.PRE_VOTE:
@@ -65,7 +66,7 @@ def start(node: Node) -> None:
 
 
 def _become_pre_candidate(node: Node) -> None:
-    """Request pre-votes for the next term, which begins only if a quorum grants them."""
+    """Request pre-votes for the next term, without incrementing the current one."""
     node.votes.clear()
     node.leader = NO_MEMBER
     node.role = Role.PRE_CANDIDATE
@@ -75,7 +76,7 @@ def _become_pre_candidate(node: Node) -> None:
 
 
 def _become_candidate(node: Node, campaign: Campaign) -> None:
-    """Begin a new term and vote for itself; the vote counts when it is saved."""
+    """Increment the term and vote for this member. The vote counts once it is durable."""
     node.reset(node.term + 1)
     node.vote = node.id
     node.role = Role.CANDIDATE
@@ -102,7 +103,7 @@ def _requests(node: Node, type_: int, term: int, context: bytes = b"") -> list[M
 
 
 def count_own_vote(node: Node) -> None:
-    """Count a candidate's own vote, which is durable now."""
+    """Count the candidate's own vote, now that it is durable."""
     if node.id not in node.votes:
         _count(node, node.id, True)
 
@@ -112,14 +113,14 @@ def on_vote_response(node: Node, message: Message) -> None:
     if message.type == raftpb.MsgVoteResp:
         current = node.role is Role.CANDIDATE
     else:
-        asked = node.term if message.reject else node.term + 1
-        current = node.role is Role.PRE_CANDIDATE and message.term == asked
+        expected_term = node.term if message.reject else node.term + 1
+        current = node.role is Role.PRE_CANDIDATE and message.term == expected_term
     if current:
         _count(node, message.sender, not message.reject)
 
 
 def _count(node: Node, voter: int, granted: bool) -> None:
-    """Count a member's first answer; learners are in no quorum."""
+    """Record a member's first vote and act on the tally, which excludes learners."""
     node.votes.setdefault(voter, granted)
     result = node.configuration.voters.vote_result(node.votes)
     if result is Vote.LOST:
@@ -131,7 +132,7 @@ def _count(node: Node, voter: int, granted: bool) -> None:
 
 
 def _become_leader(node: Node) -> None:
-    """Become leader: probe all members, commit an entry to learn what is committed (paper 8)."""
+    """Become leader, and append an empty entry to establish the commit index (paper 8)."""
     node.reset(node.term)
     node.role = Role.LEADER
     node.leader = node.id
@@ -143,7 +144,7 @@ def _become_leader(node: Node) -> None:
         own.match = node.log.saved
         own.recent_active = True
         own.become_replicate()
-    # Unapplied entries may contain a membership change: allow no other before they are applied.
+    # Any unapplied entry could be a configuration change, so block new changes until then.
     node.pending_conf_index = last_index
     replication.append_entry(node, b"")
 
@@ -152,30 +153,30 @@ def _become_leader(node: Node) -> None:
 
 
 def on_vote_request(node: Node, message: Message) -> None:
-    """Answer a vote request, also as a learner.
+    """Respond to a vote or pre-vote request.
 
-    A learner may have been promoted without knowing it yet (etcd#10998).
+    Learners vote too, because a learner may not know yet that it was promoted (etcd#10998).
     """
     pre_vote = message.type == raftpb.MsgPreVote
-    free = (
+    can_vote = (
         node.vote == message.sender
         or (node.vote == NO_MEMBER and node.leader == NO_MEMBER)
         or (pre_vote and message.term > node.term)
     )
-    granted = free and node.log.is_up_to_date(message.index, message.log_term)
+    granted = can_vote and node.log.is_up_to_date(message.index, message.log_term)
     if granted and not pre_vote:
         node.vote = message.sender
         node.election_elapsed = 0
-    answer = raftpb.MsgPreVoteResp if pre_vote else raftpb.MsgVoteResp
+    type_ = raftpb.MsgPreVoteResp if pre_vote else raftpb.MsgVoteResp
     term = message.term if granted else node.term
-    node.send_after_save(Message(answer, message.sender, node.id, term, reject=not granted))
+    node.send_after_save(Message(type_, message.sender, node.id, term, reject=not granted))
 
 
 # Terms.
 
 
 def on_higher_term(node: Node, message: Message) -> bool:
-    """Enter the higher term of a message; return False if the message is to be ignored."""
+    """Handle a message's higher term, and return whether to process the message."""
     type_ = message.type
     if type_ in (raftpb.MsgVote, raftpb.MsgPreVote):
         if _in_lease(node) and message.context != CAMPAIGN_TRANSFER:
@@ -183,14 +184,14 @@ def on_higher_term(node: Node, message: Message) -> bool:
         if type_ == raftpb.MsgPreVote:
             return True
     elif type_ == raftpb.MsgPreVoteResp and not message.reject:
-        return True  # the term of the intended election, which has not begun
-    leads = type_ in (raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap)
-    node.become_follower(message.term, message.sender if leads else NO_MEMBER)
+        return True  # a granted pre-vote carries a term that has not started yet
+    from_leader = type_ in (raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap)
+    node.become_follower(message.term, message.sender if from_leader else NO_MEMBER)
     return True
 
 
 def _in_lease(node: Node) -> bool:
-    """Whether the leader's lease on this member's vote is valid (thesis 4.2.3)."""
+    """Return whether the leader's lease makes this member ignore vote requests (thesis 4.2.3)."""
     return (
         node.config.check_quorum
         and node.leader != NO_MEMBER
@@ -199,26 +200,25 @@ def _in_lease(node: Node) -> bool:
 
 
 def on_lower_term(node: Node, message: Message) -> None:
-    """Answer a message of a lower term if the sender may need that to make progress."""
+    """Respond to a message from an earlier term if its sender could otherwise get stuck."""
     type_ = message.type
     if type_ in (raftpb.MsgApp, raftpb.MsgHeartbeat):
         if node.config.check_quorum or node.config.pre_vote:
-            # A leader cannot learn the higher term of this member from a vote request: the other
-            # members ignore the request (stuck candidate), or it is never sent (pre-vote).
+            # The leader cannot learn this member's higher term from a vote request. With
+            # check-quorum the request is ignored, and with pre-vote it is never sent.
             node.send_after_save(Message(raftpb.MsgAppResp, message.sender, node.id, node.term))
     elif type_ == raftpb.MsgPreVote:
-        # Without an answer, two members that need each other's votes could wait for ever
-        # (etcd#8501).
+        # Without a rejection, two members that need each other's votes could deadlock (etcd#8501).
         node.send_after_save(
             Message(raftpb.MsgPreVoteResp, message.sender, node.id, node.term, reject=True)
         )
 
 
-# Time.
+# Ticks.
 
 
 def tick(node: Node) -> None:
-    """Advance the clock of a member that does not lead."""
+    """Advance the election timer of a follower or candidate."""
     node.election_elapsed += 1
     if node.election_elapsed >= node.election_timeout and is_promotable(node):
         node.election_elapsed = 0
@@ -226,7 +226,7 @@ def tick(node: Node) -> None:
 
 
 def tick_leader(node: Node) -> None:
-    """Advance the leader's clock: send heartbeats, check the quorum every election timeout."""
+    """Advance the leader's timers, which drive heartbeats and the quorum check."""
     node.heartbeat_elapsed += 1
     node.election_elapsed += 1
     if node.election_elapsed >= node.config.election_ticks:
@@ -241,7 +241,7 @@ def tick_leader(node: Node) -> None:
 
 
 def _has_active_quorum(node: Node) -> bool:
-    """Whether a quorum has been active since the last check."""
+    """Return whether a quorum was active since the last check, and reset the activity flags."""
     active = {}
     for member, progress in node.progress.items():
         active[member] = progress.recent_active or member == node.id
@@ -250,11 +250,12 @@ def _has_active_quorum(node: Node) -> bool:
 
 
 def transfer(node: Node, target: int) -> None:
-    """Transfer leadership to `target` once it has the whole log (thesis 3.10)."""
+    """Transfer leadership to `target` once its log is up to date (thesis 3.10)."""
     progress = node.progress.get(target)
     if progress is None or progress.is_learner or target == node.transferee:
         return
-    node.transferee = NO_MEMBER  # a later request replaces an earlier one, also a request to stay
+    # A new request aborts the previous one, even if it names the leader.
+    node.transferee = NO_MEMBER
     if target == node.id:
         return
     node.election_elapsed = 0

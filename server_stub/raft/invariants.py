@@ -1,4 +1,4 @@
-"""Invariants of one member that hold after every step. Tests and the simulator assert them."""
+"""Per-member invariants, which tests and the simulator check after every step."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ _SENT_AFTER_SAVE: Final = (
     raftpb.MsgPreVoteResp,
     raftpb.MsgVote,
 )
-"""Types of the messages that may wait for a save."""
+"""The message types that may be held until a save completes."""
 
 
 def check(node: Node, saved_state: tuple[int, int]) -> None:
-    """Assert all invariants; ``saved_state`` is the durable (term, vote).
+    """Check all invariants, given the durable (term, vote) in ``saved_state``.
 
     Raises:
-        AssertionError: what is broken, and where.
+        AssertionError: An invariant is violated. The message names it and the member.
     """
     try:
         node.log.check()
@@ -31,8 +31,8 @@ def check(node: Node, saved_state: tuple[int, int]) -> None:
             _check_leader(node, saved_state)
         else:
             assert not node.progress, "only a leader tracks progress"
-            assert not node.pending_reads, "only a leader answers reads"
-            assert not node.waiting_reads, "only a leader answers reads"
+            assert not node.pending_reads, "only a leader serves read index requests"
+            assert not node.waiting_reads, "only a leader serves read index requests"
             assert node.transferee == NO_MEMBER, "only a leader can transfer leadership"
     except AssertionError as broken:
         raise AssertionError(
@@ -42,7 +42,7 @@ def check(node: Node, saved_state: tuple[int, int]) -> None:
 
 def _check_state(node: Node, saved_state: tuple[int, int]) -> None:
     saved_term, saved_vote = saved_state
-    assert node.term >= saved_term, f"the term is below the saved {saved_term}"
+    assert node.term >= saved_term, f"the term is lower than the saved term {saved_term}"
     if node.term == saved_term and saved_vote != NO_MEMBER:
         assert node.vote == saved_vote, f"voted for {saved_vote:x} and {node.vote:x}"
     assert node.log.last_term <= node.term, f"the log ends in term {node.log.last_term}"
@@ -65,17 +65,17 @@ def _check_configuration(node: Node) -> None:
 
 def _check_leader(node: Node, saved_state: tuple[int, int]) -> None:
     assert node.leader == node.id, f"is leader, but follows {node.leader:x}"
-    assert saved_state[0] == node.term, f"is leader in an unsaved term; saved is {saved_state[0]}"
+    assert saved_state[0] == node.term, f"is leader, but the saved term is {saved_state[0]}"
     assert set(node.progress) == node.members, f"progress of {sorted(node.progress)}"
     for member, progress in node.progress.items():
         try:
             progress.check(node.log.last_index)
         except AssertionError as broken:
             raise AssertionError(f"progress of {member:x}: {broken}") from broken
-        learns = member in node.configuration.learners
-        assert progress.is_learner == learns, f"{member:x}: learner or not?"
+        is_learner = member in node.configuration.learners
+        assert progress.is_learner == is_learner, f"is_learner of {member:x} is out of date"
     own = node.progress.get(node.id)
     if own is not None:
         assert own.match <= node.log.saved, f"acknowledged {own.match} itself before saving it"
     if node.transferee != NO_MEMBER:
-        assert node.transferee in node.configuration.voters, f"{node.transferee:x} is no voter"
+        assert node.transferee in node.configuration.voters, f"{node.transferee:x} is not a voter"

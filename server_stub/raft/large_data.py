@@ -1,4 +1,4 @@
-"""The data of large entries: the newest are in memory, the others are read from disk."""
+"""Eviction of large entry payloads. Recent ones stay in memory, and the rest are read from disk."""
 
 from __future__ import annotations
 
@@ -9,31 +9,32 @@ from typing import Final, Protocol
 from ...protos import raftpb
 
 LARGE_BYTES: Final = 16_384
-"""Entries with at least this much data may be left on disk; smaller ones are not worth a read."""
+"""Minimum size of a payload that can be evicted. Smaller ones are not worth a disk read."""
 MAX_BYTES_IN_MEMORY: Final = 32 * 2**20
-"""How much data of large entries stays in memory, for members that lag a little."""
+"""Memory budget for large payloads, which are kept for members that lag slightly."""
 
 
 class StoredEntries(Protocol):
-    """The saved copies of large entries."""
+    """The on-disk copies of large entries."""
 
     def size(self, index: int, /) -> int:
-        """Return the size of the data of the large entry at `index`; 0 if there is none."""
+        """Return the payload size of the large entry at `index`, or 0 if there is none."""
         ...
 
     def read(self, index: int, /) -> raftpb.Entry:
-        """Read an entry from disk. An exception stops the member: its disk is failing."""
+        """Read an entry from disk. An exception means a failing disk, and stops the member."""
         ...
 
     def forget_to(self, index: int, /) -> None:
-        """Drop the entries up to `index`: they will not be read again."""
+        """Forget the entries up to `index`, which will not be read again."""
         ...
 
 
 class LargeData:
-    """Tracks which large entries of a log have their data in memory, and which only on disk.
+    """An index of which large payloads are in memory and which are only on disk.
 
-    Invariant: every large entry is in one of the two lists, and those on disk precede the others.
+    Invariant: every large entry is in one of the two lists, and the evicted entries precede the
+    others.
     """
 
     __slots__ = ("_bytes", "_in_memory", "_on_disk", "stored")
@@ -41,9 +42,9 @@ class LargeData:
     def __init__(self, stored: StoredEntries) -> None:
         self.stored = stored
         self._in_memory: deque[tuple[int, int]] = deque()
-        """Index and size, oldest first."""
+        """(index, size) pairs, oldest first."""
         self._bytes = 0
-        """The sum of these sizes."""
+        """Total size of the payloads in memory."""
         self._on_disk: list[int] = []
 
     def added(self, index: int, size: int, *, has_data: bool) -> None:
@@ -54,8 +55,8 @@ class LargeData:
         else:
             self._on_disk.append(index)
 
-    def cut(self, index: int) -> None:
-        """Forget the entries from `index` on."""
+    def truncate(self, index: int) -> None:
+        """Forget the entry at `index` and all later ones."""
         while self._in_memory and self._in_memory[-1][0] >= index:
             self._bytes -= self._in_memory.pop()[1]
         del self._on_disk[bisect_left(self._on_disk, index) :]
@@ -68,7 +69,7 @@ class LargeData:
         self.stored.forget_to(index)
 
     def evict(self, saved: int) -> list[int]:
-        """Evict the data of the oldest saved entries above the limit; return their indexes."""
+        """Evict the oldest saved payloads until the budget is met, and return their indexes."""
         found = []
         while self._bytes > MAX_BYTES_IN_MEMORY and self._in_memory[0][0] <= saved:
             index, size = self._in_memory.popleft()
@@ -78,6 +79,6 @@ class LargeData:
         return found
 
     def on_disk(self, low: int, high: int) -> list[int]:
-        """Return the entries of ``low <= index < high`` that must be read from disk."""
+        """Return the evicted indexes in ``low <= index < high``."""
         known = self._on_disk
         return known[bisect_left(known, low) : bisect_left(known, high)] if known else []

@@ -1,4 +1,4 @@
-"""The in-memory log: which entries are saved, committed and applied."""
+"""The in-memory Raft log, with its saved, committed and applied indexes."""
 
 from __future__ import annotations
 
@@ -11,31 +11,30 @@ from ...protos import raftpb
 from .large_data import LARGE_BYTES, LargeData, StoredEntries
 
 MAX_TAKEN_BYTES: Final = 16 * 2**20
-"""Maximum payload of the entries returned for applying at once. A larger entry is returned
-alone."""
+"""Maximum payload of one batch of entries to apply. A larger entry forms its own batch."""
 
 
 class LogLost(Exception):
-    """This member's log lacks, or contradicts, entries that the cluster knows it had.
+    """The log is missing, or conflicts with, entries that this member is known to have stored.
 
-    Its data directory was lost or damaged. The member must stop: its votes and acknowledgements are
-    lost as well.
+    The data directory was lost or damaged. The member must stop, because it has also lost its votes
+    and acknowledgments.
     """
 
 
 class Log:
-    """The entries after the last compacted one. The driver keeps the copy on disk.
+    """The entries after the compaction point. The driver maintains the copy on disk.
 
-    Old large entries that are saved are in memory without their data: see :mod:`.large_data`.
-    :meth:`slice` and :meth:`take` return entries with their data.
+    The payloads of old, large entries are evicted once they are saved (see :mod:`.large_data`).
+    :meth:`slice` and :meth:`take` read them back.
 
     Invariants:
 
     - compacted <= applied <= applying <= committed <= last_index.
     - applying <= saved <= last_index.
-    - A snapshot that is not installed yet may be ahead of applied, applying and saved.
-    - Indexes have no gap, and terms never decrease.
-    - ``committed`` never decreases, and no entry up to it is ever replaced.
+    - A pending snapshot may be ahead of applied, applying and saved.
+    - Indexes are contiguous, and terms never decrease.
+    - ``committed`` never decreases, and a committed entry is never replaced.
     """
 
     __slots__ = (
@@ -58,28 +57,28 @@ class Log:
         compacted: tuple[int, int] = (0, 0),
         stored: StoredEntries | None = None,
     ) -> None:
-        """Start with saved `entries`, which directly follow ``compacted`` (index, term).
+        """Start with the saved `entries`, which immediately follow ``compacted`` (index, term).
 
-        Entries that are in `stored` may lack their data. Without `stored`, all data stay in memory.
+        Entries that are in `stored` may be passed without their payloads. If `stored` is None, no
+        payload is ever evicted.
         """
         self._offset, self._term_before = compacted
         self._entries: list[raftpb.Entry] = []
         self._ends: list[int] = [0]
-        """Running total of the payload before each entry and after the last one; the base is
-        arbitrary."""
+        """Cumulative payload sizes at each entry boundary, from an arbitrary base."""
         self.snapshot: raftpb.Snapshot | None = None
-        """A received snapshot that replaces the log and is not installed yet."""
+        """The pending snapshot, which has replaced the log but is not installed yet."""
         self._large = None if stored is None else LargeData(stored)
         self._load(list(entries))
         self.saved = self.last_index
         """Entries up to this index are durable."""
         self.committed = self._offset
         self.applying = self._offset
-        """Entries up to this index were returned for applying."""
+        """Entries up to this index were handed to the applier."""
         self.applied = self._offset
 
     def _load(self, entries: list[raftpb.Entry]) -> None:
-        """Load `entries`; `stored` knows the size of those without data."""
+        """Load `entries`, taking the sizes of evicted payloads from `stored`."""
         for entry in entries:
             size = len(entry.Data)
             if self._large is not None and not size:
@@ -90,18 +89,21 @@ class Log:
         self._entries = entries
 
     def resume(self, committed: int) -> None:
-        """Continue after a restart: applied entries are committed, and need no applying.
+        """Restore the commit index after a restart. Applied entries count as committed.
 
         Raises:
-            LogLost: the log ends before an entry that is `committed` or applied.
+            LogLost: The log is missing an entry that is `committed` or applied.
         """
         known = max(self.applied, self.committed, committed)
         if known > self.last_index:
             raise LogLost(
-                f"entries up to {known} were committed, the log ends at {self.last_index}"
+                f"entries up to {known} were committed, but the log ends at {self.last_index}"
             )
         if self.applied < self._offset:
-            raise LogLost(f"the log begins after entry {self._offset}, applied is {self.applied}")
+            raise LogLost(
+                f"the log begins after entry {self._offset}, but the applied index is "
+                f"{self.applied}"
+            )
         self.committed = known
         self.applying = self.applied
 
@@ -112,7 +114,7 @@ class Log:
 
     @property
     def first_index(self) -> int:
-        """Index of the first entry after the compacted ones, present or future."""
+        """Index of the first entry after the compaction point, even if the log is empty."""
         return self._offset + 1
 
     @property
@@ -126,43 +128,45 @@ class Log:
         return self._entries[-1].Term if self._entries else self._term_before
 
     def term(self, index: int) -> int | None:
-        """Return the term of the entry at `index`; None if it is compacted or does not exist.
+        """Return the term of the entry at `index`, or None if it is compacted or does not exist.
 
-        The term of the last compacted entry is still known.
+        The term of the last compacted entry remains available.
         """
-        place = index - self._offset - 1
-        if 0 <= place < len(self._entries):
-            return self._entries[place].Term
-        return self._term_before if place == -1 else None
+        position = index - self._offset - 1
+        if 0 <= position < len(self._entries):
+            return self._entries[position].Term
+        return self._term_before if position == -1 else None
 
     def matches(self, index: int, term: int) -> bool:
-        """Whether the entry at `index` has this `term`.
+        """Return whether the entry at `index` has this `term`.
 
-        If so, all entries before it match too (paper 5.3).
+        If so, all earlier entries match too, by the Log Matching Property (paper 5.3).
         """
         return self.term(index) == term
 
     def is_up_to_date(self, index: int, term: int) -> bool:
-        """Whether a log with this last entry is at least as complete as this one (paper 5.4.1)."""
+        """Return whether a log ending in this entry is at least as up to date (paper 5.4.1)."""
         mine = self.last_term
         return term > mine or (term == mine and index >= self.last_index)
 
     def slice(self, low: int, high: int, max_bytes: int | None = None) -> list[raftpb.Entry]:
-        """Return entries ``low <= index < high``: at most `max_bytes` of payload, at least one.
+        """Return the entries in ``low <= index < high``, limited to `max_bytes` of payload.
+
+        The first entry is returned even if it exceeds the limit.
 
         Raises:
             IndexError: `low` is compacted.
         """
         first, last = low - self.first_index, min(high, self.last_index + 1) - self.first_index
         if first < 0:
-            raise IndexError(f"entry {low} is compacted, the first is {self.first_index}")
+            raise IndexError(f"entry {low} is compacted; the first index is {self.first_index}")
         if max_bytes is not None and first < last:
             limit = self._ends[first] + max_bytes
             last = max(first + 1, bisect_right(self._ends, limit, first, last + 1) - 1)
-        return self._whole(first, last)
+        return self._with_payloads(first, last)
 
-    def _whole(self, first: int, last: int) -> list[raftpb.Entry]:
-        """Return the entries at these positions in the list, with their data."""
+    def _with_payloads(self, first: int, last: int) -> list[raftpb.Entry]:
+        """Return the entries at these list positions, reading evicted payloads from disk."""
         entries = self._entries[first:last]
         if self._large is not None:
             for index in self._large.on_disk(self.first_index + first, self.first_index + last):
@@ -170,11 +174,11 @@ class Log:
         return entries
 
     def headers(self, low: int, high: int) -> Sequence[raftpb.Entry]:
-        """Return the entries of ``low <= index < high``; large ones may lack their data."""
+        """Return the entries in ``low <= index < high`` without reading evicted payloads."""
         return self._entries[low - self.first_index : high - self.first_index]
 
     def size(self, low: int, high: int) -> int:
-        """Return the payload in bytes of ``low <= index < high``; missing entries count as 0."""
+        """Return the payload bytes in ``low <= index < high``, counting missing entries as 0."""
         first = max(low - self.first_index, 0)
         last = min(high - self.first_index, len(self._entries))
         return self._ends[last] - self._ends[first] if first < last else 0
@@ -197,14 +201,14 @@ class Log:
         self._entries.extend(entries)
 
     def append(self, previous: tuple[int, int], entries: Sequence[raftpb.Entry]) -> bool:
-        """Append a leader's entries, which follow its entry ``previous`` (index, term).
+        """Append the leader's entries, which follow its entry ``previous`` (index, term).
 
-        Return False if this log lacks that entry. A conflicting entry and all after it are
-        replaced. Entries without a conflict are never removed: the append may be an old one (paper
-        5.3).
+        Return False if this log does not contain that entry. A conflict truncates the log at the
+        conflicting entry. Without a conflict nothing is removed, because the append may be stale
+        (paper 5.3).
 
         Raises:
-            LogLost: a conflicting entry is committed.
+            LogLost: A conflicting entry is committed.
         """
         index, term = previous
         if index == self.last_index and term == self.last_term:
@@ -212,36 +216,36 @@ class Log:
             return True
         if not self.matches(index, term):
             return False
-        for place, entry in enumerate(entries):
-            at = index + 1 + place
+        for position, entry in enumerate(entries):
+            at = index + 1 + position
             if self.term(at) != entry.Term:
-                self._cut(at)
-                self.extend(entries[place:])
+                self._truncate(at)
+                self.extend(entries[position:])
                 break
         return True
 
-    def _cut(self, index: int) -> None:
-        """Drop the entries from `index` on."""
+    def _truncate(self, index: int) -> None:
+        """Drop the entry at `index` and all later ones."""
         if index <= self.committed:
-            raise LogLost(f"entry {index} conflicts, but all up to {self.committed} is committed")
+            raise LogLost(f"entry {index} conflicts, but the commit index is {self.committed}")
         del self._entries[index - self.first_index :]
         del self._ends[index - self._offset :]
         if self._large is not None:
-            self._large.cut(index)
+            self._large.truncate(index)
         self.saved = min(self.saved, index - 1)
 
     def commit_to(self, index: int) -> bool:
-        """Mark entries up to `index` as committed; return False if they were already.
+        """Advance the commit index to `index`, and return whether it changed.
 
         Raises:
-            LogLost: the log ends before `index`.
+            LogLost: The log ends before `index`.
         """
         if index <= self.committed:
             return False
         if index > self.last_index:
             raise LogLost(
-                f"the leader saw this member save up to entry {index}, its log ends at "
-                f"{self.last_index}: its data were lost or damaged"
+                f"this member acknowledged entries up to {index}, but its log ends at "
+                f"{self.last_index}: its data was lost or damaged"
             )
         self.committed = index
         return True
@@ -249,27 +253,27 @@ class Log:
     def find_conflict_by_term(self, index: int, term: int) -> tuple[int, int]:
         """Return the last (index, term) at or before `index` whose term is at most `term`.
 
-        A log that has `term` at `index` can match this one only up to there. The returned term is 0
-        if it is no longer known.
+        A log that has `term` at `index` cannot match this log beyond that entry. The returned term
+        is 0 if it is no longer known.
         """
         index = min(index, self.last_index)
         if index < self._offset:
             return index, 0
-        place = bisect_right(self._entries, term, 0, index - self._offset, key=_term_of)
-        if place:
-            return self._offset + place, self._entries[place - 1].Term
+        position = bisect_right(self._entries, term, 0, index - self._offset, key=_term_of)
+        if position:
+            return self._offset + position, self._entries[position - 1].Term
         if self._term_before <= term:
             return self._offset, self._term_before
         return max(self._offset - 1, 0), 0
 
     def unsaved(self) -> list[raftpb.Entry]:
-        """Return the entries to save."""
+        """Return the entries that are not durable yet."""
         return self._entries[max(self.saved - self._offset, 0) :]
 
     def saved_entries(self, entries: Sequence[raftpb.Entry]) -> None:
         """Record that `entries`, which :meth:`unsaved` returned, are durable.
 
-        Entries that were replaced since then do not count.
+        Entries that were overwritten during the save are ignored.
         """
         if self.snapshot is not None or not entries:
             return
@@ -284,14 +288,15 @@ class Log:
                 self._entries[index - self.first_index] = bare
 
     def _last_common(self, entries: Sequence[raftpb.Entry]) -> int:
-        """Return the index of the last of `entries` that this log still has; 0: none."""
+        """Return the index of the last of `entries` that is still in the log, or 0 if none is."""
         kept = bisect_left(entries, True, key=lambda e: not self.matches(e.Index, e.Term))
         return entries[kept - 1].Index if kept else 0
 
     def take(self, limit: int) -> list[raftpb.Entry]:
-        """Return up to `limit` entries to apply: committed, saved, and not returned before.
+        """Return the next entries to apply: up to `limit` that are committed and saved.
 
-        Large entries make it fewer: they all stay in memory until they are applied.
+        A batch is also limited to `MAX_TAKEN_BYTES`, because it stays in memory until it is
+        applied.
         """
         end = min(self.committed, self.saved, self.applying + limit)
         if end <= self.applying or self.snapshot is not None:
@@ -301,23 +306,23 @@ class Log:
         return taken
 
     def restore(self, snapshot: raftpb.Snapshot) -> None:
-        """Replace the whole log with a snapshot, which is still to be installed.
+        """Replace the whole log with a pending snapshot.
 
-        Of the saved entries only the committed ones are certain to be right. So the end of the log
-        does not count as saved until the snapshot is.
+        Only the committed prefix of the saved entries is known to be correct, so `saved` stays
+        within that prefix until the snapshot is installed.
         """
         self.saved = min(self.saved, self.committed)
         self._offset, self._term_before = snapshot.metadata.index, snapshot.metadata.term
         self._entries.clear()
         self._ends = [0]
         if self._large is not None:
-            self._large.cut(0)
+            self._large.truncate(0)
             self._large.compact(self._offset)
         self.committed = self._offset
         self.snapshot = snapshot
 
     def installed(self, snapshot: raftpb.Snapshot) -> None:
-        """Record that `snapshot` is durable, which applies everything that it covers."""
+        """Record that `snapshot` is durable, so every entry that it covers counts as applied."""
         index = snapshot.metadata.index
         self.applied = max(self.applied, index)
         self.applying = max(self.applying, index)
@@ -326,13 +331,13 @@ class Log:
             self.snapshot = None
 
     def compact(self, index: int) -> None:
-        """Drop the entries up to `index`; do nothing if they are already compacted.
+        """Drop the entries up to `index`, unless they are already compacted.
 
         Raises:
-            ValueError: they are not applied yet.
+            ValueError: `index` is beyond the applied index.
         """
         if index > self.applied:
-            raise ValueError(f"cannot compact up to {index}, applied is {self.applied}")
+            raise ValueError(f"cannot compact up to {index}; the applied index is {self.applied}")
         term = self.term(index)
         if index <= self._offset or term is None:
             return
@@ -344,7 +349,7 @@ class Log:
         self._offset, self._term_before = index, term
 
     def check(self) -> None:
-        """Assert the invariants; of the entries, only the last ones are checked."""
+        """Check the invariants, looking only at the tail of the entries."""
         marks = (
             f"{self.applied=} {self.applying=} {self.committed=} {self.saved=} {self.last_index=}"
         )

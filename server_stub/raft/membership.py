@@ -1,9 +1,12 @@
-"""Membership changes. They take effect when they are applied.
+"""Configuration changes, which take effect when they are applied.
 
-Three rules make that safe (etcd#7625). The leader appends a change only when all earlier ones are
-applied (`pending_conf_index`). A member does not campaign while a committed change is unapplied
-(`election.has_unapplied_change`). And a change is committed before it is applied, so a later change
-implies that a quorum has the earlier ones.
+Three rules make that safe (etcd#7625):
+
+1. The leader appends a change only after all earlier changes are applied (`pending_conf_index`).
+2. A member does not campaign while a committed change is unapplied
+   (`election.has_unapplied_change`).
+3. A change is committed before it is applied, so a later change implies that a quorum has the
+   earlier ones.
 """
 
 from __future__ import annotations
@@ -17,11 +20,10 @@ from .node import Node, Role
 
 
 def implied_commit(log: Log) -> int:
-    """Return the commit index that the log itself implies after a restart; 0 if none.
+    """Return the commit index that the log's contents imply after a restart, or 0 if none.
 
-    A second change in the log proves that the first one had been applied. If the commit index was
-    lost in a crash and this was ignored, the member would campaign in a configuration from before
-    both.
+    A second change in the log proves that the first was applied. Without this inference, a member
+    that lost its commit index in a crash could campaign in a configuration that is two changes old.
     """
     changes = [
         entry.Index
@@ -31,12 +33,12 @@ def implied_commit(log: Log) -> int:
     return changes[-2] if len(changes) > 1 else 0
 
 
-def refusal(node: Node, change: AnyChange) -> str | None:
-    """Return why the leader cannot append `change` now; None if it can."""
+def rejection_reason(node: Node, change: AnyChange) -> str | None:
+    """Return why the leader cannot append `change` now, or None if it can."""
     if node.pending_conf_index > node.log.applied:
         return (
-            f"an earlier membership change may be unapplied (up to {node.pending_conf_index}, "
-            f"applied is {node.log.applied})"
+            f"an earlier membership change may be unapplied (pending index "
+            f"{node.pending_conf_index}, applied index {node.log.applied})"
         )
     joint, leaves = node.configuration.is_joint, leaves_joint(change)
     if joint and not leaves:
@@ -47,18 +49,18 @@ def refusal(node: Node, change: AnyChange) -> str | None:
 
 
 def append_change(node: Node, data: bytes, type_: int) -> None:
-    """Append a change to the leader's log; no other may follow until it is applied."""
+    """Append a change to the leader's log, and block further changes until it is applied."""
     replication.append_entry(node, data, type_)
     node.pending_conf_index = node.log.last_index
 
 
 def apply_change(node: Node, change: AnyChange) -> None:
-    """Switch to the configuration after `change`."""
+    """Switch to the configuration that results from `change`."""
     switch(node, changed(node.configuration, change))
 
 
 def switch(node: Node, configuration: Configuration) -> None:
-    """Make `configuration` the current one."""
+    """Activate `configuration`, and update the leader's state to match."""
     node.configuration = configuration
     node.members = configuration.members()
     if node.role is not Role.LEADER:
@@ -74,7 +76,7 @@ def switch(node: Node, configuration: Configuration) -> None:
 
 
 def _update_progress(node: Node) -> None:
-    """Keep one progress per member; those that stay keep theirs, promoted ones too."""
+    """Add and remove Progress records. Remaining members keep theirs, even when promoted."""
     for member in [member for member in node.progress if member not in node.members]:
         del node.progress[member]
     for member in sorted(node.members):
@@ -82,14 +84,14 @@ def _update_progress(node: Node) -> None:
         if progress is None:
             next_index = max(node.log.last_index, 1)
             progress = node.new_progress(member, match=0, next_index=next_index)
-            # Otherwise the next quorum check could depose the leader before the member can answer.
+            # Otherwise the next quorum check could depose the leader before the member responds.
             progress.recent_active = True
             node.progress[member] = progress
         progress.is_learner = member in node.configuration.learners
 
 
 def on_applied(node: Node, index: int) -> None:
-    """Record the applied index; a leader then ends a joint configuration with `auto_leave`."""
+    """Record the applied index. With `auto_leave`, the leader leaves the joint configuration."""
     log = node.log
     log.applied = max(log.applied, index)
     if (
@@ -101,14 +103,14 @@ def on_applied(node: Node, index: int) -> None:
 
 
 def on_snapshot(node: Node, message: Message) -> None:
-    """Replace the log with a snapshot, unless the log covers it or it is not for this member."""
-    answer = Message(raftpb.MsgAppResp, message.sender, node.id, node.term)
+    """Restore from a snapshot, unless the log already covers it or it excludes this member."""
+    response = Message(raftpb.MsgAppResp, message.sender, node.id, node.term)
     snapshot = message.snapshot
     if snapshot is None:
-        node.refused += 1
+        node.invalid_messages += 1
         return
-    answer.index = node.log.last_index if _restore(node, snapshot) else node.log.committed
-    node.send_after_save(answer)
+    response.index = node.log.last_index if _restore(node, snapshot) else node.log.committed
+    node.send_after_save(response)
 
 
 def _restore(node: Node, snapshot: raftpb.Snapshot) -> bool:

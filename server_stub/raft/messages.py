@@ -1,4 +1,4 @@
-"""Messages between the members of a cluster."""
+"""Raft messages."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Final
 from ...protos import raftpb
 
 NO_MEMBER: Final = 0
-"""The id of no member: "no vote", "no leader"."""
+"""The ID that stands for "no vote" or "no leader"."""
 
 LOCAL: Final = frozenset(
     {
@@ -25,7 +25,7 @@ LOCAL: Final = frozenset(
         raftpb.MsgForgetLeader,
     }
 )
-"""Types that are never valid from the network. Most of them are methods of the core here."""
+"""Local message types, which are invalid from a peer. Most are methods of `Raft` here."""
 
 RESPONSES: Final = frozenset(
     {
@@ -35,17 +35,17 @@ RESPONSES: Final = frozenset(
         raftpb.MsgHeartbeatResp,
     }
 )
-"""Responses that change the leader's or a candidate's state: accepted from members only."""
+"""Responses that change a leader's or candidate's state. Only members may send them."""
 
 CAMPAIGN_TRANSFER: Final = b"CampaignTransfer"
-"""Context of a vote request in a leadership transfer: voters ignore the leader's lease."""
+"""The context of a vote request during a leadership transfer. It overrides the leader's lease."""
 
 
 @dataclass(slots=True)
 class Message:
-    """One message from one member to another.
+    """A Raft message.
 
-    Its entries and its snapshot are shared with the sender's log. Do not modify them.
+    Do not modify its entries or snapshot, which are shared with the sender's log.
     """
 
     type: int
@@ -53,20 +53,23 @@ class Message:
     to: int
     sender: int
     term: int = 0
-    """The sender's term. Pre-vote: the term of the intended election. 0: a request without a
-    term."""
+    """The sender's term, the proposed term in a pre-vote, or 0 in a request without a term."""
     log_term: int = 0
-    """Term of the entry at ``index`` (MsgApp), of the last entry (votes), of the hint
-    (rejections)."""
+    """The term of the entry at ``index``, or at ``reject_hint`` in a rejection."""
     index: int = 0
-    """MsgApp: the entry before the new ones. MsgAppResp: the last stored or the rejected one.
-    Votes: the candidate's last one. MsgReadIndexResp: the one to apply before reading."""
+    """A log index, whose meaning depends on the type.
+
+    - MsgApp: the entry that precedes the new ones.
+    - MsgAppResp: the last stored entry, or the rejected one.
+    - MsgVote and MsgPreVote: the candidate's last entry.
+    - MsgReadIndexResp: the read index.
+    """
     entries: Sequence[raftpb.Entry] = ()
     commit: int = 0
     reject: bool = False
     reject_hint: int = 0
-    """The highest index at which the rejecting log may match the leader's."""
+    """The highest index at which the follower's log may match the leader's."""
     vote: int = NO_MEMBER
-    """MsgTransferLeader: the new leader."""
+    """The transferee, in a MsgTransferLeader."""
     context: bytes = b""
     snapshot: raftpb.Snapshot | None = None

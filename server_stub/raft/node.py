@@ -1,7 +1,7 @@
-"""The state of one member, and the operations on it that all other modules share.
+"""A member's Raft state, and the operations that the other modules share.
 
-:mod:`.reads`, :mod:`.replication`, :mod:`.election`, :mod:`.membership` and :mod:`.proposals` are
-functions of this state. :class:`.core.Raft` combines them.
+:mod:`.reads`, :mod:`.replication`, :mod:`.election`, :mod:`.membership` and :mod:`.proposals`
+contain functions that operate on this state. :class:`.core.Raft` combines them.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from .progress import Inflights, Progress
 
 
 class ProposalDropped(Exception):
-    """A proposal that was not accepted, for the given reason. It has had no effect."""
+    """A proposal was dropped and had no effect. The message gives the reason."""
 
 
 class Role(Enum):
@@ -34,7 +34,7 @@ class Role(Enum):
 
 @dataclass(frozen=True, slots=True)
 class ReadState:
-    """The answer to a read index request: read when `index` is applied."""
+    """The result of a read index request. The read is safe once `index` is applied."""
 
     index: int
     context: bytes
@@ -42,7 +42,7 @@ class ReadState:
 
 @dataclass(frozen=True, slots=True)
 class PendingRead:
-    """A read that waits for a heartbeat round to confirm that this leader still leads."""
+    """A read that waits for a heartbeat round to confirm this member's leadership."""
 
     round: int
     """The first round sent after the request."""
@@ -54,27 +54,32 @@ class PendingRead:
 
 @dataclass(frozen=True, slots=True)
 class Ready:
-    """What to make durable next, in one save: the snapshot first, then the entries and the state.
+    """The state to persist in one save: first the snapshot, then the entries and the hard state.
 
-    Saving entry i discards all entries saved at i and after it.
+    Saving entry i discards any saved entries at index i or later.
     """
 
     hard_state: raftpb.HardState | None
-    """None: unchanged. Its commit index covers only entries that were durable before this save, or
-    it is that of the snapshot. So a log that ends before it is known to be damaged."""
+    """The hard state, or None if it is unchanged.
+
+    Its commit index is the snapshot's index, or covers only entries that were durable before this
+    save. A log that ends before the saved commit index is therefore known to be damaged.
+    """
     entries: list[raftpb.Entry] = field(default_factory=list)
     snapshot: raftpb.Snapshot | None = None
-    """A snapshot that replaces the whole state, to be installed before the entries."""
+    """A snapshot that replaces the whole state, and must be installed before the entries."""
     must_sync: bool = True
-    """False: only the commit index has changed, and it may get lost."""
+    """False if only the commit index changed, which is safe to lose in a crash."""
 
 
 class Node:
-    """The state of one member.
+    """A member's Raft state.
 
-    Invariants: the term never decreases, and there is one vote per term. A leader's term and a
-    counted own vote are durable. `progress` holds exactly the members while leading, and is empty
-    otherwise.
+    Invariants:
+
+    - The term never decreases, and the member casts at most one vote per term.
+    - A leader's term is durable, and so is a candidate's own vote once it is counted.
+    - `progress` has exactly one record per member on the leader, and is empty otherwise.
     """
 
     def __init__(
@@ -86,7 +91,7 @@ class Node:
         random: Callable[[int], int],
         snapshot: Callable[[], raftpb.Snapshot | None],
     ) -> None:
-        """Start as a follower without a leader, from durable state."""
+        """Start as a follower without a leader, from persisted state."""
         self.config = config
         self.id = config.id
         self.log = log
@@ -100,70 +105,69 @@ class Node:
         self._random = random
 
         self.ticks = 0
-        """Ticks since the start."""
+        """Ticks since startup."""
         self.election_elapsed = 0
-        """Ticks since the last message of the leader (while leading: since the last quorum
-        check)."""
+        """Ticks since the leader's last message or, on the leader, since the last quorum check."""
         self.election_timeout = 0
-        """The election timeout in ticks; redrawn on every change of term or role."""
+        """The election timeout in ticks, randomized again on every change of term or role."""
         self.heartbeat_elapsed = 0
         self.votes: dict[int, bool] = {}
 
         self.progress: dict[int, Progress] = {}
         self.transferee = NO_MEMBER
-        """The target of a leadership transfer; proposals are refused during it."""
+        """The target of a leadership transfer. Proposals are dropped during a transfer."""
         self.pending_conf_index = 0
-        """The log has no membership change after this index. The one up to it may be unapplied."""
+        """An upper bound on the index of the last configuration change, which may be unapplied."""
 
         self.waiting_reads: list[tuple[int, bytes]] = []
         """(sender, context) of reads that arrived before the first commit in this term."""
         self.pending_reads: deque[PendingRead] = deque()
         self.read_states: list[ReadState] = []
         self.round = 0
-        """The number of the last heartbeat round sent for reads; it is the context of its
-        heartbeats."""
+        """The number of the last heartbeat round for reads, sent as the heartbeats' context."""
 
         self.wants_appends = False
-        """Whether new entries or a new commit index are to be sent."""
+        """Whether there are new entries or a new commit index to send."""
         self.wants_heartbeats = False
         self.wants_round = False
         self.forwards: list[raftpb.Entry] = []
         """Proposals to forward to the leader."""
-        self.refused = 0
-        """Messages ignored as invalid."""
+        self.invalid_messages = 0
+        """The number of messages that were ignored as invalid."""
         self.dropped = 0
-        """Forwarded proposals that were not accepted."""
+        """The number of forwarded proposals that were dropped."""
 
         self.outbox: list[Message] = []
         self.messages_after_save: list[Message] = []
-        """Messages about state that is not durable yet, all of the current term: see
-        `send_after_save`."""
-        self.draw_timeout()
+        """Messages of the current term that wait for a save. See `send_after_save`."""
+        self.randomize_timeout()
 
-    def draw_timeout(self) -> None:
-        """Draw a random election timeout, so that members rarely campaign at the same time."""
+    def randomize_timeout(self) -> None:
+        """Randomize the election timeout, so that members rarely campaign at the same time."""
         self.election_timeout = self.config.election_ticks + self._random(
             self.config.election_ticks
         )
 
     def send(self, message: Message) -> None:
-        """Send at once.
+        """Queue a message without waiting for a save.
 
-        For messages that promise nothing that a crash could undo: appends, heartbeats and snapshots
-        (a leader's term is durable before it leads, see `election`), heartbeat responses (a quorum
-        has stored this term, or there would be no leader), pre-votes (they are not binding), read
-        indexes, and requests without a term.
+        Use this only for messages that promise nothing that a crash could undo:
+
+        - Appends, heartbeats and snapshots. A leader's term is already durable (see `election`).
+        - Heartbeat responses. A quorum has stored the term, or there would be no leader.
+        - Pre-votes, which are not binding.
+        - Read indexes, and requests without a term.
         """
         self.outbox.append(message)
 
     def send_after_save(self, message: Message) -> None:
-        """Send as soon as the current term, vote and log are durable.
+        """Queue a message to be sent once the current term, vote and log are durable.
 
-        For all responses about entries and votes, and for vote requests. If a vote request were
-        sent earlier, a candidate could crash, restart with the old term and a shorter log, campaign
-        in the same term again, and count votes that were granted to the longer log.
+        Use this for append responses, vote responses and vote requests. If a vote request were sent
+        earlier, the candidate could crash and restart with its old term and a shorter log. It could
+        then campaign in the same term again, and count votes granted to the longer log.
 
-        These messages are dropped when the term changes: no member has relied on them yet.
+        A term change discards these messages, because no member has relied on them yet.
         """
         waiting = self.messages_after_save
         if waiting and message.type == raftpb.MsgAppResp and not message.reject:
@@ -174,7 +178,7 @@ class Node:
         waiting.append(message)
 
     def reset(self, term: int) -> None:
-        """Enter `term`, or a new role in it."""
+        """Reset the volatile state for a new term or a new role."""
         if term != self.term:
             self.term = term
             self.vote = NO_MEMBER
@@ -182,7 +186,7 @@ class Node:
         self.leader = NO_MEMBER
         self.election_elapsed = 0
         self.heartbeat_elapsed = 0
-        self.draw_timeout()
+        self.randomize_timeout()
         self.votes.clear()
         self.progress.clear()
         self.transferee = NO_MEMBER
@@ -200,8 +204,8 @@ class Node:
     def new_progress(self, member: int, *, match: int, next_index: int) -> Progress:
         """Return the initial progress of a member."""
         window = Inflights(self.config.max_inflight_messages, self.config.max_inflight_bytes)
-        learns = member in self.configuration.learners
-        return Progress(match, next_index, window, learns)
+        is_learner = member in self.configuration.learners
+        return Progress(match, next_index, window, is_learner)
 
     @property
     def is_sole_voter(self) -> bool:
@@ -210,13 +214,13 @@ class Node:
 
     @property
     def is_alone(self) -> bool:
-        """Whether there is no other member, voter or learner."""
+        """Whether this is the only member, counting learners."""
         return self.is_sole_voter and not self.configuration.learners
 
     @property
     def committed_in_term(self) -> bool:
         """Whether an entry of the current term is committed.
 
-        Only then does a leader know which entries are committed.
+        Until then, a new leader does not know the true commit index.
         """
         return self.log.term(self.log.committed) == self.term

@@ -1,4 +1,4 @@
-"""Proposals: a leader appends them, a follower forwards them to the leader."""
+"""Proposals, which the leader appends and followers forward to the leader."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def propose(node: Node, data: bytes) -> None:
 
 
 def propose_change(node: Node, change: AnyChange) -> None:
-    """Append a membership change, or forward it to the leader."""
+    """Append a configuration change, or forward it to the leader."""
     version_1 = isinstance(change, raftpb.ConfChange)
     type_ = raftpb.EntryConfChange if version_1 else raftpb.EntryConfChangeV2
     data = change.SerializeToString()
@@ -29,17 +29,17 @@ def propose_change(node: Node, change: AnyChange) -> None:
         _queue_for_leader(node, raftpb.Entry(Type=type_, Data=data))
         return
     _admit(node, len(data))
-    if reason := membership.refusal(node, change):
+    if reason := membership.rejection_reason(node, change):
         raise ProposalDropped(reason)
     membership.append_change(node, data, type_)
 
 
 def on_proposals(node: Node, message: Message) -> None:
-    """Handle forwarded proposals. The proposer is not notified of dropped ones: it times out."""
+    """Handle forwarded proposals. A dropped proposal is not reported, so its proposer times out."""
     if node.role is not Role.LEADER:
         if node.leader in (NO_MEMBER, message.sender):
             node.dropped += len(message.entries)
-        else:  # this member no longer leads, but knows the leader
+        else:  # no longer the leader, but the new leader is known
             _forward(node, message.entries)
         return
     for entry in message.entries:
@@ -53,7 +53,7 @@ def on_proposals(node: Node, message: Message) -> None:
 
 
 def flush(node: Node) -> None:
-    """Send the queued proposals to the leader; many small ones share a message."""
+    """Forward the queued proposals to the leader in batches."""
     entries, node.forwards = node.forwards, []
     if node.leader not in (NO_MEMBER, node.id):
         _forward(node, entries)
@@ -66,17 +66,17 @@ def _queue_for_leader(node: Node, entry: raftpb.Entry) -> None:
 
 
 def _forward(node: Node, entries: Sequence[raftpb.Entry]) -> None:
-    """Send entries to the leader, with the size limit of an append per message.
+    """Send entries to the leader in messages of at most `max_message_bytes`.
 
-    Many proposals may have queued up while there was no leader, and the transport drops a message
-    that is too large as a whole.
+    Many proposals can queue up while there is no leader, and the transport would drop an oversized
+    message entirely.
     """
     for batch in _batches(entries, node.config.max_message_bytes):
         node.send(Message(raftpb.MsgProp, node.leader, node.id, entries=batch))
 
 
 def _batches(entries: Sequence[raftpb.Entry], max_bytes: int) -> Iterator[list[raftpb.Entry]]:
-    """Yield entries in order, in batches of at most `max_bytes` of payload or of a single entry."""
+    """Yield the entries in order, in batches of up to `max_bytes`. A larger entry goes alone."""
     batch: list[raftpb.Entry] = []
     size = 0
     for entry in entries:

@@ -1,9 +1,9 @@
-"""Quorums: which index is committed, and how a vote stands.
+"""Quorum calculations for the commit index and for votes.
 
-Pure functions of a set of voters. Learners are in no quorum, so their acknowledgements and votes
-never count.
+These are pure functions of a set of voters. Learners are not part of any quorum, so their
+acknowledgments and votes never count.
 
-Source: Raft thesis, chapters 3 and 4.3 (joint consensus).
+Source: Raft thesis, chapter 3 and section 4.3 (joint consensus).
 """
 
 from __future__ import annotations
@@ -14,11 +14,10 @@ from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
 Acknowledged: TypeAlias = Callable[[int], int | None]
-"""Returns the last log index that a voter has acknowledged as durable; None: none yet."""
+"""A function that returns the last index that a voter acknowledged as durable, or None."""
 
 UNBOUNDED: Final = 2**64 - 1
-"""The committed index of an empty majority, so that it never limits the other half of a joint
-quorum."""
+"""The commit index of an empty majority, which never limits the other half of a joint quorum."""
 
 
 class Vote(enum.Enum):
@@ -31,7 +30,7 @@ class Vote(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class Majority:
-    """More than half of a set of voters. An empty set agrees to everything."""
+    """A majority quorum of a set of voters. An empty set agrees to everything."""
 
     voters: frozenset[int] = frozenset()
 
@@ -43,7 +42,7 @@ class Majority:
         return indexes[(len(indexes) - 1) // 2]
 
     def vote_result(self, votes: Mapping[int, bool]) -> Vote:
-        """Count `votes`; ignore those of non-voters."""
+        """Tally `votes`, ignoring those of non-voters."""
         granted = sum(votes.get(voter, False) for voter in self.voters)
         missing = sum(voter not in votes for voter in self.voters)
         needed = len(self.voters) // 2 + 1 if self.voters else 0
@@ -73,7 +72,7 @@ class Joint:
 
     @property
     def is_joint(self) -> bool:
-        """Whether a change of voters is in progress."""
+        """Whether there are outgoing voters."""
         return bool(self.outgoing.voters)
 
     def __contains__(self, member: int) -> bool:
@@ -96,7 +95,7 @@ class Joint:
         )
 
     def vote_result(self, votes: Mapping[int, bool]) -> Vote:
-        """Count `votes`: won when both halves grant it, lost as soon as one half refuses."""
+        """Tally `votes`. Winning takes both majorities, and losing either one loses the vote."""
         results = {self.incoming.vote_result(votes), self.outgoing.vote_result(votes)}
         if results == {Vote.WON}:
             return Vote.WON

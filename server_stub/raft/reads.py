@@ -1,10 +1,11 @@
-"""Read index: linearizable reads without a log entry (thesis 6.4).
+"""ReadIndex: linearizable reads without a log entry (thesis 6.4).
 
-The leader remembers its commit index. It answers with it once a quorum has answered a heartbeat
-that was sent later, which proves that there was no other leader at the time of the request. All
-requests between two rounds of heartbeats share one round. The leader numbers the rounds itself, so
-a repeated request cannot be confused with the earlier one (etcd#20418). An answer to a round
-confirms all rounds before it.
+The leader records its commit index, and returns it once a quorum has acknowledged a later
+heartbeat. That proves that there was no newer leader at the time of the request.
+
+All requests that arrive between two heartbeat rounds share the next round, and acknowledging a
+round also confirms all earlier rounds. The leader numbers the rounds itself, so a retried request
+cannot be confused with the original (etcd#20418).
 """
 
 from __future__ import annotations
@@ -24,28 +25,28 @@ def read_index(node: Node, context: bytes) -> None:
 
 
 def request(node: Node, sender: int, context: bytes) -> None:
-    """Handle a request as the leader: answer at once or after a round of heartbeats."""
+    """Handle a request on the leader, responding immediately or after a heartbeat round."""
     if not node.committed_in_term:
-        # A new leader does not know the commit index yet (etcd#7331). That includes a sole voter:
-        # it may have lost its commit index in a crash.
+        # A new leader does not know the commit index yet (etcd#7331). Even a sole voter may have
+        # lost its commit index in a crash.
         node.waiting_reads.append((sender, context))
     elif node.is_sole_voter or (node.config.lease_reads and node.transferee == NO_MEMBER):
-        answer(node, sender, context, node.log.committed)
+        respond(node, sender, context, node.log.committed)
     else:
         read = PendingRead(node.round + 1, sender, context, node.log.committed)
         node.pending_reads.append(read)
         node.wants_round = True
 
 
-def answer_waiting(node: Node) -> None:
+def release_waiting(node: Node) -> None:
     """Handle the requests that waited for the first commit of the term."""
     waiting, node.waiting_reads = node.waiting_reads, []
     for sender, context in waiting:
         request(node, sender, context)
 
 
-def answer(node: Node, sender: int, context: bytes, index: int) -> None:
-    """Send the index to the member that requested it."""
+def respond(node: Node, sender: int, context: bytes, index: int) -> None:
+    """Deliver the read index to the member that requested it."""
     if sender == node.id:
         node.read_states.append(ReadState(index, context))
     else:
@@ -57,7 +58,7 @@ def answer(node: Node, sender: int, context: bytes, index: int) -> None:
 
 
 def next_context(node: Node) -> bytes:
-    """Return the context for the next heartbeats: the newest round, or empty if no read waits."""
+    """Return the next heartbeat context: the latest round, or empty if no read is pending."""
     if node.wants_round:
         node.wants_round = False
         node.round += 1
@@ -65,17 +66,17 @@ def next_context(node: Node) -> bytes:
 
 
 def confirm(node: Node, progress: Progress, context: bytes) -> None:
-    """Record that a member answered the round of `context`; answer the reads that this confirms."""
+    """Record that a member acknowledged the round in `context`, and release confirmed reads."""
     progress.read_position = max(progress.read_position, int.from_bytes(context, "big"))
     pending = node.pending_reads
     if not pending:
         return
     members = node.progress
 
-    def answered(member: int) -> int:
+    def acknowledged_round(member: int) -> int:
         return node.round if member == node.id else members[member].read_position
 
-    confirmed = node.configuration.voters.committed_index(answered)
+    confirmed = node.configuration.voters.committed_index(acknowledged_round)
     while pending and pending[0].round <= confirmed:
         read = pending.popleft()
-        answer(node, read.sender, read.context, read.index)
+        respond(node, read.sender, read.context, read.index)

@@ -1,4 +1,4 @@
-"""Replication: the leader sends its log to the members (paper 5.3)."""
+"""Log replication (paper 5.3)."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from ...protos import raftpb
 from . import reads
 from .messages import Message
 from .node import Node
-from .progress import Progress, State
+from .progress import Progress, ProgressState
 
-# The leader's side: sending.
+# Leader: sending.
 
 
 def append_entry(node: Node, data: bytes, type_: int = raftpb.EntryNormal) -> None:
-    """Append to the leader's log; the next messages send it to the members."""
+    """Append an entry to the leader's log. The next flush replicates it."""
     entry = raftpb.Entry(Term=node.term, Index=node.log.last_index + 1, Data=data)
     if type_ != raftpb.EntryNormal:
         entry.Type = type_  # type: ignore[assignment]  # an int where the stub has an enum
@@ -21,7 +21,7 @@ def append_entry(node: Node, data: bytes, type_: int = raftpb.EntryNormal) -> No
 
 
 def flush(node: Node) -> None:
-    """Send new entries and heartbeats; many proposals share one append."""
+    """Send the pending appends and heartbeats, batching new entries."""
     if node.wants_appends:
         node.wants_appends = False
         committed = node.log.committed
@@ -36,7 +36,7 @@ def flush(node: Node) -> None:
 
 
 def send_heartbeats(node: Node) -> None:
-    """Send a heartbeat to every member, with the commit index limited to its matching log."""
+    """Send a heartbeat to every member, capping the commit index at the member's match index."""
     context = reads.next_context(node)
     for member, progress in node.progress.items():
         if member != node.id:
@@ -62,14 +62,14 @@ def send_appends(node: Node, member: int, progress: Progress) -> None:
 
 
 def send_append(node: Node, member: int, progress: Progress, *, even_if_empty: bool) -> bool:
-    """Send one append, or the snapshot it needs first; return False if nothing was sent."""
+    """Send one append, or a snapshot if the entries are compacted. Return whether it was sent."""
     if progress.is_paused:
         return False
     log, low = node.log, progress.next
     term = log.term(low - 1)
     if term is None:
         return send_snapshot(node, member, progress)
-    window_full = progress.state is State.REPLICATE and progress.inflights.full
+    window_full = progress.state is ProgressState.REPLICATE and progress.inflights.full
     entries = (
         ()
         if window_full or low > log.last_index
@@ -95,7 +95,7 @@ def send_append(node: Node, member: int, progress: Progress, *, even_if_empty: b
 
 
 def send_snapshot(node: Node, member: int, progress: Progress) -> bool:
-    """Send a snapshot to a member that is active; return False if there is none now."""
+    """Send a snapshot if the member is active and one is available. Return whether it was sent."""
     if not progress.recent_active:
         return False
     snapshot = node.snapshot()
@@ -106,7 +106,7 @@ def send_snapshot(node: Node, member: int, progress: Progress) -> bool:
     return True
 
 
-# The leader's side: answers.
+# Leader: responses.
 
 
 def on_append_response(node: Node, message: Message) -> None:
@@ -114,32 +114,32 @@ def on_append_response(node: Node, message: Message) -> None:
     progress = node.progress[message.sender]
     progress.mark_active(node.ticks)
     if message.index > node.log.last_index:
-        node.refused += 1  # an entry that was never sent
+        node.invalid_messages += 1  # the leader never sent this entry
     elif message.reject:
         _on_rejection(node, progress, message)
     elif progress.acknowledged(message.index) or (
-        progress.match == message.index and progress.state is State.PROBE
+        progress.match == message.index and progress.state is ProgressState.PROBE
     ):
         _on_acknowledgement(node, progress, message.sender, message.index)
 
 
 def _on_rejection(node: Node, progress: Progress, message: Message) -> None:
-    """Retry at the last index where the logs can match: at most one probe a term (paper 5.3)."""
+    """Retry at the last index where the logs can match, probing once per term (paper 5.3)."""
     hint = message.reject_hint
     if message.log_term:
         hint, _ = node.log.find_conflict_by_term(hint, message.log_term)
     if progress.rejected(message.index, hint):
-        if progress.state is State.REPLICATE:
+        if progress.state is ProgressState.REPLICATE:
             progress.become_probe()
         send_append(node, message.sender, progress, even_if_empty=True)
 
 
 def _on_acknowledgement(node: Node, progress: Progress, member: int, index: int) -> None:
     log = node.log
-    if progress.state is State.REPLICATE:
+    if progress.state is ProgressState.REPLICATE:
         progress.inflights.free_to(index)
-    elif progress.state is State.PROBE or progress.match + 1 >= log.first_index:
-        # It may have installed an older snapshot than the one sent to it (etcd#10308).
+    elif progress.state is ProgressState.PROBE or progress.match + 1 >= log.first_index:
+        # The member may have installed an older snapshot than the pending one (etcd#10308).
         progress.become_replicate()
     if not maybe_commit(node, progress) and progress.can_bump_commit(log.committed):
         send_append(node, member, progress, even_if_empty=True)
@@ -149,22 +149,22 @@ def _on_acknowledgement(node: Node, progress: Progress, member: int, index: int)
 
 
 def send_timeout_now(node: Node, member: int) -> None:
-    """Make a member that has the whole log start an election at once (thesis 3.10)."""
+    """Tell an up-to-date member to start an election immediately (thesis 3.10)."""
     node.send(Message(raftpb.MsgTimeoutNow, member, node.id, node.term))
 
 
 def acknowledge_own(node: Node) -> None:
-    """Count the entries that this leader has saved itself, and not before (etcd#14370)."""
+    """Count the leader's own entries toward the quorum once they are durable (etcd#14370)."""
     progress = node.progress.get(node.id)
     if progress is not None and progress.acknowledged(node.log.saved):
         maybe_commit(node, progress)
 
 
 def maybe_commit(node: Node, advanced: Progress | None = None) -> bool:
-    """Commit the entries that a quorum has saved, if the last is of this term (paper 5.4.2).
+    """Commit the entries that a quorum has saved, if the last is from this term (paper 5.4.2).
 
-    Return whether the commit index has advanced. ``advanced`` is the only progress that has changed
-    since the last call, if there is just one.
+    Return whether the commit index advanced. If only one Progress has changed since the last call,
+    pass it as ``advanced``.
     """
     log, members = node.log, node.progress
     if advanced is not None and advanced.match <= log.committed:
@@ -175,64 +175,66 @@ def maybe_commit(node: Node, advanced: Progress | None = None) -> bool:
     log.commit_to(index)
     node.wants_appends = True
     if node.waiting_reads:
-        reads.answer_waiting(node)
+        reads.release_waiting(node)
     return True
 
 
 def on_heartbeat_response(node: Node, message: Message) -> None:
-    """Record that the member is active; send it entries if it lacks any or is being probed."""
+    """Mark the member active, and send an append if it is behind or in PROBE."""
     progress = node.progress[message.sender]
     progress.mark_active(node.ticks)
     progress.paused = False
-    if progress.match < node.log.last_index or progress.state is State.PROBE:
-        # If the window is full, this append is empty. If all appends in the window were lost, its
-        # rejection restarts replication.
+    if progress.match < node.log.last_index or progress.state is ProgressState.PROBE:
+        # If the window is full, this append is empty. If every in-flight append was lost, the
+        # member rejects it, which restarts replication.
         send_append(node, message.sender, progress, even_if_empty=True)
     if message.context:
         reads.confirm(node, progress, message.context)
 
 
 def on_unreachable(progress: Progress) -> None:
-    """Return to probing a member, because an append to it was probably lost."""
-    if progress.state is State.REPLICATE:
+    """Fall back to PROBE, because an append was probably lost."""
+    if progress.state is ProgressState.REPLICATE:
         progress.become_probe()
 
 
 def on_snapshot_status(progress: Progress, ok: bool) -> None:
-    """Continue after a snapshot that has arrived, or before one that has not.
+    """Resume probing after the snapshot if it was delivered, or at the match index if not.
 
-    The next append waits for the snapshot's acknowledgement or for a heartbeat response.
+    The next append waits for the snapshot's acknowledgment or for a heartbeat response.
     """
-    if progress.state is State.SNAPSHOT:
+    if progress.state is ProgressState.SNAPSHOT:
         if not ok:
             progress.pending_snapshot = 0
         progress.become_probe()
         progress.paused = True
 
 
-# The follower's side.
+# Follower.
 
 
 def on_append(node: Node, message: Message) -> None:
-    """Append entries that follow this log, or reject them with a hint where the logs may match."""
+    """Accept an append that matches the log, or reject it with a hint for the next probe."""
     log, previous, entries = node.log, message.index, message.entries
     if entries and entries[-1].Index != previous + len(entries):
-        node.refused += 1
+        node.invalid_messages += 1
         return
-    answer = Message(raftpb.MsgAppResp, message.sender, node.id, node.term)
+    response = Message(raftpb.MsgAppResp, message.sender, node.id, node.term)
     if previous < log.committed:
-        answer.index = log.committed
+        response.index = log.committed
     elif log.append((previous, message.log_term), entries):
-        answer.index = previous + len(entries)
-        log.commit_to(min(message.commit, answer.index))
+        response.index = previous + len(entries)
+        log.commit_to(min(message.commit, response.index))
     else:
-        answer.index, answer.reject = previous, True
-        answer.reject_hint, answer.log_term = log.find_conflict_by_term(previous, message.log_term)
-    node.send_after_save(answer)
+        response.index, response.reject = previous, True
+        response.reject_hint, response.log_term = log.find_conflict_by_term(
+            previous, message.log_term
+        )
+    node.send_after_save(response)
 
 
 def on_heartbeat(node: Node, message: Message) -> None:
-    """Advance the commit index; raises :class:`LogLost` if this log lacks entries that it had."""
+    """Advance the commit index and respond, or raise :class:`LogLost` if the log is too short."""
     node.log.commit_to(message.commit)
     node.send(
         Message(

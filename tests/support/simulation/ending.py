@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, PutRequest
 from etcd_pinwheel.server_stub.auth.user import MEMBER
 from etcd_pinwheel.server_stub.cluster.membership import removing
-from etcd_pinwheel.server_stub.raft.progress import State
+from etcd_pinwheel.server_stub.raft.progress import ProgressState
 
 from .access import Access
 from .violation import Violation, require
@@ -76,7 +76,7 @@ def _unsettled(world: World) -> str:
         if (raft.log.last_index, raft.applied_index) != (last, last):
             return f"{member.name} has applied {raft.applied_index} of {last}"
     for peer, progress in leader.progress.items():
-        if peer != leader.id and progress.state is not State.REPLICATE:
+        if peer != leader.id and progress.state is not ProgressState.REPLICATE:
             return f"the leader is in {progress.state.value} with m{peer}"
     return ""
 

@@ -10,7 +10,7 @@ from etcd_pinwheel.server_stub.raft import core, membership, replication
 from etcd_pinwheel.server_stub.raft.log import Log
 from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.raft.node import Node
-from etcd_pinwheel.server_stub.raft.progress import Progress, State
+from etcd_pinwheel.server_stub.raft.progress import Progress, ProgressState
 from etcd_pinwheel.server_stub.storage import wal_reader
 from etcd_pinwheel.server_stub.storage.wal import Wal
 
@@ -147,10 +147,10 @@ def full_window_never_probed(patch: Patch) -> None:
     def on_heartbeat_response(node: Node, message: Message) -> None:
         progress = node.progress[message.sender]
         progress.recent_active = True
-        full = progress.state is State.REPLICATE and progress.inflights.full
+        full = progress.state is ProgressState.REPLICATE and progress.inflights.full
         if not full:
             progress.paused = False
-            if progress.match < node.log.last_index or progress.state is State.PROBE:
+            if progress.match < node.log.last_index or progress.state is ProgressState.PROBE:
                 replication.send_append(node, message.sender, progress, even_if_empty=True)
         if message.context:
             replication.reads.confirm(node, progress, message.context)
@@ -163,7 +163,7 @@ def older_snapshot_leaves_member_waiting(patch: Patch) -> None:
     acknowledge = replication._on_acknowledgement
 
     def wait(node: Node, progress: Progress, member: int, index: int) -> None:
-        if progress.state is State.SNAPSHOT and index < progress.pending_snapshot:
+        if progress.state is ProgressState.SNAPSHOT and index < progress.pending_snapshot:
             return
         acknowledge(node, progress, member, index)
 

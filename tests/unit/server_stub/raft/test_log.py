@@ -69,14 +69,14 @@ def test_compacted_entries_cannot_be_read() -> None:
     log = log_of([1, 1, 1])
     log.applied = log.applying = log.committed = 2
     log.compact(2)
-    with pytest.raises(IndexError, match="entry 2 is compacted, the first is 3"):
+    with pytest.raises(IndexError, match="entry 2 is compacted; the first index is 3"):
         log.slice(2, 4)
     log.check()
 
 
 def test_only_applied_entries_are_compacted() -> None:
     log = log_of([1, 1, 1])
-    with pytest.raises(ValueError, match="up to 1, applied is 0"):
+    with pytest.raises(ValueError, match="up to 1; the applied index is 0"):
         log.compact(1)
     log.committed = log.applying = log.applied = 3
     log.compact(3)
@@ -133,7 +133,7 @@ def test_the_commit_index_never_decreases_and_stays_in_the_log() -> None:
     assert log.commit_to(2)
     assert not log.commit_to(1)
     assert log.committed == 2
-    with pytest.raises(LogLost, match="up to entry 4, its log ends at 3"):
+    with pytest.raises(LogLost, match="up to 4, but its log ends at 3"):
         log.commit_to(4)
 
 
@@ -213,11 +213,11 @@ def test_a_restart_commits_applied_entries_and_refuses_a_gap() -> None:
     assert (log.committed, log.applying) == (2, 2)
     gone = log_of([1], compacted=(5, 1))
     gone.applied = 3
-    with pytest.raises(LogLost, match="the log begins after entry 5, applied is 3"):
+    with pytest.raises(LogLost, match="the log begins after entry 5, but the applied index is 3"):
         gone.resume(5)
     ahead = log_of([1])
     ahead.applied = 2
-    with pytest.raises(LogLost, match="up to 2 were committed, the log ends at 1"):
+    with pytest.raises(LogLost, match="up to 2 were committed, but the log ends at 1"):
         ahead.resume(0)
 
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.server_stub.raft.progress import Inflights, Progress, State
+from etcd_pinwheel.server_stub.raft.progress import Inflights, Progress, ProgressState
 
 
 def progress(
@@ -68,7 +68,7 @@ def test_an_acknowledgement_frees_all_appends_that_it_covers(
 def test_replicating_continues_after_the_match() -> None:
     one = progress(match=3, next_index=9)
     one.become_replicate()
-    assert (one.state, one.next) == (State.REPLICATE, 4)
+    assert (one.state, one.next) == (ProgressState.REPLICATE, 4)
 
 
 @pytest.mark.parametrize(("match", "pending", "next_index"), [(1, 5, 6), (7, 5, 8), (1, 0, 2)])
@@ -80,7 +80,7 @@ def test_probing_starts_after_the_snapshot_or_the_match(
         one.become_snapshot(pending)
     one.match = match
     one.become_probe()
-    assert (one.state, one.next, one.pending_snapshot) == (State.PROBE, next_index, 0)
+    assert (one.state, one.next, one.pending_snapshot) == (ProgressState.PROBE, next_index, 0)
 
 
 def test_every_transition_clears_the_window_and_a_pause() -> None:
@@ -164,7 +164,7 @@ def test_while_a_snapshot_is_under_way_no_rejection_counts() -> None:
     one = progress()
     one.become_snapshot(5)
     assert not one.rejected(5, 0)
-    assert (one.state, one.next) == (State.SNAPSHOT, 6)
+    assert (one.state, one.next) == (ProgressState.SNAPSHOT, 6)
 
 
 @pytest.mark.parametrize(
@@ -180,7 +180,7 @@ def test_a_commit_index_is_news_only_up_to_the_entries_that_were_sent(
 
 
 @pytest.mark.parametrize(
-    ("match", "next_index", "what"), [(3, 3, "match 3 and next 3"), (7, 8, "beyond the log's 5")]
+    ("match", "next_index", "what"), [(3, 3, "match 3 and next 3"), (7, 8, "exceeds last index 5")]
 )
 def test_the_check_finds_what_cannot_be(match: int, next_index: int, what: str) -> None:
     with pytest.raises(AssertionError, match=what):

@@ -110,7 +110,7 @@ def test_entries_with_a_gap_are_ignored() -> None:
     follower = core()
     message = Message(raftpb.MsgApp, 1, 2, 5, entries=entries_of([5, 5], 7))
     follower.step(message)
-    assert follower.refused == 1
+    assert follower.invalid_messages == 1
     assert follower.log.last_index == 0
 
 
@@ -123,7 +123,7 @@ def test_a_member_with_a_lost_log_stops() -> None:
     group.propose(1, b"a")
     group.rafts[3] = core(3)
     group[1].tick()
-    with pytest.raises(LogLost, match=r"up to entry 2, its log ends at 0"):
+    with pytest.raises(LogLost, match=r"up to 2, but its log ends at 0"):
         group.settle()
 
 
@@ -134,5 +134,5 @@ def test_a_committed_entry_is_never_replaced() -> None:
 
 
 def test_a_log_shorter_than_its_commit_index_is_refused() -> None:
-    with pytest.raises(LogLost, match="up to 3 were committed, the log ends at 2"):
+    with pytest.raises(LogLost, match="up to 3 were committed, but the log ends at 2"):
         core(terms=[1, 1], committed=3)

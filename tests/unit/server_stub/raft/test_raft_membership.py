@@ -10,7 +10,7 @@ from etcd_pinwheel.server_stub.raft.config import Config
 from etcd_pinwheel.server_stub.raft.core import ProposalDropped, Raft, Role
 from etcd_pinwheel.server_stub.raft.log import Log
 from etcd_pinwheel.server_stub.raft.messages import Message
-from etcd_pinwheel.server_stub.raft.progress import State
+from etcd_pinwheel.server_stub.raft.progress import ProgressState
 from tests.support.server_stub.raft_group import (
     ELECTION_TICKS,
     Group,
@@ -205,7 +205,7 @@ def test_a_learner_gets_the_log_and_keeps_its_progress_when_promoted() -> None:
     assert group[1].progress[4] is progress
     assert not progress.is_learner
     assert progress.match == 3
-    assert progress.state is State.REPLICATE
+    assert progress.state is ProgressState.REPLICATE
     assert not group[4].is_learner
 
 
@@ -268,9 +268,9 @@ def test_responses_of_a_removed_member_are_ignored() -> None:
     group.elect(1)
     group.change(1, remove(3))
     assert 3 not in group[1].progress
-    before = group[1].refused
+    before = group[1].invalid_messages
     group[1].step(Message(raftpb.MsgAppResp, 1, 3, 9, index=1))
-    assert (group[1].refused, group[1].term, group[1].role) == (before + 1, 1, Role.LEADER)
+    assert (group[1].invalid_messages, group[1].term, group[1].role) == (before + 1, 1, Role.LEADER)
 
 
 def test_a_removed_member_gets_no_messages() -> None:

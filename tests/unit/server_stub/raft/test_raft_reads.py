@@ -215,5 +215,5 @@ def test_lease_reads_are_answered_at_once_except_during_a_transfer() -> None:
 
 
 def test_lease_reads_need_check_quorum() -> None:
-    with pytest.raises(ValueError, match="lease_reads needs check_quorum"):
+    with pytest.raises(ValueError, match="lease_reads requires check_quorum"):
         Config(id=1, lease_reads=True, check_quorum=False)

@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.raft.core import Role
 from etcd_pinwheel.server_stub.raft.messages import Message
-from etcd_pinwheel.server_stub.raft.progress import State
+from etcd_pinwheel.server_stub.raft.progress import ProgressState
 from tests.support.server_stub.raft_group import (
     Group,
     ack,
@@ -128,7 +128,7 @@ def test_an_append_is_limited_in_size_but_has_at_least_one_entry() -> None:
 
 def test_while_probing_one_append_is_sent_per_heartbeat() -> None:
     raft = elected(core())
-    assert raft.progress[2].state is State.PROBE
+    assert raft.progress[2].state is ProgressState.PROBE
     for _ in range(5):
         raft.propose(b"a")
         assert not [m for m in run(raft) if m.to == 2]
@@ -141,11 +141,11 @@ def test_a_heartbeat_response_ends_the_probing_of_a_complete_log() -> None:
     ack(raft, 2, 1)
     run(raft)
     raft.report_unreachable(2)
-    assert raft.progress[2].state is State.PROBE
+    assert raft.progress[2].state is ProgressState.PROBE
     (probe,) = [m for m in heartbeat_answer(raft, 2) if m.to == 2]
     assert (probe.type, probe.index, len(probe.entries)) == (raftpb.MsgApp, 1, 0)
     ack(raft, 2, 1)
-    assert raft.progress[2].state is State.REPLICATE
+    assert raft.progress[2].state is ProgressState.REPLICATE
 
 
 @pytest.mark.parametrize(
@@ -210,12 +210,12 @@ def test_late_and_duplicated_responses_have_no_effect() -> None:
             Message(raftpb.MsgAppResp, 1, 2, raft.term, index=index, reject=True, reject_hint=0)
         )
     assert (raft.progress[2].match, raft.progress[2].next) == before == (4, 6)
-    assert raft.progress[2].state is State.REPLICATE
+    assert raft.progress[2].state is ProgressState.REPLICATE
 
 
 def test_while_probing_only_the_current_probe_can_be_rejected() -> None:
     raft = elected(core(terms=[1, 1, 1, 1]))
-    assert (raft.progress[2].state, raft.progress[2].next) == (State.PROBE, 5)
+    assert (raft.progress[2].state, raft.progress[2].next) == (ProgressState.PROBE, 5)
     raft.step(Message(raftpb.MsgAppResp, 1, 2, raft.term, index=2, reject=True, reject_hint=0))
     assert raft.progress[2].next == 5
     raft.step(Message(raftpb.MsgAppResp, 1, 2, raft.term, index=4, reject=True, reject_hint=2))
@@ -262,6 +262,6 @@ def test_a_heartbeats_commit_index_is_limited_to_the_members_log() -> None:
 def test_an_invalid_message_is_counted_and_ignored(message: Message) -> None:
     raft = elected(core())
     raft.step(message)
-    assert raft.refused == 1
+    assert raft.invalid_messages == 1
     assert (raft.role, raft.term) == (Role.LEADER, 1)
     assert not raft.messages()

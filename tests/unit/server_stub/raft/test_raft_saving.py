@@ -30,7 +30,7 @@ def test_only_the_running_save_can_end() -> None:
     ready = raft.ready()
     assert ready is not None
     raft.saved(ready)
-    with pytest.raises(ValueError, match="not the save that is running"):
+    with pytest.raises(ValueError, match="the Ready that is being saved"):
         raft.saved(ready)
 
 

@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.raft.core import Raft
 from etcd_pinwheel.server_stub.raft.messages import Message
-from etcd_pinwheel.server_stub.raft.progress import State
+from etcd_pinwheel.server_stub.raft.progress import ProgressState
 from tests.support.server_stub.raft_group import (
     ack,
     append,
@@ -61,7 +61,7 @@ def test_any_snapshot_that_reaches_the_log_resumes_replication(arrived: int, res
     assert raft.progress[3].pending_snapshot == 5
     ack(raft, 3, arrived)
     assert bool([m for m in run(raft) if m.to == 3]) is (arrived == 4)
-    assert (raft.progress[3].state is State.REPLICATE) is resumes
+    assert (raft.progress[3].state is ProgressState.REPLICATE) is resumes
 
 
 @pytest.mark.parametrize(("ok", "next_index"), [(True, 5), (False, 1)])
@@ -70,7 +70,7 @@ def test_a_report_of_the_transfer_resumes_probing(ok: bool, next_index: int) -> 
     raft.progress[3].next = 3
     reject_all(raft, 3)
     raft.report_snapshot(3, ok)
-    assert (raft.progress[3].state, raft.progress[3].next) == (State.PROBE, next_index)
+    assert (raft.progress[3].state, raft.progress[3].next) == (ProgressState.PROBE, next_index)
     assert not [m for m in run(raft) if m.to == 3], "it waits for a response"
     (sent,) = [m for m in heartbeat_answer(raft, 3) if m.to == 3]
     assert sent.type == (raftpb.MsgApp if ok else raftpb.MsgSnap)
@@ -82,7 +82,7 @@ def test_no_snapshot_for_an_inactive_member() -> None:
     raft.progress[3].recent_active = False
     raft.propose(b"y")
     assert not [m for m in run(raft) if m.to == 3]
-    assert raft.progress[3].state is State.PROBE
+    assert raft.progress[3].state is ProgressState.PROBE
 
 
 def test_a_missing_snapshot_is_requested_again() -> None:
@@ -99,7 +99,7 @@ def test_a_snapshot_older_than_the_compacted_entries_is_not_sent() -> None:
     raft = compacted_leader([snapshot_of(3)])
     raft.progress[3].next = 3
     assert not reject_all(raft, 3)
-    assert raft.progress[3].state is State.PROBE
+    assert raft.progress[3].state is ProgressState.PROBE
 
 
 def test_a_received_snapshot_older_than_the_log_is_ignored() -> None:

@@ -17,7 +17,7 @@ import pytest
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.raft.config import Config
 from etcd_pinwheel.server_stub.raft.core import ProposalDropped, Role
-from etcd_pinwheel.server_stub.raft.progress import State as ProgressState
+from etcd_pinwheel.server_stub.raft.progress import ProgressState
 from tests.support.effort import scaled
 from tests.support.server_stub.transcript.member import Member, State
 from tests.support.server_stub.transcript.network import Network, configuration_of
