@@ -51,7 +51,8 @@ from .alarms import Alarms
 from .leases import Leases, recover_leases
 from .membership import Membership
 from .quota import LEASE_COST_BYTES, Quota, put_cost, txn_cost
-from .requests import WITHOUT_EFFECT, unknown
+from .requests import WITHOUT_EFFECT, rules_marker, unknown
+from .rules import Rules
 from .writes import Writes
 
 _Apply: TypeAlias = Callable[[Any, float], Work[Message]]
@@ -90,12 +91,13 @@ class Applier:
         self._store = store
         self._lessor = lessor
         self._on_compaction = on_compaction
+        self.rules = rules = Rules(backend)
         self.alarms = Alarms(backend)
         self.writes = Writes(store, lessor)
         self.membership = membership
         self.quota = quota
-        self.auth = AuthStore(backend, token_ttl_seconds)
-        self.authorizer = Authorizer(self.auth, lessor)
+        self.auth = AuthStore(backend, token_ttl_seconds, is_legacy=lambda: rules.is_legacy)
+        self.authorizer = Authorizer(self.auth, lessor, is_legacy=lambda: rules.is_legacy)
         self.kind = ""
         """Of the request that was applied last: its field in the entry."""
         self.is_busy = False
@@ -139,6 +141,7 @@ class Applier:
         self._store.restore(self._backend, restored)
         if self._store.unfinished_compaction is not None:
             self._on_compaction(self._store.unfinished_compaction)
+        self.rules.reload()
         self.alarms.reload()
         self.auth.reload()
         self.membership.reload()
@@ -290,6 +293,7 @@ class Applier:
 
     def _set_attributes(self, request: ClusterMemberAttrSetRequest, now: float) -> EmptyResponse:
         self.membership.set_attributes(request)
+        self.rules.apply(rules_marker(request.member_attributes))
         return EmptyResponse()
 
     def _set_downgrade(self, request: DowngradeInfoSetRequest, now: float) -> DowngradeResponse:

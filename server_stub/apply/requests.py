@@ -15,6 +15,7 @@ from ...protos.membershippb import (
     ClusterMemberAttrSetRequest,
     ClusterVersionSetRequest,
 )
+from .rules import RulesMarker
 
 WITHOUT_EFFECT: Final = frozenset(
     {"range", "auth_status", "auth_user_get", "auth_user_list", "auth_role_get", "auth_role_list"}
@@ -27,6 +28,9 @@ _HEADER: Final = 100
 _BUNDLED_FIELD: Final = 1000
 _BUNDLED: Final = b"\xc0\x3e\x01"
 """That field, set to 1: a bundled member adds it to its attributes, and etcd skips it."""
+_RULES_FIELD: Final = 1001
+_RULES_TAG: Final = b"\xca\x3e\x01"
+"""The tag and length of that field, which holds a :class:`.RulesMarker` in one byte."""
 
 _V2_BEGINS: Final = 0x08
 """The tag of field 1, which a v2 request always has, and no other."""
@@ -74,16 +78,26 @@ def unknown(request: InternalRaftRequest) -> UnknownRequest:
     return UnknownRequest(f"a request with the fields {sorted(_fields(request))}")
 
 
-def publishing(member_id: int, name: str, client_urls: tuple[str, ...]) -> InternalRaftRequest:
-    """Return the request by which a bundled member says that it is one, and its name and URLs."""
+def publishing(
+    member_id: int, name: str, client_urls: tuple[str, ...], marker: RulesMarker = RulesMarker.KEEP
+) -> InternalRaftRequest:
+    """Return the request that publishes a bundled member's kind, name and client URLs."""
     attributes = Attributes(name=name, client_urls=client_urls)
-    attributes.MergeFromString(_BUNDLED)
+    attributes.MergeFromString(_BUNDLED + _RULES_TAG + bytes([marker]))
     return _setting(member_id, attributes)
 
 
 def is_bundled(attributes: Attributes) -> bool:
     """Return whether a bundled member has published these attributes."""
     return _BUNDLED_FIELD in _fields(attributes)
+
+
+def rules_marker(attributes: Attributes) -> RulesMarker:
+    """Return the effect of published attributes on the apply rules."""
+    fields = _fields(attributes)
+    if _RULES_FIELD in fields:
+        return RulesMarker(fields[_RULES_FIELD][0])
+    return RulesMarker.USE_LEGACY if _BUNDLED_FIELD in fields else RulesMarker.KEEP
 
 
 def _from_v2(fields: dict[int, bytes]) -> InternalRaftRequest:

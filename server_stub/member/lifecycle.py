@@ -156,6 +156,7 @@ def _start_background_tasks(member: Member, tls: PeerTls, *, is_founding: bool) 
     start(member.watcher_sync.retry_victims())
     start(member.snapshots.run())
     start(member.compactor.run(member.backend))
+    start(member.rules_upgrade.run())
     start(member.versions.run(settings.downgrade_check_seconds))
     _start_corruption_checks(member)
     if retention is not None:
@@ -179,7 +180,7 @@ async def _publish(member: Member) -> None:
     """Write to the log who this is; the first leader also sets the cluster's version."""
     # A state that is installed meanwhile may have the entry, which is never applied here then
     while not await completes(
-        publish(member.id, member.settings, member.proposals),
+        publish(member.id, member.settings, member.proposals, marker=member.rules_upgrade.marker),
         before=member.state_transfer.installed.wait(),
     ):
         pass

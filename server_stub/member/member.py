@@ -32,6 +32,7 @@ from ..services.reads import Reads
 from ..services.reconfiguration import Reconfiguration
 from ..services.removal import Removal
 from ..services.request_ids import RequestIds
+from ..services.rules_upgrade import RulesUpgrade
 from ..services.stream_cutoff import StreamCutoff
 from ..services.timeouts import Timeouts
 from ..services.watcher_sync import WatcherSync
@@ -199,6 +200,10 @@ class Member:
         raft, membership, peers = self.raft, self.membership, self.peers
         self.peer_addresses = PeerAddresses(self.id, membership, peers)
         self.kinds = MemberKinds(self.id, membership, peers)
+        self.applier.rules.has_etcd = self.kinds.has_etcd
+        self.rules_upgrade = RulesUpgrade(
+            self.id, settings, self.applier.rules, self.kinds, self.proposals
+        )
         self.removal = Removal(self.id)
         self.leader_transfer = LeaderTransfer(
             raft,

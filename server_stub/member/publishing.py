@@ -1,4 +1,4 @@
-"""What a member writes to the log when it starts: its name and URLs."""
+"""The entry in which a starting member publishes its name and client URLs."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from typing import Final
 
 from ...protos.errors import STOPPED, Refused
 from ..apply.requests import publishing
+from ..apply.rules import RulesMarker
 from ..config import Settings
 from ..services.proposals import Proposals
 
@@ -17,20 +18,24 @@ log = logging.getLogger(__name__)
 Sleep = Callable[[float], Awaitable[None]]
 
 RETRY_SECONDS: Final = 0.1
-"""Between two attempts to publish; a member that is behind is refused at once."""
+"""The delay between attempts. A member that is far behind rejects its own proposals at once."""
 
 
 async def publish(
-    own_id: int, settings: Settings, proposals: Proposals, sleep: Sleep = asyncio.sleep
+    own_id: int,
+    settings: Settings,
+    proposals: Proposals,
+    sleep: Sleep = asyncio.sleep,
+    marker: Callable[[], RulesMarker] = lambda: RulesMarker.KEEP,
 ) -> None:
-    """Write this member's name and client URLs to the log; retry until they are applied.
+    """Propose this member's name and client URLs, and retry until they are applied.
 
-    ``sleep`` waits between two attempts. Raises ``Refused(STOPPED)``.
+    ``marker`` returns the entry's effect on the apply rules. Raises ``Refused(STOPPED)``.
     """
     while True:
         try:
             await proposals.propose(
-                publishing(own_id, settings.name, settings.advertise_client_urls)
+                publishing(own_id, settings.name, settings.advertise_client_urls, marker())
             )
             log.info(
                 "published local member to cluster through raft",
@@ -41,4 +46,4 @@ async def publish(
             if refused.refusal is STOPPED:
                 raise
             log.warning("cannot publish this member's name and URLs: %s; retrying", refused)
-        await sleep(RETRY_SECONDS)  # a refusal may come without any wait: let the log be applied
+        await sleep(RETRY_SECONDS)

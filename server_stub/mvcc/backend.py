@@ -32,7 +32,9 @@ DOWNGRADE_KEY: Final = b"downgrade"
 """In CLUSTER: whether a downgrade is in progress, and to which version, as JSON."""
 BUNDLED_KEY: Final = b"bundledMembers"
 """In CLUSTER: the ids of the members that have said that they run this server, as JSON."""
-CLUSTER_KEYS: Final = (CLUSTER_VERSION_KEY, DOWNGRADE_KEY, BUNDLED_KEY)
+RULES_KEY: Final = b"applyRules"
+"""In CLUSTER: the rules by which entries are applied; see :mod:`..apply.rules`."""
+CLUSTER_KEYS: Final = (CLUSTER_VERSION_KEY, DOWNGRADE_KEY, BUNDLED_KEY, RULES_KEY)
 """They mean nothing in a cluster that is restored from a snapshot."""
 
 PAGE_ROWS: Final = 2_000

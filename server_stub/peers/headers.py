@@ -19,6 +19,8 @@ TARGET: Final = "x-raft-to"
 _SENDER: Final = "x-server-from"
 _OLDEST_VERSION: Final = "x-min-cluster-version"
 _URLS: Final = "x-peerurls"
+_APPLY_RULES: Final = "x-pinwheel-rules"
+"""Sent by bundled members that know etcd's apply rules; see :mod:`..apply.rules`."""
 _PRODUCT: Final = "etcd-pinwheel"
 _MAX_URLS: Final = 16
 OF_A_STRANGER: Final = {"user-agent": _PRODUCT}
@@ -47,12 +49,15 @@ class Program:
 
     release: Release
     is_bundled: bool
-    """This server, not etcd."""
+    """Whether it is the bundled server, and not etcd."""
+    is_legacy: bool = False
+    """Whether it is an earlier bundled server, which has only the legacy apply rules."""
 
     @classmethod
     def of(cls, headers: Headers) -> Self:
         """Read it from a request, or from the answer to that for a stream."""
-        return cls(_release_in(headers, VERSION), is_bundled(headers))
+        bundled = is_bundled(headers)
+        return cls(_release_in(headers, VERSION), bundled, bundled and _APPLY_RULES not in headers)
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,11 +87,17 @@ class Identity:
             VERSION: self.version,
             _OLDEST_VERSION: OLDEST_PEER_VERSION,
             _URLS: ",".join(self.urls),
+            _APPLY_RULES: "etcd",
         }
 
     def of_response(self) -> dict[str, str]:
         """Return the headers of every answer."""
-        return {"server": _PRODUCT, CLUSTER_ID: f"{self.cluster_id:x}", VERSION: self.version}
+        return {
+            "server": _PRODUCT,
+            CLUSTER_ID: f"{self.cluster_id:x}",
+            VERSION: self.version,
+            _APPLY_RULES: "etcd",
+        }
 
     def is_same_cluster(self, headers: Headers) -> bool:
         """Return whether a request or an answer names this member's cluster."""

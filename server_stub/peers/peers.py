@@ -15,7 +15,7 @@ from ..version import SERVER_VERSION, Release
 from .connection import Connection, Request, Response
 from .context import TransportContext
 from .frames import FORMATS
-from .headers import TARGET, Caller, Identity, Rejected
+from .headers import TARGET, Caller, Identity, Program, Rejected
 from .http_client import Questions
 from .http_handlers import NOT_FOUND, Answers, check_method
 from .limits import PeerLimits
@@ -165,6 +165,16 @@ class Peers:
             return None
         program = self._peers[peer_id].program
         return program.release if program is not None else None
+
+    def program(self, peer_id: int) -> Program | None:
+        """Return the program that a member last identified itself as, or None."""
+        peer = self._peers.get(peer_id)
+        return None if peer is None else peer.program
+
+    def is_legacy(self, peer_id: int) -> bool:
+        """Return whether a member last identified itself as an earlier bundled server."""
+        program = self.program(peer_id)
+        return program is not None and program.is_legacy
 
     def is_bundled(self, peer_id: int) -> bool:
         """Return whether a member has said that it runs this server, and not etcd."""

@@ -129,13 +129,21 @@ class Consensus:
         if message.type == raftpb.MsgProp and self._must_wait():
             self._waiting.append((self._clock(), message))
             return
-        if message.reject and self.raft.is_leader and not self._peers.is_bundled(message.sender):
+        if message.reject and self.raft.is_leader and not self._can_replay_log(message.sender):
             self.replica.forget_beginning()
         try:
             self.raft.step(message)
         except Exception as error:  # the log was lost, or a bug: the state is in doubt
             self.fail(error)
         self.wake()
+
+    def _can_replay_log(self, member_id: int) -> bool:
+        """Return whether a member that applies the log from index 1 reaches this member's state."""
+        return (
+            self._peers.is_bundled(member_id)
+            and not self._peers.is_legacy(member_id)
+            and not self.replica.applier.rules.were_ever_legacy
+        )
 
     def _must_wait(self) -> bool:
         """Whether a proposal of another member is better taken later."""

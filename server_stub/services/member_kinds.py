@@ -1,13 +1,14 @@
-"""Which members run this server, and which may be etcds."""
+"""What a member knows about the programs that the other members run."""
 
 from __future__ import annotations
 
 from ..apply.membership import Membership
 from ..peers import Peers
+from ..peers.headers import Program
 
 
 class MemberKinds:
-    """What this member knows of the others. A member never changes its kind: its files differ."""
+    """The kind of each member: bundled or etcd. It never changes, because their files differ."""
 
     def __init__(self, own_id: int, membership: Membership, peers: Peers) -> None:
         self._own_id = own_id
@@ -15,7 +16,7 @@ class MemberKinds:
         self._peers = peers
 
     def bundled(self) -> list[int]:
-        """Return the members that have said that they are bundled, in the log or to this one."""
+        """Return the members that identified themselves as bundled, in the log or to this one."""
         ids = (member.id for member in self._membership.cluster.members)
         return [each for each in ids if self._is_bundled(each)]
 
@@ -23,6 +24,20 @@ class MemberKinds:
     def are_all_bundled(self) -> bool:
         """Whether no member is an etcd, or may turn out to be one."""
         return all(self._is_bundled(member.id) for member in self._membership.cluster.members)
+
+    def has_etcd(self) -> bool:
+        """Return whether a member has identified itself to this one as an etcd."""
+        programs = (self._peers.program(member.id) for member in self._membership.cluster.members)
+        return any(program is not None and not program.is_bundled for program in programs)
+
+    def other_programs(self) -> list[Program | None]:
+        """Return the program of each other member that has ever started; None if disconnected."""
+        peers = self._peers
+        return [
+            None if peers.connected_since(member.id) is None else peers.program(member.id)
+            for member in self._membership.cluster.members
+            if member.id != self._own_id and member.name
+        ]
 
     def _is_bundled(self, member_id: int) -> bool:
         return (

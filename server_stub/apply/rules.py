@@ -1,0 +1,87 @@
+"""The choice between etcd's apply rules and those of earlier bundled servers.
+
+Earlier bundled servers ("legacy members") apply a few entries differently from etcd, such as a
+second grant of a permission. While a cluster has such a member, the other bundled members must do
+the same, and they must replay its old logs in the same way. So the rules are replicated state, and
+they change at the same log index on every member:
+
+- The entry in which a legacy member publishes its attributes selects the legacy rules. So does a
+  store that a legacy member wrote.
+- Any member can select either set of rules, with a marker in its own attributes. Legacy members
+  and etcd ignore the marker. :mod:`..services.rules_upgrade` decides when to send one.
+
+A cluster that contains an etcd always uses etcd's rules, because the etcd cannot use any others.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from enum import IntEnum
+from typing import Final
+
+from ..mvcc.backend import RULES_KEY, Backend, Bucket
+from ..storage.position import CONSISTENT_INDEX_KEY
+
+log = logging.getLogger(__name__)
+
+_ETCD: Final = b"etcd"
+_LEGACY: Final = b"legacy"
+_UPGRADED: Final = b"upgraded"
+"""etcd's rules, in a cluster that has used the legacy rules before."""
+
+
+class RulesMarker(IntEnum):
+    """The effect of a member's published attributes on the rules. The values are in the log."""
+
+    KEEP = 1
+    USE_ETCD = 2
+    USE_LEGACY = 3
+
+
+class Rules:
+    """The rules that the log has selected, stored in the backend."""
+
+    def __init__(self, backend: Backend) -> None:
+        self._backend = backend
+        self._selected = _ETCD
+        self.has_etcd: Callable[[], bool] = lambda: False
+        """Return whether a member of the cluster has identified itself as an etcd."""
+        self.reload()
+
+    def reload(self) -> None:
+        """Load the selection, on start and after a snapshot was installed."""
+        stored = self._backend.get(Bucket.CLUSTER, RULES_KEY)
+        if stored is not None:
+            self._selected = stored
+        else:
+            is_empty = self._backend.get(Bucket.META, CONSISTENT_INDEX_KEY) is None
+            self._save(_ETCD if is_empty else _LEGACY)
+
+    @property
+    def is_legacy(self) -> bool:
+        """Whether the next entry must be applied as a legacy member applies it."""
+        return self._selected == _LEGACY and not self.has_etcd()
+
+    @property
+    def selects_legacy(self) -> bool:
+        """Whether the log has selected the legacy rules, even if an etcd overrides that."""
+        return self._selected == _LEGACY
+
+    @property
+    def were_ever_legacy(self) -> bool:
+        """Whether the log may contain entries that were applied with the legacy rules."""
+        return self._selected != _ETCD
+
+    def apply(self, marker: RulesMarker) -> None:
+        """Apply the marker in a member's attributes."""
+        if marker is RulesMarker.USE_LEGACY and not self.selects_legacy:
+            self._save(_LEGACY)
+            log.info("switched to the apply rules of earlier bundled servers")
+        elif marker is RulesMarker.USE_ETCD and self.selects_legacy:
+            self._save(_UPGRADED)
+            log.info("switched to etcd's apply rules")
+
+    def _save(self, selected: bytes) -> None:
+        self._selected = selected
+        self._backend.put(Bucket.CLUSTER, RULES_KEY, selected)
