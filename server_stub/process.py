@@ -28,6 +28,7 @@ from .storage.backend import BackendError
 from .storage.data_dir import DataDirError
 from .storage.snapshot import SnapshotFailed
 from .storage.wal import EntryLost, WalCorrupt, WalFailed
+from .storage.wal_reader import WAL_RECOVERY
 from .tls import TlsError
 from .version import SERVER_VERSION
 
@@ -35,14 +36,11 @@ log = logging.getLogger(__name__)
 
 FORCED_EXIT_CODE: Final = 1
 
-_OF_THE_DISK: Final = (
-    *(DataDirError, WalCorrupt, WalFailed, EntryLost),
-    *(BackendError, SnapshotFailed, LogLost),
-)
-_OF_THE_CLUSTER: Final = (JoinRefused, MemberRemoved, NotAMember, DataInconsistent, UnknownRequest)
-_OF_THE_FLAGS: Final = (StartError, CannotListen, TlsError, TokenKeyError)
-_EXPECTED: Final = (*_OF_THE_FLAGS, *_OF_THE_DISK, *_OF_THE_CLUSTER)
-"""Errors of the disk, the ports or the flags: logged in one line, without a traceback."""
+_CONFIG_ERRORS: Final = (StartError, CannotListen, TlsError, TokenKeyError)
+_DISK_ERRORS: Final = (DataDirError, WalCorrupt, WalFailed, BackendError, SnapshotFailed)
+_CLUSTER_ERRORS: Final = (JoinRefused, MemberRemoved, NotAMember, DataInconsistent, UnknownRequest)
+_EXPECTED: Final = (*_CONFIG_ERRORS, *_DISK_ERRORS, *_CLUSTER_ERRORS)
+"""Errors that are not bugs. They are logged on one line, without a traceback."""
 
 
 def run(settings: Settings) -> bool:
@@ -60,6 +58,9 @@ def run(settings: Settings) -> bool:
         return False
     try:
         asyncio.run(serve(settings))
+    except (EntryLost, LogLost) as error:
+        log.critical("%s. %s", error, WAL_RECOVERY)
+        return False
     except _EXPECTED as error:
         log.critical("%s", error)
         return False

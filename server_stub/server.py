@@ -19,7 +19,7 @@ from .latencies import CALL_BOUNDS_SECONDS, Latencies
 from .listener import GRPC_OVERHEAD_BYTES, Limits, Listener, Origins
 from .member import lifecycle
 from .member.member import Member
-from .storage.data_dir import refuse_foreign
+from .storage.data_dir import check_contents
 from .tls import Loaded, TlsError, client_port, keep_fresh
 
 log = logging.getLogger(__name__)
@@ -64,7 +64,7 @@ class Server:
         open then.
         """
         # First of all, because a certificate that is made here goes into this directory
-        refuse_foreign(self.settings.data_dir, self.settings.wal_path)
+        check_contents(self.settings.data_dir)
         tls, callers = self._tls()
         await _check_ports(self.settings)
         self.member = await lifecycle.start(self.settings)

@@ -1,7 +1,12 @@
-"""``restore``: makes a new cluster from a snapshot. Keys, revisions and leases stay.
+"""The ``restore`` command, which creates a new cluster's data directory from a snapshot.
 
-Every member of the new cluster is restored from the same file, with the same ``--initial-cluster``
-and its own name. All ids are new, so that no member of the old cluster can join the new one.
+Keys, revisions and leases are preserved. Every member of the new cluster is restored from the same
+file, with the same ``--initial-cluster`` and its own name. The member and cluster IDs are derived
+from those flags, not from the snapshot, which keeps the old cluster's members out of the new one.
+
+The data is staged in ``<data-dir>/member.restoring`` and then renamed to ``member``. The data
+directory itself is never renamed, so it can be a mount point, a symlink or the child of a read-only
+directory. The server does not start on a staged restore, and the next restore discards it.
 """
 
 from __future__ import annotations
@@ -28,30 +33,38 @@ from ..config.restore_command import RestoreRequest
 from ..mvcc.backend import CLUSTER_KEYS, Backend, Bucket
 from ..mvcc.restoring import bump_revision
 from ..storage.backend import BackendError, LmdbBackend, map_size_for
-from ..storage.data_dir import DataDirError, is_bbolt, locked_directory
+from ..storage.data_dir import (
+    RESTORE_STAGING,
+    TEMPORARY_SEGMENTS,
+    DataDirError,
+    check_wal_path,
+    is_bbolt,
+    locked_directory,
+)
 from ..storage.directories import DIRECTORY_MODE, sync_directory
 from ..storage.etcd_format import NameTooLong, load
 from ..storage.lmdb_pages import PageDamaged, check_pages
 from ..storage.position import CONF_STATE_KEY, CONSISTENT_INDEX_KEY, TERM_KEY
 from ..storage.read_only import ReadOnlyBackend
+from ..storage.segment import segments_of
 from ..storage.snapshot import SnapshotFiles
 from ..storage.snapshot_status import DIGEST_BYTES, PAGE_BYTES
-from ..storage.wal import Wal, WalFailed
+from ..storage.wal import Wal, WalCorrupt, WalFailed, read_whole_wal
 from .joining import JoinRefused, check_founding, resolve
 
 _BLOCK_BYTES: Final = 1 << 20
 
 
 class RestoreError(Exception):
-    """The snapshot cannot be restored, or not to this directory."""
+    """An unusable snapshot, or a destination that already holds data."""
 
 
-class _NoSnapshot(Exception):
-    """A file that is damaged or has no store; the text continues "it"."""
+class _InvalidSnapshot(Exception):
+    """A file that is damaged or holds no store. The message follows the word "it"."""
 
 
 def run(request: RestoreRequest) -> bool:
-    """Run the command ``restore``: print the result; return whether it succeeded."""
+    """Run the ``restore`` command, print its result, and return whether it succeeded."""
     try:
         own = asyncio.run(restore(request))
     except (RestoreError, JoinRefused, BackendError, DataDirError, WalFailed, OSError) as error:
@@ -66,88 +79,129 @@ def run(request: RestoreRequest) -> bool:
 
 
 async def restore(request: RestoreRequest) -> ClusterMember:
-    """Make a data directory from a snapshot file; return its member.
+    """Create a member's data from a snapshot file, atomically.
 
-    The directory appears whole or not at all. Another process that restores to the same one, or
-    runs with the same log, is not harmed. Raises ``RestoreError``, ``JoinRefused`` (the flags
-    contradict each other), ``BackendError``, ``DataDirError``, ``WalFailed``, ``OSError``.
+    Existing data is never overwritten, and unrelated files are left alone. The directories are
+    locked against a running member and against another restore.
+
+    Returns:
+        The member that will use the data directory.
+
+    Raises:
+        RestoreError: The snapshot is unusable, or a directory already holds a member's data.
+        JoinRefused: The flags contradict each other.
+        DataDirError: A directory cannot be created or is in use.
+        BackendError: The store cannot be written.
+        WalFailed: The WAL cannot be written.
     """
     settings = request.settings
     own = await check_founding(settings, resolve)
-    beside = settings.data_dir.with_name(settings.data_dir.name + ".restoring")
-    made_in = (beside,) if settings.wal_dir is None else (beside, settings.wal_dir)
-    with ExitStack() as holds:
-        for directory in made_in:
-            holds.enter_context(locked_directory(directory))
-        for directory in (settings.data_dir, settings.wal_path):
-            _refuse_filled(directory)
-        _empty(beside)
+    data_dir = settings.data_dir
+    member, staging = data_dir / "member", data_dir / RESTORE_STAGING
+    check_wal_path(data_dir, settings.wal_path)
+    wal_path = _staged_wal_path(settings.wal_path, member, staging)
+    with ExitStack() as stack:
+        stack.enter_context(locked_directory(data_dir))
+        stack.enter_context(_reporting("restore to", data_dir))
+        if _has_files(member):
+            raise _occupied(data_dir, "--data-dir")
+        if not wal_path.is_relative_to(staging):
+            stack.enter_context(locked_directory(wal_path))
+            metadata = Cluster.initial(settings).metadata(own.id)
+            if segments_of(wal_path) and not (staging.exists() and _is_unused(wal_path, metadata)):
+                raise _occupied(wal_path, "--wal-dir")
+        _discard(staging, wal_path)
         try:
-            _build(request, own, beside)
-            with suppress(FileNotFoundError):
-                settings.data_dir.rmdir()
-            beside.rename(settings.data_dir)
+            staging.mkdir(mode=DIRECTORY_MODE)
+            sync_directory(data_dir)  # the server must see it before it can see an external WAL
+            _build(request, own, staging, wal_path)
+            sync_directory(staging)
+            for empty, _, _ in os.walk(member, topdown=False):  # left by a failed first start
+                os.rmdir(empty)
+            staging.rename(member)
         except BaseException:
-            for directory in made_in:
-                _empty(directory)
+            with suppress(OSError):  # the next restore discards what remains
+                _discard(staging, wal_path)
             raise
-        sync_directory(settings.data_dir.parent)
+        sync_directory(data_dir)
     return own
 
 
-def _empty(directory: Path) -> None:
-    """Remove the contents of a directory, but not itself: it may be a mount, and it is locked."""
-    with suppress(OSError):
-        for inner in directory.iterdir():
-            if inner.is_dir() and not inner.is_symlink():
-                shutil.rmtree(inner, ignore_errors=True)
-            else:
-                inner.unlink(missing_ok=True)
+def _staged_wal_path(wal_path: Path, member: Path, staging: Path) -> Path:
+    """Return where to write the WAL. If it belongs inside ``member``, it is staged too."""
+    wal_path, member = Path(os.path.realpath(wal_path)), Path(os.path.realpath(member))
+    return staging / wal_path.relative_to(member) if wal_path.is_relative_to(member) else wal_path
 
 
-def _refuse_filled(directory: Path) -> None:
+def _has_files(path: Path) -> bool:
+    """Return whether ``path`` is, or contains, anything other than plain directories."""
+    if path.is_symlink() or not path.is_dir():
+        return os.path.lexists(path)
+    return any(map(_has_files, path.iterdir()))
+
+
+def _occupied(directory: Path, flag: str) -> RestoreError:
+    return RestoreError(
+        f"cannot restore to {directory}: it already holds a member's data; choose another {flag}"
+    )
+
+
+def _is_unused(wal_path: Path, metadata: bytes) -> bool:
+    """Return whether a WAL is this member's and has seen no election, and therefore no writes."""
     try:
-        if not directory.exists() or not any(directory.iterdir()):
-            return
-    except OSError as error:
-        raise RestoreError(f"cannot restore to {directory}: {error.strerror}") from error
-    raise RestoreError(f"cannot restore to {directory}: it is not empty")
+        contents, _ = read_whole_wal(wal_path)
+    except WalCorrupt:
+        return False
+    return contents.metadata == metadata and contents.hard_state.term <= FOUNDING_TERM
 
 
-def _build(request: RestoreRequest, own: ClusterMember, data_dir: Path) -> None:
+def _discard(staging: Path, wal_path: Path) -> None:
+    """Delete an unfinished restore, if there is one.
+
+    The staging directory goes last, because it marks the WAL as part of that restore.
+    """
+    if not staging.exists():
+        return
+    if wal_path.is_dir():
+        for name in (*TEMPORARY_SEGMENTS, *(path.name for _, path in segments_of(wal_path))):
+            (wal_path / name).unlink(missing_ok=True)
+        sync_directory(wal_path)
+    shutil.rmtree(staging)
+
+
+def _build(request: RestoreRequest, own: ClusterMember, staging: Path, wal_path: Path) -> None:
     settings = request.settings
-    snap_path = data_dir / "member" / "snap"
-    snap_path.mkdir(parents=True, mode=DIRECTORY_MODE)
+    snap_path = staging / "snap"
+    snap_path.mkdir(mode=DIRECTORY_MODE)
     store = snap_path / "db"
     copy_checked(request.file, store, skip_hash_check=request.skip_hash_check)
     cluster = Cluster.initial(settings)
     try:
         backend = _load_from_etcd(store) if is_bbolt(store) else _open(store)
-    except _NoSnapshot as error:
-        raise RestoreError(f"{request.file} is no snapshot of a store: it {error}") from error
+    except _InvalidSnapshot as error:
+        raise RestoreError(f"{request.file} is not a valid snapshot: it {error}") from error
     except BboltDamaged as error:
         raise RestoreError(f"{request.file} is damaged: {error}") from error
     except NameTooLong as error:
         raise RestoreError(f"cannot restore {request.file}: it has {error}") from error
     try:
-        refound(backend, cluster)
+        _rebootstrap(backend, cluster)
         if request.bump_revision:
             bump_revision(backend, request.bump_revision)
         backend.commit()
     finally:
         backend.close()
-    wal_path = settings.wal_dir if settings.wal_dir is not None else data_dir / "member" / "wal"
     _write_log(wal_path, SnapshotFiles(snap_path), cluster, own)
 
 
 def _open(store: Path) -> LmdbBackend:
-    """Open a copy in the server's own format, which snapshots had up to version 0.2."""
-    _refuse_foreign(store)
+    """Open a store in LMDB format: a copy of ``member/snap/db``, or a 0.2 snapshot."""
+    _check_lmdb(store)
     return LmdbBackend(store, map_size_bytes=map_size_for(store.stat().st_size))
 
 
 def _load_from_etcd(store: Path) -> LmdbBackend:
-    """Replace a copy in etcd's format by a store with the same contents."""
+    """Convert a store from etcd's format to LMDB, in place."""
     source = store.with_name("from-etcd")
     store.rename(source)
     backend = LmdbBackend(store, map_size_bytes=map_size_for(source.stat().st_size))
@@ -161,28 +215,30 @@ def _load_from_etcd(store: Path) -> LmdbBackend:
     return backend
 
 
-def _refuse_foreign(store: Path) -> None:
-    """Raise ``_NoSnapshot`` for a damaged file, and for one that no member has written."""
+def _check_lmdb(store: Path) -> None:
+    """Raise ``_InvalidSnapshot`` for an LMDB file that is damaged or is not a member's store."""
     try:
         check_pages(store)
         with ReadOnlyBackend(store) as copy:
             if copy.get(Bucket.META, CONSISTENT_INDEX_KEY) is None:
-                raise _NoSnapshot("holds no store")
+                raise _InvalidSnapshot("holds no store")
     except PageDamaged as damaged:
-        raise _NoSnapshot(f"is damaged: {damaged}") from damaged
+        raise _InvalidSnapshot(f"is damaged: {damaged}") from damaged
     except BackendError as error:
-        raise _NoSnapshot(error.reason) from error
+        raise _InvalidSnapshot(error.reason) from error
 
 
 def copy_checked(source: Path, target: Path, *, skip_hash_check: bool = False) -> None:
-    """Copy a snapshot without the SHA-256 at its end, and check the copy against that.
+    """Copy a snapshot durably, without its trailing SHA-256, and verify the copy against it.
 
-    A store is a whole number of pages, so 32 extra bytes are a digest. The copy is durable on
-    return. Raises ``RestoreError``.
+    A store is a whole number of pages, so 32 extra bytes are a checksum.
+
+    Raises:
+        RestoreError: The snapshot is truncated or damaged, or a file cannot be read or written.
     """
-    with _explained("read", source):
+    with _reporting("read", source):
         file = source.open("rb")
-    with file, _explained("write", target), target.open("xb") as copy:
+    with file, _reporting("write", target), target.open("xb") as copy:
         size_bytes = os.fstat(file.fileno()).st_size
         has_digest = _has_digest(source, size_bytes, skip_hash_check)
         found = _copy(file, copy, size_bytes - DIGEST_BYTES * has_digest)
@@ -194,36 +250,37 @@ def copy_checked(source: Path, target: Path, *, skip_hash_check: bool = False) -
 
 
 @contextmanager
-def _explained(what: str, path: Path) -> Iterator[None]:
-    """Convert errors of the system to ``RestoreError``."""
+def _reporting(action: str, path: Path) -> Iterator[None]:
+    """Convert an ``OSError`` to a ``RestoreError`` that names the operation and the path."""
     try:
         yield
     except OSError as error:
-        raise RestoreError(f"cannot {what} {path}: {error.strerror}") from error
+        raise RestoreError(f"cannot {action} {path}: {error.strerror or error}") from error
 
 
 def _has_digest(source: Path, size_bytes: int, skip_hash_check: bool) -> bool:
     past_pages = size_bytes % PAGE_BYTES
     if past_pages not in (0, DIGEST_BYTES) or size_bytes < PAGE_BYTES:
         raise RestoreError(
-            f"{source} is cut short, or no snapshot: {size_bytes} bytes are not whole pages"
+            f"{source} is truncated or not a snapshot: its size ({size_bytes} bytes) is not a whole"
+            " number of pages"
         )
     if past_pages == 0 and not skip_hash_check:
         raise RestoreError(
-            f"{source} has no digest at its end: it was not made by a snapshot, or is cut short."
-            " If it is a copy of member/snap/db of a stopped member, give --skip-hash-check"
+            f"{source} has no checksum, so it is truncated or was not saved as a snapshot."
+            " If it is a copy of a stopped member's member/snap/db, pass --skip-hash-check"
         )
     return past_pages == DIGEST_BYTES
 
 
 def _copy(file: BinaryIO, copy: BinaryIO, left_bytes: int) -> bytes:
-    """Copy this many bytes; return their SHA-256."""
+    """Copy ``left_bytes`` bytes and return their SHA-256."""
     digest = hashlib.sha256()
     while left_bytes:
-        with _explained("read", Path(file.name)):
+        with _reporting("read", Path(file.name)):
             block = file.read(min(_BLOCK_BYTES, left_bytes))
         if not block:
-            raise RestoreError(f"{file.name} became shorter while it was read")
+            raise RestoreError(f"{file.name} was truncated while it was being read")
         digest.update(block)
         copy.write(block)
         left_bytes -= len(block)
@@ -231,11 +288,11 @@ def _copy(file: BinaryIO, copy: BinaryIO, left_bytes: int) -> bytes:
     return digest.digest()
 
 
-def refound(backend: Backend, cluster: Cluster) -> None:
-    """Turn a store into that of a new cluster, at its first start.
+def _rebootstrap(backend: Backend, cluster: Cluster) -> None:
+    """Rewrite a store's membership and log position for the first start of ``cluster``.
 
-    It gets what applying ``cluster.bootstrap_entries()`` writes. The old members and the ids of
-    removed ones are deleted: they mean nothing in the new cluster.
+    The result is the same as applying ``cluster.bootstrap_entries()``. The old members and the IDs
+    of removed members are deleted, because they have no meaning in the new cluster.
     """
     for bucket in (Bucket.MEMBERS, Bucket.MEMBERS_REMOVED):
         for key, _ in backend.range(bucket, b"", None):
@@ -252,7 +309,7 @@ def refound(backend: Backend, cluster: Cluster) -> None:
 def _write_log(
     wal_path: Path, snapshots: SnapshotFiles, cluster: Cluster, own: ClusterMember
 ) -> None:
-    """Write the log that leads to the store, and the snapshot of it."""
+    """Write the bootstrap entries to a new WAL, and a Raft snapshot that covers them."""
     entries = cluster.bootstrap_entries()
     metadata = raftpb.SnapshotMetadata(
         conf_state=cluster.conf_state(), index=len(entries), term=FOUNDING_TERM

@@ -1,17 +1,19 @@
-"""The data directory: its layout, its locks, and checks that it belongs to this server.
+"""The data directory: its layout, its locks and the checks that run before it is used.
 
     <data-dir>/member/snap/db                 the store
     <data-dir>/member/snap/<term>-<index>.snap
     <data-dir>/member/wal/<sequence>-<index>.wal
-    <data-dir>/member/unconfirmed             while it is uncertain that the member is new
-    <data-dir>/fixtures                       certificates that the server has made
+    <data-dir>/member/unconfirmed             exists until peers confirm that the member is new
+    <data-dir>/member.restoring               exists until ``restore`` renames it to ``member``
+    <data-dir>/fixtures                       self-signed certificates
 
-The layout is etcd's, but the format of the store is not: a directory written by etcd itself is
-recognised and left unchanged.
+The layout is etcd's, but the store's format is not. A directory that etcd wrote is rejected and
+left unchanged. Unrelated files, such as a backup, are logged and otherwise left alone.
 """
 
 from __future__ import annotations
 
+import logging
 import os
 import struct
 import tempfile
@@ -22,21 +24,24 @@ from typing import Final, Self
 
 from ..bbolt.pages import MAGIC
 from .directories import DIRECTORY_MODE, FILE_MODE, lock_directory, sync_directory
-from .segment import segments_of
+from .segment import SegmentName, segments_of
+
+log = logging.getLogger(__name__)
+
+RESTORE_STAGING: Final = "member.restoring"
+TEMPORARY_SEGMENTS: Final = frozenset({"0.tmp", "1.tmp"})
+"""The names of WAL segments that are still being created. A crash can leave them behind."""
 
 _BBOLT_MAGIC_OFFSETS: Final = (16, 4096 + 16)
-_OURS: Final = frozenset({"member", "fixtures"})
-"""``fixtures``: certificates that the server has made."""
 _UNCONFIRMED: Final = "unconfirmed"
-_OURS_IN_MEMBER: Final = frozenset({"snap", "wal", "wal.tmp", _UNCONFIRMED})
-"""``wal.tmp``: left by a crash while a log was created beside its place, as etcd does."""
-_UNNAMED_SEGMENTS: Final = frozenset({"0.tmp", "1.tmp"})
-"""Left by a crash while a file of the log was created."""
-_SYSTEM_ENTRIES: Final = frozenset({"lost+found"})
+_TOP_LEVEL_NAMES: Final = frozenset({"member", "fixtures"})
+_MEMBER_NAMES: Final = frozenset({"snap", "wal", "wal.tmp", _UNCONFIRMED})
+"""``wal.tmp`` is where etcd creates a new WAL. A crash can leave it behind."""
+_MAX_LOGGED_NAMES: Final = 10
 
 
 class DataDirError(Exception):
-    """A data directory that cannot be used; ``path`` and ``reason`` say which and why."""
+    """An unusable data directory or WAL directory, with its ``path`` and the ``reason``."""
 
     def __init__(self, path: Path, reason: str) -> None:
         super().__init__(f"cannot use {path}: {reason}")
@@ -45,15 +50,15 @@ class DataDirError(Exception):
 
 
 class DataDir:
-    """A data directory and the directory of its log, locked by this process until ``close``.
+    """A data directory and its WAL directory, locked by this process until ``close``.
 
     The locks are on the directories themselves, so they leave no files behind and end with the
-    process. The log's directory has its own lock, because it may be anywhere, and no other data
-    directory's member may write to it.
+    process. The WAL directory has its own lock, because it can be anywhere and a member with
+    another data directory must not write to it.
     """
 
     def __init__(self, path: Path, wal_path: Path) -> None:
-        """Lock the existing directory `path`. Raises ``DataDirError``."""
+        """Lock the existing directory ``path``, or raise ``DataDirError``."""
         self.path = path
         self.wal_path = wal_path
         self._locks = ExitStack()
@@ -62,35 +67,41 @@ class DataDir:
 
     @classmethod
     def open(cls, path: Path, wal_path: Path | None = None) -> Self:
-        """Create or open the directory at ``path``; raises ``DataDirError``.
+        """Create or open a data directory, and lock it.
 
-        ``wal_path`` is the log's directory if that is not inside. If it exists it is locked too,
-        otherwise :meth:`lock_log` locks it later.
+        Args:
+            path: The data directory.
+            wal_path: The WAL directory, by default ``member/wal`` in ``path``. It is locked here if
+                it exists, and otherwise by :meth:`lock_log`.
+
+        Raises:
+            DataDirError: A directory is in use, is not writable, or fails :func:`check_contents`.
         """
         wal_path = wal_path if wal_path is not None else path / "member" / "wal"
         _create(path)
         directory = cls(path, wal_path)
         try:
-            refuse_foreign(path, wal_path)
-            if wal_path.resolve() in {each.resolve() for each in (path, *directory._own_paths)}:
-                raise DataDirError(wal_path, "the log needs its own directory")
+            check_contents(path)
+            check_wal_path(path, wal_path)
             if wal_path.is_dir():
                 directory.lock_log()
-                if not directory.has_wal:
-                    _refuse_unknown(wal_path, _UNNAMED_SEGMENTS)
-            for inner in (*directory._own_paths, wal_path.parent):
-                _create(inner)
-            for written in {directory.snap_path, wal_path.parent, *_existing(wal_path)}:
+            _create(path / "member")
+            # The parent of an existing WAL directory may be read-only, as it is for a volume.
+            wal_or_parent = wal_path if wal_path.is_dir() else wal_path.parent
+            for written in (directory.snap_path, wal_or_parent):
+                _create(written)
                 _probe_writable(written)
+            directory._log_unexpected_files()
         except BaseException:
             directory.close()
             raise
         return directory
 
     def lock_log(self) -> None:
-        """Lock the log's directory, which is created if necessary.
+        """Create the WAL directory if necessary and lock it, before the WAL is created or read.
 
-        Call this before creating or reading the log. Raises ``DataDirError``.
+        Raises:
+            DataDirError: The directory cannot be created, or another process holds the lock.
         """
         if not self._log_is_locked:
             _create(self.wal_path)
@@ -100,55 +111,63 @@ class DataDir:
     def _keep_locked(self, path: Path) -> None:
         self._locks.callback(os.close, _lock(path))
 
+    def _log_unexpected_files(self) -> None:
+        for directory, known in (
+            (self.path, _TOP_LEVEL_NAMES),
+            (self.path / "member", _MEMBER_NAMES),
+            (self.wal_path, TEMPORARY_SEGMENTS),
+        ):
+            expected = known | _names_toward(self.wal_path, directory)
+            if names := _unexpected_names(directory, expected):
+                fields = {"path": str(directory), "files": names[:_MAX_LOGGED_NAMES]}
+                log.warning("ignoring unexpected files in the data directory", extra=fields)
+
     @property
     def snap_path(self) -> Path:
-        """The directory of the snapshots and the store."""
+        """The directory that holds the store and the Raft snapshot files."""
         return self.path / "member" / "snap"
 
     @property
-    def _own_paths(self) -> tuple[Path, ...]:
-        return self.path / "member", self.snap_path
-
-    @property
     def store_path(self) -> Path:
-        """The file of the store."""
+        """The store's file."""
         return self.snap_path / "db"
 
     @property
     def has_wal(self) -> bool:
-        """Whether there is a log, so that a member has run here before."""
+        """Whether a WAL exists, which means that this is not the member's first start."""
         return self.wal_path.is_dir() and bool(segments_of(self.wal_path))
 
     @property
     def is_unconfirmed(self) -> bool:
-        """Whether the member may have run before in a directory that was lost."""
-        return self._mark.exists()
+        """Whether the member may have run before with a data directory that was lost."""
+        return self._marker.exists()
 
     def mark_unconfirmed(self) -> None:
         """Record durably that the member may not be new."""
-        self._mark.touch(FILE_MODE)
-        sync_directory(self._mark.parent)
+        self._marker.touch(FILE_MODE)
+        sync_directory(self._marker.parent)
 
     def confirm(self) -> None:
         """Record durably that the member is new."""
         if self.is_unconfirmed:
-            self._mark.unlink()
-            sync_directory(self._mark.parent)
+            self._marker.unlink()
+            sync_directory(self._marker.parent)
 
     @property
-    def _mark(self) -> Path:
+    def _marker(self) -> Path:
         return self.path / "member" / _UNCONFIRMED
 
     def close(self) -> None:
-        """Release the locks. Closing again does nothing."""
+        """Release the locks. This is idempotent."""
         self._locks.close()
 
 
 @contextmanager
 def locked_directory(path: Path) -> Iterator[None]:
-    """Lock a directory, which is created if necessary; on exit remove it if it is new and empty.
+    """Create a directory if necessary and lock it. On exit, remove it if it is new and empty.
 
-    Raises ``DataDirError``.
+    Raises:
+        DataDirError: The directory cannot be created, or another process holds the lock.
     """
     is_new = not path.exists()
     _create(path)
@@ -157,13 +176,9 @@ def locked_directory(path: Path) -> Iterator[None]:
         yield
     finally:
         if is_new:
-            with suppress(OSError):  # it was renamed or is not empty
+            with suppress(OSError):  # it is not empty
                 path.rmdir()
         os.close(descriptor)
-
-
-def _existing(path: Path) -> tuple[Path, ...]:
-    return (path,) if path.is_dir() else ()
 
 
 def _create(path: Path) -> None:
@@ -172,12 +187,16 @@ def _create(path: Path) -> None:
             return
         path.mkdir(parents=True, mode=DIRECTORY_MODE)
         sync_directory(path.parent)
-    except FileExistsError:
-        raise DataDirError(path, "it is not a directory") from None
+    except FileExistsError as error:
+        blocker = Path(error.filename)
+        if blocker.is_symlink() and not blocker.exists():
+            reason = f"it is a symlink to {blocker.readlink()}, which does not exist"
+            raise DataDirError(blocker, reason) from None
+        raise DataDirError(blocker, "it is not a directory") from None
     except NotADirectoryError:
-        raise DataDirError(path, "a part of the path is not a directory") from None
+        raise DataDirError(path, "a component of the path is not a directory") from None
     except OSError as error:
-        raise DataDirError(path, f"cannot make it: {error.strerror}") from error
+        raise DataDirError(path, f"cannot create it: {error.strerror}") from error
 
 
 def _lock(path: Path) -> int:
@@ -190,64 +209,75 @@ def _lock(path: Path) -> int:
 
 
 def _probe_writable(path: Path) -> None:
-    """Check that files can be created here; the mode alone does not show it (read-only mounts)."""
+    """Create a file as a test, because the mode bits do not reveal a read-only mount."""
     try:
         with tempfile.NamedTemporaryFile(dir=path, prefix=".probe-"):
             pass
     except OSError as error:
-        raise DataDirError(path, f"cannot write in it: {error.strerror}") from error
+        raise DataDirError(path, f"cannot write to it: {error.strerror}") from error
 
 
-def refuse_foreign(path: Path, wal_path: Path) -> None:
-    """Raise ``DataDirError`` if a directory contains files of others, so that none is damaged.
+def check_wal_path(path: Path, wal_path: Path) -> None:
+    """Raise ``DataDirError`` if the WAL would share a directory with the rest of the layout."""
+    reserved = (path, path / "member", path / "member" / "snap")
+    if os.path.realpath(wal_path) in map(os.path.realpath, reserved):
+        raise DataDirError(wal_path, "the write-ahead log needs its own directory")
 
-    It need not exist yet.
+
+def check_contents(path: Path) -> None:
+    """Check that starting in ``path`` neither damages nor overlooks existing data.
+
+    The directory does not have to exist, and nothing is written.
+
+    Raises:
+        DataDirError: etcd wrote the directory, a restore into it did not finish, or ``path`` is the
+            ``member`` directory of a data directory.
     """
-    if not path.exists():
-        return
-    inner = path / "member"
+    store = path / "member" / "snap" / "db"
     try:
-        _refuse_unknown(path, _OURS | _entries_towards(wal_path, path))
-        if inner.exists():
-            _refuse_unknown(inner, _OURS_IN_MEMBER | _entries_towards(wal_path, inner))
-        _refuse_bbolt(path / "member" / "snap" / "db")
-    except NotADirectoryError as error:
-        raise DataDirError(Path(str(error.filename)), "it is not a directory") from None
+        if store.is_file():
+            _reject_bbolt(store)
+        elif (path / RESTORE_STAGING).exists():
+            raise DataDirError(path, "a restore into it has not finished; run the restore again")
+        elif (path / "snap" / "db").is_file():
+            raise DataDirError(
+                path, "it is the member directory of a data directory; set --data-dir to its parent"
+            )
     except OSError as error:
         raise DataDirError(path, f"cannot read it: {error.strerror}") from error
 
 
-def _entries_towards(wal_path: Path, directory: Path) -> frozenset[str]:
-    """Return the names in `directory` that lead to the log, if it is somewhere below."""
+def _reject_bbolt(store: Path) -> None:
+    if is_bbolt(store):
+        raise DataDirError(
+            store,
+            "it is a bbolt file, so etcd itself wrote this directory. Keep it unchanged. To replace"
+            " a member of a running cluster, use `pinwheel migrate`. To start a new cluster from a"
+            f" copy, run: etcd-pinwheel-server restore {store} --skip-hash-check --data-dir NEW",
+        )
+
+
+def _names_toward(wal_path: Path, directory: Path) -> frozenset[str]:
+    """Return the names in ``directory`` that lead to the WAL, if the WAL is below it."""
     names = set()
-    for form in (os.path.abspath, os.path.realpath):  # with symbolic links as given, and resolved
+    for form in (os.path.abspath, os.path.realpath):  # with symlinks as given, and resolved
         wal, above = Path(form(wal_path)), Path(form(directory))
         if wal != above and wal.is_relative_to(above):
             names.add(wal.relative_to(above).parts[0])
     return frozenset(names)
 
 
-def _refuse_unknown(path: Path, known: frozenset[str]) -> None:
-    known |= _SYSTEM_ENTRIES
-    names = os.listdir(path)
-    unknown = sorted(name for name in names if name not in known and not name.startswith("."))
-    if unknown:
-        raise DataDirError(
-            path, f"it contains files of others ({', '.join(unknown[:3])}); use an empty directory"
-        )
-
-
-def _refuse_bbolt(store: Path) -> None:
-    if store.is_file() and is_bbolt(store):
-        raise DataDirError(
-            store,
-            "it is a bbolt file: etcd itself wrote this directory. Its data can be taken to another"
-            f" one: etcd-pinwheel-server restore {store} --skip-hash-check --data-dir NEW",
-        )
+def _unexpected_names(directory: Path, known: frozenset[str]) -> list[str]:
+    """Return the entries that are not ``known``, hidden, ``lost+found`` or WAL segments."""
+    try:
+        names = set(os.listdir(directory)) - known - {"lost+found"}
+    except OSError:  # it does not exist yet, or opening it will report the error
+        return []
+    return sorted(name for name in names if name[0] != "." and SegmentName.parse(name) is None)
 
 
 def is_bbolt(path: Path) -> bool:
-    """Return whether a file is a store written by etcd. Raises ``OSError``."""
+    """Return whether a file is a store in etcd's format. May raise ``OSError``."""
     with path.open("rb") as file:
         head = file.read(2 * 4096)
     magics = (head[offset : offset + 4] for offset in _BBOLT_MAGIC_OFFSETS)

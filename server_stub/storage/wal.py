@@ -17,6 +17,7 @@ from typing import Final, Self
 from ...protos import raftpb, walpb
 from ..latencies import DISK_BOUNDS_SECONDS, Latencies
 from ..raft.large_data import LARGE_BYTES
+from .data_dir import TEMPORARY_SEGMENTS
 from .directories import DIRECTORY_MODE, sync_directory
 from .large_entries import EntryLost, LargeEntries
 from .record import RecordEncoder, RecordType
@@ -137,8 +138,9 @@ class Wal:
         is_new = not directory.exists()
         unnamed = directory / "0.tmp"
         try:
-            directory.mkdir(parents=True, mode=DIRECTORY_MODE, exist_ok=True)
-            sync_directory(directory.parent)
+            if is_new:
+                directory.mkdir(parents=True, mode=DIRECTORY_MODE, exist_ok=True)
+                sync_directory(directory.parent)
             wal._segment = segment_type.create(unnamed, segment_bytes)
             wal._write_first_records(wal._segment, entries)
         except BaseException as error:
@@ -200,8 +202,8 @@ class Wal:
         wal._sequence = end.name.sequence
         wal._last_index = contents.entries[-1].Index if contents.entries else snapshot[0]
         try:
-            for leftover in directory.glob("*.tmp"):
-                leftover.unlink()
+            for name in TEMPORARY_SEGMENTS:
+                (directory / name).unlink(missing_ok=True)
             wal._segment = segment_type.open(end.path, end.offset)
             if fsync:  # the last writes of a killed process may be in the page cache only
                 wal._segment.sync()

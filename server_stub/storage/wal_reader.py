@@ -29,6 +29,15 @@ from .large_entries import LargeEntries
 from .record import BadRecord, RecordDecoder, RecordType
 from .segment import SegmentName, segments_of
 
+WAL_RECOVERY: Final = (
+    "Do not truncate or delete the log: a voter that forgets entries or votes can make the cluster"
+    " lose acknowledged writes. If the other members have a quorum, replace this member: run"
+    " `pinwheel member remove` and `pinwheel member add`, then start it with a new data directory."
+    " Otherwise, restore a snapshot into a new data directory with `etcd-pinwheel-server restore`."
+    " Keep this directory until the cluster is healthy"
+)
+"""The safe ways to recover from a damaged or incomplete WAL."""
+
 _IMPLAUSIBLE_TERMS: Final = 1 << 32
 """A larger difference between consecutive terms is a misread member id, not elections."""
 _ANY_TERM: Final = -1
@@ -39,14 +48,15 @@ _ZEROS: Final = bytes(_READ_BUFFER_BYTES)
 
 
 class WalCorrupt(Exception):
-    """The log is damaged.
+    """A damaged WAL, with the file's ``path``, the ``offset`` in bytes and the ``reason``.
 
-    ``path`` and ``offset`` (bytes) say where, ``reason`` says what is wrong. Nothing on disk was
-    changed. Restore the member from a snapshot or from the other members.
+    Nothing on disk has been changed.
     """
 
     def __init__(self, path: Path, offset: int, reason: str) -> None:
-        super().__init__(f"corrupt write-ahead log: {path} at offset {offset}: {reason}")
+        super().__init__(
+            f"corrupt write-ahead log: {path} at offset {offset}: {reason}. {WAL_RECOVERY}"
+        )
         self.path = path
         self.offset = offset
         self.reason = reason

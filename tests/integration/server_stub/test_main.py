@@ -194,12 +194,11 @@ def test_a_port_in_use_is_named(tmp_path: Path) -> None:
     assert not (tmp_path / "data").exists()
 
 
-def test_a_directory_of_another_program(tmp_path: Path) -> None:
-    (tmp_path / "data").mkdir()
-    (tmp_path / "data" / "thesis.doc").write_bytes(b"mine")
+def test_an_unfinished_restore(tmp_path: Path) -> None:
+    (tmp_path / "data" / "member.restoring").mkdir(parents=True)
     code, output = refused_start(data_dir=tmp_path)
     assert code == 1
-    assert f"cannot use {tmp_path / 'data'}: it contains files of others (thesis.doc)" in output
+    assert f"cannot use {tmp_path / 'data'}: a restore into it has not finished" in output
     assert "Traceback" not in output
 
 

@@ -121,9 +121,8 @@ def test_a_caller_without_a_certificate_is_logged(tmp_path: Path, authority: Sig
         assert wait_until(lambda: "rejected connection on client endpoint" in member.output, 30)
 
 
-def test_no_certificate_is_made_in_a_directory_of_others(tmp_path: Path) -> None:
-    (tmp_path / "data").mkdir()
-    (tmp_path / "data" / "letters").touch()
-    with pytest.raises(LocalMemberError, match="contains files of others"):
+def test_no_certificate_is_created_in_a_rejected_directory(tmp_path: Path) -> None:
+    (tmp_path / "data" / "member.restoring").mkdir(parents=True)
+    with pytest.raises(LocalMemberError, match="has not finished"):
         LocalMember("--auto-tls", client_scheme="https", data_dir=tmp_path).start()
-    assert [path.name for path in (tmp_path / "data").iterdir()] == ["letters"]
+    assert [path.name for path in (tmp_path / "data").iterdir()] == ["member.restoring"]

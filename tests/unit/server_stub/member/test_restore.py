@@ -30,10 +30,11 @@ from etcd_pinwheel.server_stub.member.joining import JoinRefused
 from etcd_pinwheel.server_stub.member.restore import RestoreError, restore
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.storage.backend import BackendError, LmdbBackend
-from etcd_pinwheel.server_stub.storage.data_dir import DataDirError, locked_directory
+from etcd_pinwheel.server_stub.storage.data_dir import DataDir, DataDirError, locked_directory
 from etcd_pinwheel.server_stub.storage.lmdb_file import LmdbFile
 from etcd_pinwheel.server_stub.storage.position import position_of
 from etcd_pinwheel.server_stub.storage.wal import Wal, read_whole_wal
+from tests.support.permissions import enforced_permissions
 from tests.support.server_stub.inprocess.served import Served
 
 THREE = tuple((name, (f"http://127.0.0.1:{port}",)) for port, name in enumerate("abc", 1))
@@ -213,14 +214,14 @@ def with_digest(data: bytes) -> bytes:
 @pytest.mark.parametrize(
     ("damage", "reason"),
     [
-        (lambda _: b"", "is cut short, or no snapshot: 0 bytes"),
-        (cut, "is cut short, or no snapshot"),
-        (cut_at_a_page, "has no digest at its end"),
+        (lambda _: b"", "is truncated or not a snapshot: its size (0 bytes)"),
+        (cut, "is truncated or not a snapshot"),
+        (cut_at_a_page, "has no checksum"),
         (cut_like_a_digest, "is damaged: expected sha256"),
         (flipped, "is damaged: expected sha256"),
         (bbolt, "is damaged: it has no valid first page"),
-        (nonsense, "is no snapshot of a store"),
-        (another_lmdb_file, "is no snapshot of a store"),
+        (nonsense, "is not a valid snapshot"),
+        (another_lmdb_file, "is not a valid snapshot"),
     ],
 )
 async def test_bad_files(
@@ -257,7 +258,7 @@ async def test_no_directory_is_overwritten(snapshot: Path, tmp_path: Path) -> No
         {"data_dir": tmp_path / "new", "wal_dir": tmp_path / "old" / "member" / "wal"},
     ):
         before = sorted((tmp_path / "old").rglob("*"))
-        with pytest.raises(RestoreError, match="it is not empty"):
+        with pytest.raises(RestoreError, match="already holds a member's data"):
             await restore(order(snapshot, **settings))
         assert sorted((tmp_path / "old").rglob("*")) == before
     (tmp_path / "empty").mkdir()
@@ -268,7 +269,7 @@ async def test_where_another_process_restores_or_runs_nothing_is_touched(
     snapshot: Path, tmp_path: Path
 ) -> None:
     told = order(snapshot, tmp_path / "new", wal_dir=tmp_path / "log")
-    for directory in (tmp_path / "new.restoring", tmp_path / "log"):
+    for directory in (tmp_path / "new", tmp_path / "log"):
         directory.mkdir()
         (directory / "of another").touch()
         with (
@@ -278,16 +279,63 @@ async def test_where_another_process_restores_or_runs_nothing_is_touched(
             await restore(told)
         assert [each.name for each in directory.iterdir()] == ["of another"]
         shutil.rmtree(directory)
-    assert not (tmp_path / "new.restoring").exists()
+    assert not (tmp_path / "new").exists()
     await restore(told)
 
 
-async def test_the_rest_of_a_crashed_restore_is_no_obstacle(snapshot: Path, tmp_path: Path) -> None:
-    left = tmp_path / "new.restoring"
-    (left / "member" / "snap").mkdir(parents=True)
-    (left / "member" / "snap" / "db").touch()
+@pytest.mark.parametrize("wal_dir", [None, "log", "volume/log", "volume/member/log"])
+async def test_restore_into_a_volume(snapshot: Path, tmp_path: Path, wal_dir: str | None) -> None:
+    """The directories are symlinks in a read-only parent, and contain unrelated files."""
+    parent = tmp_path / "parent"
+    parent.mkdir()
+    for name in ("volume", "log"):
+        (tmp_path / name / "lost+found").mkdir(parents=True)
+        shutil.copy(snapshot, tmp_path / name)
+        (parent / name).symlink_to(tmp_path / name)
+    settings = {"wal_dir": wal_dir and parent / wal_dir}
+    parent.chmod(0o500)
+    try:
+        with enforced_permissions():
+            await restore(order(parent / "volume" / "backup.db", parent / "volume", **settings))
+            async with Served(parent / "volume", **settings) as served:
+                assert (await served(rpcs.KV_RANGE, key=b"counted")).count == 1
+    finally:
+        parent.chmod(0o700)
+    for name in ("volume", "log"):
+        assert (parent / name).is_symlink()
+        assert {"lost+found", "backup.db"} <= names_in(tmp_path / name)
+
+
+async def test_restore_after_a_failed_first_start(snapshot: Path, tmp_path: Path) -> None:
+    DataDir.open(tmp_path / "new").close()
     await restore(order(snapshot, tmp_path / "new"))
-    assert not left.exists()
+    assert names_in(tmp_path / "new") == {"member"}
+
+
+@pytest.mark.parametrize("wal_dir", [None, "log"])
+async def test_an_interrupted_restore_blocks_the_server_and_can_be_repeated(
+    snapshot: Path, tmp_path: Path, wal_dir: str | None
+) -> None:
+    new, settings = tmp_path / "new", {"wal_dir": wal_dir and tmp_path / wal_dir}
+    await restore(order(snapshot, new, **settings))
+    (new / "member").rename(new / "member.restoring")  # as if killed before the last step
+    with pytest.raises(DataDirError, match="has not finished; run the restore again"):
+        await Served(new, **settings).start()
+    await restore(order(snapshot, new, **settings))
+    assert names_in(new) == {"member"}
+    async with Served(new, **settings) as served:
+        assert (await served(rpcs.KV_RANGE, key=b"counted")).count == 1
+
+
+async def test_an_interrupted_restore_never_discards_a_used_wal(
+    snapshot: Path, tmp_path: Path
+) -> None:
+    """The old member has the same flags, and therefore the same IDs, as the restored one."""
+    (tmp_path / "new" / "member.restoring").mkdir(parents=True)
+    wal_dir = tmp_path / "old" / "member" / "wal"
+    with pytest.raises(RestoreError, match="choose another --wal-dir"):
+        await restore(order(snapshot, tmp_path / "new", wal_dir=wal_dir))
+    assert read_whole_wal(wal_dir)[0].entries
 
 
 async def test_a_failure_leaves_nothing(snapshot: Path, tmp_path: Path) -> None:
@@ -307,7 +355,9 @@ async def test_a_full_disk_is_not_blamed_on_the_snapshot(
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (4096, hard))
     try:
-        with pytest.raises(RestoreError, match=r"cannot write .*/new.restoring/.*: File too large"):
+        with pytest.raises(
+            RestoreError, match=r"cannot write .*/member.restoring/.*: File too large"
+        ):
             await restore(order(snapshot, tmp_path / "new"))
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
@@ -404,6 +454,6 @@ async def test_as_a_command(
     assert out.strip().endswith("as member 8e9e05c52164694d of cluster cdf818194e3a8c32")
     assert await asyncio.to_thread(main, argv) == 1
     _, err = capsys.readouterr()
-    assert err == f"restore: cannot restore to {tmp_path / 'new'}: it is not empty\n"
+    assert err.startswith(f"restore: cannot restore to {tmp_path / 'new'}: it already holds")
     assert main(["restore"]) == 2
     assert main(["restore", "--help"]) == 0

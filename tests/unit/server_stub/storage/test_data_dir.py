@@ -14,7 +14,7 @@ from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.storage import data_dir as data_dir_module
 from etcd_pinwheel.server_stub.storage.data_dir import DataDir, DataDirError
 from etcd_pinwheel.server_stub.storage.segment import SegmentName, segments_of
-from etcd_pinwheel.server_stub.storage.wal import Wal
+from etcd_pinwheel.server_stub.storage.wal import Wal, WalCorrupt
 from tests.support.permissions import enforced_permissions
 from tests.support.plugins.skips import not_applicable
 
@@ -63,7 +63,6 @@ def test_a_log_anywhere_inside(tmp_path: Path, inner: str) -> None:
                 Wal.create(directory.wal_path, b"").close()
     (tmp_path / "link").symlink_to(data)
     DataDir.open(tmp_path / "link", data / inner).close()
-    assert "it contains files of others" in refusal(data, tmp_path / "elsewhere")
 
 
 def refusal(path: Path, wal_path: Path | None = None) -> str:
@@ -95,7 +94,7 @@ def test_a_log_is_locked_against_other_data_directories(tmp_path: Path) -> None:
         with closing(DataDir.open(tmp_path / "b", log)):
             assert refusal(tmp_path / "a", log) == in_use
     assert refusal(tmp_path / "c", tmp_path / "c" / "member" / "snap").endswith(
-        "the log needs its own directory"
+        "the write-ahead log needs its own directory"
     )
 
 
@@ -153,35 +152,55 @@ def test_a_file_where_a_part_of_the_layout_should_be(tmp_path: Path, name: str) 
     assert "not a directory" in refusal(tmp_path)
 
 
-@pytest.mark.parametrize("name", ["thesis.doc", "member/thesis.doc"])
-def test_files_of_other_programs(tmp_path: Path, name: str) -> None:
-    (tmp_path / name).parent.mkdir(exist_ok=True)
-    (tmp_path / name).write_bytes(b"mine")
-    assert "thesis.doc" in refusal(tmp_path)
-    assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["thesis.doc"]
-    (tmp_path / name).unlink()
-    DataDir.open(tmp_path).close()
-
-
-def test_hidden_and_system_files_are_ignored(tmp_path: Path) -> None:
-    (tmp_path / "lost+found").mkdir()
-    (tmp_path / ".keep").write_bytes(b"")
-    DataDir.open(tmp_path).close()
-
-
-def test_a_log_directory_with_other_files(tmp_path: Path) -> None:
-    log = tmp_path / "log"
-    log.mkdir()
-    (log / "thesis.doc").write_bytes(b"mine")
-    expected = f"cannot use {log}: it contains files of others (thesis.doc); use an empty directory"
-    assert refusal(tmp_path / "data", log) == expected
-    (log / "thesis.doc").unlink()
-    (log / "lost+found").mkdir()
-    (log / "0.tmp").write_bytes(b"half a file")
-    with closing(DataDir.open(tmp_path / "data", log)) as directory:
+def test_unrelated_files_are_logged_and_left_alone(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    """At every level, on the first start and on a restart."""
+    levels = [tmp_path / name for name in ("", "member", "member/wal", "member/snap")]
+    strays = [level / name for level in levels for name in ("backup.db", "notes.tmp")]
+    for stray in strays:
+        stray.parent.mkdir(exist_ok=True)
+        stray.write_bytes(b"mine")
+    with closing(DataDir.open(tmp_path)) as directory:
         Wal.create(directory.wal_path, b"").close()
-        assert directory.has_wal
-    assert sorted(path.name for path in log.iterdir()) == [str(SegmentName(0, 0)), "lost+found"]
+    caplog.clear()
+    with closing(DataDir.open(tmp_path)) as directory:
+        Wal.open(directory.wal_path)[0].close()
+    assert [(vars(each)["path"], vars(each)["files"]) for each in caplog.records] == [
+        (str(level), ["backup.db", "notes.tmp"]) for level in levels[:3]
+    ]
+    assert {stray.read_bytes() for stray in strays} == {b"mine"}
+
+
+def test_expected_files_are_not_logged(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    wal_path = tmp_path / "log"
+    for level in (tmp_path, wal_path):
+        (level / "lost+found").mkdir(parents=True)
+        (level / ".keep").touch()
+    (wal_path / "0.tmp").write_bytes(b"half a file")
+    with closing(DataDir.open(tmp_path, wal_path)):
+        Wal.create(wal_path, b"").close()
+    DataDir.open(tmp_path, wal_path).close()
+    assert set(os.listdir(wal_path)) == {str(SegmentName(0, 0)), "lost+found", ".keep"}
+    assert not caplog.records
+
+
+def test_the_member_directory_is_not_a_data_directory(tmp_path: Path) -> None:
+    """Starting there would silently create an empty cluster."""
+    with closing(DataDir.open(tmp_path)) as directory:
+        directory.store_path.touch()
+    assert "set --data-dir to its parent" in refusal(tmp_path / "member")
+
+
+def test_a_dangling_symlink(tmp_path: Path) -> None:
+    (tmp_path / "data").symlink_to(tmp_path / "unmounted")
+    assert f"symlink to {tmp_path}/unmounted, which does not exist" in refusal(tmp_path / "data")
+
+
+def test_a_damaged_wal_names_the_safe_ways_to_recover(tmp_path: Path) -> None:
+    (tmp_path / str(SegmentName(0, 0))).write_bytes(b"garbage" * 100)
+    with pytest.raises(WalCorrupt, match=r"Do not truncate.*replace this member.*restore a snap"):
+        Wal.open(tmp_path)
 
 
 @pytest.mark.parametrize("page", [0, 1])
@@ -201,7 +220,7 @@ def test_a_directory_without_write_permission(tmp_path: Path) -> None:
     (tmp_path / "data" / "member" / "snap").chmod(0o500)
     try:
         with enforced_permissions():
-            assert "cannot write in it: Permission denied" in refusal(tmp_path / "data")
+            assert "cannot write to it: Permission denied" in refusal(tmp_path / "data")
     finally:
         (tmp_path / "data" / "member" / "snap").chmod(0o700)
 
@@ -209,7 +228,7 @@ def test_a_directory_without_write_permission(tmp_path: Path) -> None:
 @not_applicable(not os.path.isdir("/proc/sys"), "needs a read-only file system")
 def test_a_file_system_that_cannot_be_written() -> None:
     message = refusal(Path("/proc/sys/etcd"))
-    assert message.startswith("cannot use /proc/sys/etcd: cannot make it: ")
+    assert message.startswith("cannot use /proc/sys/etcd: cannot create it: ")
 
 
 @not_applicable(not os.path.isdir("/proc/self/fdinfo"), "needs procfs")
