@@ -1,0 +1,61 @@
+"""Requests that are never sent through an etcd, because they break the etcds themselves.
+
+They are sent through a bundled member instead, which must make them safe for the whole cluster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from etcd_pinwheel.protos import rpcs
+
+from .messages import ROOT, Request, Token, operations
+from .values import ALL_KEYS, INVALID_URLS
+
+_ALL_RELEASES = ("3.5", "3.6", "3.7")
+
+
+def read_that_may_fail_in_a_write_txn(request: Request) -> bool:
+    """Only the proposer evaluates top-level reads, so it alone rejects the txn if a read fails."""
+    if request.rpc is not rpcs.KV_TXN or request.depth:
+        return False
+    txn = request.message
+    if not any(
+        op.HasField("request_put") or op.HasField("request_delete_range") for op in operations(txn)
+    ):
+        return False
+    is_root = request.user == ROOT and request.token is Token.VALID
+    reads = [op for op in (*txn.success, *txn.failure) if op.HasField("request_range")]
+    return any(op.request_range.revision or not is_root for op in reads)
+
+
+def put_that_keeps_part_of_a_deleted_key(request: Request) -> bool:
+    """The overlap check misses a delete with an open end, and the put then panics every etcd."""
+    if request.rpc is not rpcs.KV_TXN:
+        return False
+    ops = list(operations(request.message))
+    return any(op.request_delete_range.range_end == ALL_KEYS for op in ops) and any(
+        op.request_put.ignore_value or op.request_put.ignore_lease for op in ops
+    )
+
+
+def member_update_with_invalid_urls(request: Request) -> bool:
+    """MemberUpdate does not validate its URLs, and every etcd panics when it applies them."""
+    if request.rpc is not rpcs.CLUSTER_MEMBER_UPDATE:
+        return False
+    urls = request.message.peerURLs
+    return not urls or any(url in INVALID_URLS for url in urls)
+
+
+RULES: dict[Callable[[Request], bool], tuple[str, ...]] = {
+    read_that_may_fail_in_a_write_txn: ("3.5", "3.6"),
+    put_that_keeps_part_of_a_deleted_key: _ALL_RELEASES,
+    member_update_with_invalid_urls: _ALL_RELEASES,
+}
+"""Each rule, and the releases that need it."""
+
+
+def excluding_rule(request: Request, release: str) -> str | None:
+    """Return the name of a rule that forbids sending ``request`` through this etcd release."""
+    rules = (rule for rule, releases in RULES.items() if release in releases)
+    return next((rule.__name__ for rule in rules if rule(request)), None)
