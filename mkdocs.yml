@@ -106,16 +106,10 @@ nav:
       - Migrating from other clients: integrations/other-clients.md
   - Bundled server:
       - server/index.md
-      - Testing with pytest: server/testing.md
-      - Clusters: server/clusters.md
-      - Learners: server/learners.md
+      - Clusters and learners: server/clusters.md
       - Mixed clusters and migration: server/with-etcd.md
-      - Storage: server/storage.md
-      - Consistency: server/consistency.md
-      - TLS and authentication: server/security.md
-      - Networking: server/network.md
-      - HTTP and JSON API: server/http.md
-      - Server metrics: server/metrics.md
+      - Storage and consistency: server/storage.md
+      - Security and networking: server/security.md
       - Server flags: server/flags.md
       - Differences from etcd: server/differences.md
   - Operating etcd:
@@ -159,3 +153,4 @@ nav:
       - Upgrade guide: reference/upgrading.md
   - Development:
       - Simulation testing: development/simulation.md
+      - Server protocols: development/server-protocols.md

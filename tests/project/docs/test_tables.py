@@ -221,7 +221,7 @@ def test_metrics() -> None:
 
     with LocalMember() as member, urlopen(f"{member.client_url}/metrics") as reply:
         exposed = set(re.findall(r"^# TYPE (etcd_\w+)", reply.read().decode(), re.M))
-    told = set(re.findall(r"`(etcd_\w+)`", (DOCS / "server" / "metrics.md").read_text()))
+    told = set(re.findall(r"`(etcd_\w+)`", (DOCS / "server" / "security.md").read_text()))
     assert told == {name for name in exposed if not name.endswith("_created")}
 
 

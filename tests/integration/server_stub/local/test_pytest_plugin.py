@@ -12,7 +12,7 @@ from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.process
 
-PAGE = ROOT / "docs" / "server" / "testing.md"
+PAGE = ROOT / "docs" / "server" / "index.md"
 FILE = re.compile(r"^```python\n(# (\S+\.py)\n.*?)^```$", re.MULTILINE | re.DOTALL)
 QUIET = ("-p", "no:cacheprovider", "-p", "no:asyncio", "-W", "error")
 
