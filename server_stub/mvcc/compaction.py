@@ -1,4 +1,4 @@
-"""Deleting compacted revisions, in batches, after hashing the store as it was."""
+"""Physical compaction: hash the stored revisions and delete the obsolete ones, in batches."""
 
 from __future__ import annotations
 
@@ -6,23 +6,25 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from .backend import FINISHED_COMPACT_KEY, Backend, Bucket
-from .hashing import CompactionHashing, KVHash
+from .backend import FINISHED_COMPACT_KEY, PAGE_BYTES, PAGE_ROWS, Backend, Bucket
+from .hashing import CompactionHash, KVHash, prune_unhashed
 from .index import Index
-from .revision import revision_key
+from .revision import revision_key, user_key_of
 
-_KEYS_PER_PAGE: Final = 1_000
-_PAGES_PER_STEP: Final = 10
+_BATCH_LIMIT: Final = 1_000
 
 
 class Compaction:
-    """The physical part of a compaction to one revision.
+    """The background work of a compaction to one revision.
 
-    It walks the index, not the B+tree: each key drops its old revisions, which are then deleted. A
-    crash loses only the progress since the last commit, because the index is rebuilt from the
-    remaining revisions and the walk starts over. Writes may happen between steps, and so may steps
-    of other compactions. Compactions always run in the order of their requests, whichever is
-    stepped, so the recorded "finished up to here" is true.
+    It scans the B+tree once, in revision order. Each batch therefore deletes adjacent rows, and
+    the backend rewrites each page about once. Memory use is limited to one page and one batch.
+
+    A key loses its oldest revisions first, so the remaining rows are a valid history after every
+    batch. After a crash, the index is rebuilt from those rows and the scan starts again.
+
+    Writes may happen between steps. Stepping any compaction advances the oldest unfinished one,
+    which keeps the recorded finished revision correct.
     """
 
     def __init__(
@@ -32,13 +34,13 @@ class Compaction:
         revision: int,
         queue: deque[Compaction],
         *,
-        hashing: CompactionHashing | None = None,
+        checksum: CompactionHash | None = None,
         on_hash: Callable[[KVHash], None] = lambda _: None,
-        batch_limit: int = 1_000,
+        batch_limit: int = _BATCH_LIMIT,
     ) -> None:
-        """Join the `queue` of compactions; each step deletes at most `batch_limit` revisions.
+        """Append the compaction to `queue`. Each step deletes at most `batch_limit` revisions.
 
-        Before the first deletion, the store is hashed; ``on_hash`` gets the result at the end.
+        `checksum` receives every scanned row, and `on_hash` receives its result at the end.
         """
         self.revision = revision
         self._backend = backend
@@ -46,56 +48,55 @@ class Compaction:
         self._batch_limit = batch_limit
         self._queue = queue
         queue.append(self)
-        self._hashing = hashing
+        self._checksum = checksum
         self._on_hash = on_hash
-        self._is_hashed = False
-        self._to_delete: list[bytes] = []
-        """Keys to delete from the B+tree, which the index has dropped; a key's oldest revision
-        first."""
-        self._after: bytes | None = b""
-        """The last key that was compacted in the index; None at the end."""
+        self._obsolete: list[bytes] = []
+        """Rows that the index has dropped but the B+tree still has, in revision order."""
+        self._cursor: bytes | None = b""
+        """The start of the next page; None once the scan is complete."""
         self.is_done = False
         self.deleted = 0
-        """Revisions deleted so far."""
+        """The number of revisions deleted so far."""
 
     def step(self) -> bool:
-        """Delete a batch; return whether more is left.
+        """Scan at most one page and delete at most one batch; return whether work remains.
 
-        The step that finds nothing left records that the compaction is finished. A ``physical``
-        compaction must ``commit`` that before it is answered.
+        The last step records that the compaction has finished. The caller must commit that record
+        before it responds to a ``physical`` compaction.
         """
         if not self.is_done:
-            self._queue[0]._delete_batch()
+            self._queue[0]._advance()
         return not self.is_done
 
+    def _advance(self) -> None:
+        if self._cursor is not None and len(self._obsolete) < self._batch_limit:
+            self._scan_page(self._cursor)
+        # Every commit rewrites the path to the root, so only the last batch may be a partial one.
+        if self._cursor is None or len(self._obsolete) >= self._batch_limit:
+            self._delete_batch()
+        if self._cursor is None and not self._obsolete:
+            self._finish()
+
+    def _scan_page(self, start: bytes) -> None:
+        """Compact the index entries of one page of rows, and hash the page."""
+        main, compact_key = self.revision, self._index.compact_key
+        rows = self._backend.range(Bucket.KEY, start, revision_key(main + 1), PAGE_ROWS, PAGE_BYTES)
+        obsolete = [row for row, value in rows if not compact_key(user_key_of(value), main, row)]
+        if self._checksum is not None:
+            self._checksum.add(rows, obsolete)
+        self._obsolete += obsolete
+        self._cursor = rows[-1][0] + b"\0" if rows else None
+
     def _delete_batch(self) -> None:
-        """Delete a batch of this compaction, which is the oldest unfinished one."""
-        if self._hash_is_missing():
-            return
-        self._compact_index()
-        for key in self._to_delete[: self._batch_limit]:
-            self._backend.delete(Bucket.KEY, key)
+        for row in self._obsolete[: self._batch_limit]:
+            self._backend.delete(Bucket.KEY, row)
             self.deleted += 1
-        del self._to_delete[: self._batch_limit]
-        if not self._to_delete and self._after is None:
-            self._backend.put(Bucket.META, FINISHED_COMPACT_KEY, revision_key(self.revision))
-            self._queue.popleft()
-            self.is_done = True
-            if self._hashing is not None:
-                self._on_hash(self._hashing.result())
+        del self._obsolete[: self._batch_limit]
 
-    def _hash_is_missing(self) -> bool:
-        """Hash a page, unless all is hashed; return whether more is left."""
-        if self._hashing is None or self._is_hashed:
-            return False
-        self._is_hashed = not self._hashing.step()
-        return not self._is_hashed
-
-    def _compact_index(self) -> None:
-        """Compact keys in the index until some revisions can be deleted, up to a page limit."""
-        pages = 0
-        while not self._to_delete and self._after is not None and pages < _PAGES_PER_STEP:
-            self._after, self._to_delete = self._index.compact_after(
-                self._after, self.revision, _KEYS_PER_PAGE
-            )
-            pages += 1
+    def _finish(self) -> None:
+        prune_unhashed(self._backend)
+        self._backend.put(Bucket.META, FINISHED_COMPACT_KEY, revision_key(self.revision))
+        self._queue.popleft()
+        self.is_done = True
+        if self._checksum is not None:
+            self._on_hash(self._checksum.result())

@@ -1,40 +1,51 @@
-"""HashKV and Hash: checksums that compare the data of members and of etcd releases.
+"""HashKV and Hash: checksums for comparing the data of members, including etcd members.
 
-HashKV is bit-exact with etcd's. It is the CRC-32C of ``key``, followed by the revision key and the
-value of each stored revision up to the requested one. Revisions at or below the compacted one count
-only if they are visible at the requested revision, because the others may be deleted already. For
-the same reason a tombstone at the compacted revision itself does not count: releases differ in
-keeping it.
+HashKV is bit-exact with etcd's. It is the CRC-32C of the bucket name ``key``, followed by the
+revision key and the value of each stored row up to the requested revision. Rows at or below the
+compacted revision are included only if they are visible at the requested revision.
 
-Source: etcd's server/storage/mvcc/hash.go; the 38 constants of its tests.
+A key is *recreated* in a revision if one transaction deletes it and puts it again. etcd looks only
+at the key's tombstone in that revision, which has two consequences:
+
+- If the requested revision has no visible keys other than recreated ones, etcd does not filter the
+  old rows. It hashes every value that the compaction left.
+- A compaction to exactly that revision deletes the new value, and etcd crashes on the next read of
+  the key. This store keeps the value, but lists it under ``UNHASHED_KEY`` so that hashes skip it.
+
+Source: etcd's server/storage/mvcc/hash.go and key_index.go, and the 38 constants in its tests.
 """
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator, Set
+from collections.abc import Generator, Iterator, Sequence, Set
 from typing import Final, NamedTuple, Protocol
 
 from google_crc32c import extend
 
 from ...protos.errors import COMPACTED, Refused
-from .backend import PAGE_BYTES, PAGE_ROWS, Backend, Bucket, Rows, pages
-from .index import Index
-from .revision import REVISION_KEY_BYTES, revision_key
-from .slices import KEYS_PER_SLICE
+from .backend import UNHASHED_KEY, Backend, Bucket, Rows, pages
+from .index import FROM_KEY, Index
+from .revision import REVISION_KEY_BYTES, RevisionKey, revision_key
 
 _NOT_HASHED: Final = frozenset({b"consistent_index", b"term", b"storageVersion"})
-"""Keys of META that differ between members with equal data."""
+"""Keys in META that differ between members with equal data."""
+_INITIAL_HASH: Final[int] = extend(0, Bucket.KEY.encode())
 
 
 class KVHash(NamedTuple):
-    """The answer to HashKV."""
+    """The result of HashKV."""
 
     hash: int
     compact_revision: int
     """The compaction that the hash takes into account; -1 if there was none."""
     hash_revision: int
     current_revision: int
-    """The store's revision at the moment of the read."""
+    """The store's revision at the time of the read."""
+    legacy_hash: int | None = None
+    """The hash that release 68782b6 computes for the same data, if it differs.
+
+    That release filters the old rows even if every visible key is a recreated one.
+    """
 
 
 class _Revisions(Protocol):
@@ -45,28 +56,29 @@ class _Revisions(Protocol):
 
 
 class KVHashing:
-    """The work of one HashKV call, in steps that are short enough for an event loop."""
+    """One HashKV computation, in steps that are short enough for an event loop."""
 
     def __init__(self, store: _Revisions, backend: Backend, index: Index, revision: int) -> None:
         self._store = store
         self._backend = backend
         self._index = index
-        self._asked = revision
-        self._revision = max(revision, -1)  # at a negative one, etcd hashes nothing
+        self._requested = revision
+        self._revision = max(revision, -1)  # etcd hashes no rows at a negative revision
         self._restart()
 
     def _restart(self) -> None:
         self._compacted = self._store.compacted_revision
         self._current = self._store.revision
-        self._hash = 0
+        self._hash = _INITIAL_HASH
+        self._legacy_hash: int | None = None
         self._work = self._run()
         self._is_done = False
 
     def step(self) -> bool:
-        """Hash one page; return whether more is left.
+        """Hash one page; return whether work remains.
 
-        Starts over if the store was compacted since the last step. Raises ``Refused`` (COMPACTED)
-        if that compaction removed the revision being hashed.
+        Starts again if the store was compacted since the last step. Raises ``Refused`` (COMPACTED)
+        if that compaction removed the requested revision.
         """
         if self._is_done:
             return False
@@ -78,96 +90,99 @@ class KVHashing:
         return not self._is_done
 
     def result(self) -> KVHash:
-        """Return the checksum; call this after :meth:`step` has returned False."""
+        """Return the checksum, after :meth:`step` has returned False."""
         assert self._is_done
-        return KVHash(self._hash, self._compacted, self._asked, self._current)
+        legacy_hash = None if self._legacy_hash == self._hash else self._legacy_hash
+        return KVHash(self._hash, self._compacted, self._requested, self._current, legacy_hash)
 
     def _run(self) -> Iterator[bool]:
-        """Hash, yielding after each page."""
-        kept: set[bytes] = set()
-        if self._compacted > 0:
-            kept = yield from self._visible_and_old(self._revision)
-        self._hash = extend(0, b"key")
+        """Compute the hash, yielding after each page."""
+        included: set[RevisionKey] = set()
+        if 0 < self._compacted <= self._revision:
+            visible, included = yield from self._old_rows_visible_at(self._revision)
+            recreated = len(self._index.recreated_at(self._revision))
+            if visible == recreated and self._revision > self._compacted:
+                # Use the rows that the compaction will leave, even if it has not finished yet.
+                _, included = yield from self._old_rows_visible_at(self._compacted)
+                self._legacy_hash = _INITIAL_HASH if recreated else None
+            included -= load_unhashed(self._backend)
         floor = revision_key(max(self._compacted, 0) + 1)
-        end = revision_key(self._revision + 1)
-        for rows in pages(self._backend, Bucket.KEY, end):
+        for rows in pages(self._backend, Bucket.KEY, revision_key(self._revision + 1)):
+            hashed = rows
             if rows[0][0] < floor:
-                hashed = [row for row in rows if row[0] >= floor or row[0] in kept]
-            else:
-                hashed = rows
-            self._hash = extend(self._hash, b"".join(map(b"".join, hashed)))
+                hashed = [row for row in rows if row[0] >= floor or row[0] in included]
+            self._hash = _extended(self._hash, hashed)
+            if self._legacy_hash is not None:
+                recent = [row for row in rows if row[0] >= floor]
+                self._legacy_hash = _extended(self._legacy_hash, recent)
             yield True
 
-    def _visible_and_old(self, revision: int) -> Generator[bool, None, set[bytes]]:
-        """Return the revisions at or below the compacted one that are visible at `revision`.
-
-        If no key is visible there, etcd hashes all that is stored. This returns what the compaction
-        will leave, so that the result does not depend on whether it is finished.
-        """
-        before = revision_key(revision + 1)
+    def _old_rows_visible_at(self, main: int) -> Generator[bool, None, tuple[int, set[bytes]]]:
+        """Return the number of keys at `main`, and their rows up to the compacted revision."""
         floor = revision_key(self._compacted + 1)
-        kept: set[bytes] = set()
-        any_visible = False
-        after, found = self._index.visible_after(b"", before, PAGE_ROWS)
-        while after is not None:
-            any_visible = any_visible or bool(found)
-            kept.update(key for key in found if key < floor)
+        visible, old = 0, set[bytes]()
+        for revisions in self._index.revision_slices(b"", FROM_KEY, revision_key(main + 1)):
+            visible += len(revisions)
+            old.update(revision for revision in revisions if revision < floor)
             yield True
-            after, found = self._index.visible_after(after, before, PAGE_ROWS)
-        if any_visible or revision == self._compacted:
-            return kept
-        return (yield from self._visible_and_old(self._compacted))
+        return visible, old
 
 
-class CompactionHashing:
-    """The work of hashing the store at the revision of a compaction, before that deletes anything.
+class CompactionHash:
+    """The hash that a compaction to `revision` computes from the rows that it scans.
 
-    The compaction to `previous` must be finished. Nothing at or below `revision` changes meanwhile,
-    so other work may run between the steps.
+    It describes the store before this compaction and after the `previous` one.
     """
 
-    def __init__(self, backend: Backend, index: Index, previous: int, revision: int) -> None:
-        self._backend = backend
-        self._index = index
+    def __init__(self, previous: int, revision: int, unhashed: Set[RevisionKey]) -> None:
         self._previous = previous
         self._revision = revision
-        self._hash = 0
-        self._work = self._run()
+        self._unhashed = unhashed
+        self._hash = _INITIAL_HASH
 
-    def step(self) -> bool:
-        """Hash about a page; return whether more may be left."""
-        done = 0
-        for rows in self._work:
-            done += rows
-            if done >= PAGE_ROWS:
-                return True
-        return False
+    def add(self, rows: Sequence[tuple[bytes, bytes]], obsolete: Sequence[bytes]) -> None:
+        """Hash the next page of rows, of which the compaction will delete the `obsolete` ones."""
+        floor = revision_key(max(self._previous, 0) + 1)
+        if rows and rows[0][0] < floor:
+            deleted, unhashed = set(obsolete), self._unhashed
+            rows = [
+                row
+                for row in rows
+                if row[0] >= floor or not (row[0] in deleted or row[0] in unhashed)
+            ]
+        self._hash = _extended(self._hash, rows)
 
     def result(self) -> KVHash:
-        """Return the checksum, once :meth:`step` has returned False."""
+        """Return the checksum of the rows added so far."""
         return KVHash(self._hash, self._previous, self._revision, self._revision)
 
-    def _run(self) -> Iterator[int]:
-        """Hash, yielding from time to time as many rows as take as long as what was done."""
-        floor = revision_key(max(self._previous, 0) + 1)
-        end = revision_key(self._revision + 1)
-        replaced: set[bytes] = set()
-        if self._previous > 0:
-            for found in self._index.replaced_slices(floor, end):
-                replaced.update(found)
-                yield KEYS_PER_SLICE
-        self._hash = extend(0, b"key")
-        for rows in pages(self._backend, Bucket.KEY, end):
-            hashed = rows
-            if rows[0][0] < floor:  # of these, only values count that are still visible
-                hashed = [row for row in rows if row[0] >= floor or _is_kept(row[0], replaced)]
-            data = b"".join(map(b"".join, hashed))
-            self._hash = extend(self._hash, data)
-            yield max(len(rows), len(data) * PAGE_ROWS // PAGE_BYTES)
+
+def _extended(checksum: int, rows: Sequence[tuple[bytes, bytes]]) -> int:
+    extended: int = extend(checksum, b"".join(map(b"".join, rows)))
+    return extended
 
 
-def _is_kept(key: bytes, replaced: Set[bytes]) -> bool:
-    return len(key) == REVISION_KEY_BYTES and key not in replaced
+def load_unhashed(backend: Rows) -> set[RevisionKey]:
+    """Return the rows that this store keeps although etcd's compaction deletes them."""
+    stored = backend.get(Bucket.META, UNHASHED_KEY) or b""
+    starts = range(0, len(stored), REVISION_KEY_BYTES)
+    return {stored[start : start + REVISION_KEY_BYTES] for start in starts}
+
+
+def save_unhashed(backend: Backend, rows: Set[RevisionKey]) -> None:
+    """Replace the set that :func:`load_unhashed` returns."""
+    if rows:
+        backend.put(Bucket.META, UNHASHED_KEY, b"".join(sorted(rows)))
+    else:
+        backend.delete(Bucket.META, UNHASHED_KEY)
+
+
+def prune_unhashed(backend: Backend) -> None:
+    """Remove the rows that no longer exist from the set of unhashed rows."""
+    rows = load_unhashed(backend)
+    remaining = {row for row in rows if backend.get(Bucket.KEY, row) is not None}
+    if remaining != rows:
+        save_unhashed(backend, remaining)
 
 
 def hash_buckets(backend: Rows) -> int:

@@ -13,7 +13,7 @@ from itertools import islice
 from typing import Final, TypeAlias
 
 from .key_index import KeyIndex
-from .revision import REVISION_KEY_BYTES, TOMBSTONE_MARK, RevisionKey, main_of
+from .revision import REVISION_KEY_BYTES, RevisionKey, main_of, revision_key
 from .slices import KEYS_PER_SLICE
 from .sorted_map import SortedMap
 
@@ -38,6 +38,8 @@ class Index:
         self._deleted: SortedMap[None] = SortedMap()
         """The keys in the tree that are deleted, so that existing ones can be counted without a
         walk."""
+        self._recreated: dict[int, set[bytes]] = {}
+        """The keys that a revision deleted and then put again, by main revision."""
 
     def __len__(self) -> int:
         """Number of keys, including deleted ones until they are compacted."""
@@ -64,18 +66,21 @@ class Index:
             self._deleted[key] = None
 
     def restore_put(self, key: bytes, revision: RevisionKey, created: int, version: int) -> None:
-        """Add a stored put; earlier revisions of the key may have been compacted."""
+        """Add a stored put. Earlier revisions of the key may have been compacted."""
         entry = revision if version == 1 else KeyIndex.restored(revision, created, version)
         known = self._tree.add(key, entry)
-        if known is not None:
-            self._put_again(key, known, revision)
+        if known is not None and self._put_again(key, known, revision)[1] < version:
+            index = self._expand(key, self._tree[key])
+            index.created, index.version = created, version
 
     def restore_tombstone(self, key: bytes, revision: RevisionKey) -> None:
-        """Add a stored tombstone; the revisions before it may have been compacted."""
+        """Add a stored tombstone. Earlier revisions of the key may have been compacted."""
         entry = self._tree.get(key)
         if entry is None:
             self._tree[key] = KeyIndex.restored_tombstone(revision)
             self._deleted[key] = None
+        elif _revision_of(entry, None) is None:  # the put between two tombstones is gone
+            self._expand(key, entry).end_generation(revision)
         else:
             self.add_tombstones((key,), (revision,))
 
@@ -113,21 +118,6 @@ class Index:
             found = [_revision_of(entry, before) for _, entry in page]
             yield [revision for revision in found if revision is not None]
 
-    def replaced_slices(
-        self, first: RevisionKey, second: RevisionKey
-    ) -> Iterator[list[RevisionKey]]:
-        """Yield the revisions that are visible just before `first` but not just before `second`.
-
-        They come in slices, as from :meth:`revision_slices`.
-        """
-        for page in self._slices(b"", FROM_KEY):
-            yield [
-                old
-                for _, entry in page
-                if (old := _revision_of(entry, first)) is not None
-                and old != _revision_of(entry, second)
-            ]
-
     def key_slices(self, key: bytes, end: bytes) -> Iterator[list[bytes]]:
         """Yield the result of :meth:`keys`, as :meth:`revision_slices` does."""
         for page in self._slices(key, end):
@@ -154,44 +144,31 @@ class Index:
         found = (_revision_of(entry, before) for entry in self._entries(key, end))
         return list(islice((revision for revision in found if revision is not None), limit))
 
-    def visible_after(
-        self, after: bytes, before: RevisionKey, limit: int
-    ) -> tuple[bytes | None, list[RevisionKey]]:
-        """Read the next `limit` keys after `after`; return the last key and the visible revisions.
+    def recreated_at(self, main: int) -> list[RevisionKey]:
+        """Return the revisions of the values that `main` put after deleting the same keys."""
+        before = revision_key(main + 1)
+        found = (self.get(key, before) for key in self._recreated.get(main, ()))
+        return [revision for revision in found if revision is not None]
 
-        For passes over all keys that pause in between. The returned key is None when there are no
-        more.
+    def compact_key(self, key: bytes, main: int, row: bytes) -> bool:
+        """Compact `key` to revision `main`; return whether it keeps `row`, a key in the B+tree.
+
+        `row` must be at or below `main`. The call is idempotent.
         """
-        page = self._page(after, limit)
-        found = [_revision_of(entry, before) for _, entry in page]
-        return _last_key(page), [revision for revision in found if revision is not None]
-
-    def compact_after(
-        self, after: bytes, main: int, limit: int
-    ) -> tuple[bytes | None, list[bytes]]:
-        """Compact the next `limit` keys after `after`; return the last key and the removed
-        revisions.
-
-        The latter are keys in the B+tree, tombstones with their mark, to be deleted there.
-        """
-        page = self._page(after, limit)
-        dropped: list[bytes] = []
-        gone: list[bytes] = []
-        for key, entry in page:
-            if not isinstance(entry, bytes):
-                dropped += entry.compact(main)
-                self._shrink(key, entry)
-            elif len(entry) > REVISION_KEY_BYTES:
-                put, tombstone = entry[:REVISION_KEY_BYTES], entry[REVISION_KEY_BYTES:]
-                if main_of(tombstone) < main:
-                    dropped += (put, tombstone + TOMBSTONE_MARK)
-                    gone.append(key)
-                elif main_of(tombstone) == main:
-                    dropped.append(put)
-                    self._tree[key] = KeyIndex.restored_tombstone(tombstone)
-        for key in gone:
-            del self._tree[key], self._deleted[key]
-        return _last_key(page), dropped
+        entry = self._tree.get(key)
+        if entry == row:
+            return True
+        if self._recreated and main_of(row) < main:
+            self._recreated.pop(main_of(row), None)
+        if entry is None:
+            return False
+        if isinstance(entry, bytes):
+            if len(entry) == REVISION_KEY_BYTES or main_of(entry[REVISION_KEY_BYTES:]) > main:
+                return entry[:REVISION_KEY_BYTES] == row
+            entry = self._expand(key, entry)
+        kept = entry.compact(main)
+        self._shrink(key, entry)
+        return row[:REVISION_KEY_BYTES] in kept
 
     def _entries(self, key: bytes, end: bytes) -> Iterable[_Entry]:
         """Return the entries of a range of keys."""
@@ -206,15 +183,13 @@ class Index:
             yield page
             key = _next_after(page[-1][0])
 
-    def _page(self, after: bytes, limit: int) -> list[tuple[bytes, _Entry]]:
-        """Return the next `limit` pairs after the key `after`."""
-        return list(islice(self._tree.items(_next_after(after)), limit))
-
     def _put_again(self, key: bytes, entry: _Entry, revision: RevisionKey) -> tuple[int, int]:
         """Add a put to a known key."""
         index = self._expand(key, entry)
         if not index.version:
             del self._deleted[key]
+            if index.is_deleted_in(main_of(revision)):
+                self._recreated.setdefault(main_of(revision), set()).add(key)
         return index.put(revision)
 
     def _expand(self, key: bytes, entry: _Entry) -> KeyIndex:
@@ -265,7 +240,3 @@ def _bounds(key: bytes, end: bytes) -> tuple[bytes, bytes | None]:
 def _next_after(key: bytes) -> bytes:
     """Return the first key that can follow this one."""
     return key + b"\0"
-
-
-def _last_key(page: list[tuple[bytes, _Entry]]) -> bytes | None:
-    return page[-1][0] if page else None

@@ -18,8 +18,13 @@ Invariants, checked by :meth:`KeyIndex._check`:
 from __future__ import annotations
 
 from bisect import bisect_left
+from operator import itemgetter
+from typing import Final
 
-from .revision import REVISION_KEY_BYTES, TOMBSTONE_MARK, RevisionKey, main_of, revision_key
+from .revision import REVISION_KEY_BYTES, RevisionKey, main_of, revision_key
+
+_oldest: Final = itemgetter(0)
+_newest: Final = itemgetter(-1)
 
 
 class KeyIndex:
@@ -84,39 +89,34 @@ class KeyIndex:
         ended = count == len(generation) and position < len(generations) - 1
         return None if ended else generation[count - 1]
 
-    def compact(self, main: int) -> list[bytes]:
-        """Drop the revisions that no read at `main` or later sees; return their keys in the B+tree.
+    def is_deleted_in(self, main: int) -> bool:
+        """Return whether the key's newest tombstone belongs to revision `main`."""
+        return len(self.generations) > 1 and main_of(self.generations[-2][-1]) == main
 
-        Kept are the value of the key at `main`, a tombstone written by `main` itself (watchers that
-        start there need it; as in etcd since 3.4.34 and 3.5.16), and everything newer.
+    def compact(self, main: int) -> list[RevisionKey]:
+        """Drop the revisions that no read at `main` or later needs; return those kept up to `main`.
+
+        The key keeps its value at `main`. It also keeps the first tombstone that `main` itself
+        wrote, for watchers that start there, as in etcd since 3.4.34 and 3.5.16.
         """
-        bound = revision_key(main + 1)
-        position = self._generation_before(bound)
-        if position is None:
-            return []
-        generations = self.generations
-        dropped: list[bytes] = []
-        for generation in generations[:position]:
-            dropped += _stored_keys(generation, ended=True)
-        generation = generations[position]
-        count = bisect_left(generation, bound)
-        ended = count == len(generation) and position < len(generations) - 1
-        if ended and main_of(generation[-1]) < main:
-            dropped += _stored_keys(generation, ended=True)
-            position += 1
-        else:
-            dropped += generation[: count - 1]
+        generations, bound = self.generations, revision_key(main + 1)
+        last = len(generations) - 1
+        ended = bisect_left(generations, bound, hi=last, key=_newest)
+        first = bisect_left(generations, revision_key(main), hi=ended, key=_newest)
+        kept = generations[first][-1:] if first < ended else []
+        generation = generations[ended]
+        generations[:ended] = [kept[:]] if kept else []
+        if count := bisect_left(generation, bound):
             del generation[: count - 1]
-        del generations[:position]
-        return dropped
+            kept.append(generation[0])
+        return kept
 
     def _generation_before(self, bound: RevisionKey) -> int | None:
         """Return the position of the newest generation that began before `bound`."""
-        for position in range(len(self.generations) - 1, -1, -1):
-            generation = self.generations[position]
-            if generation and generation[0] < bound:
-                return position
-        return None
+        generations = self.generations
+        used = len(generations) if generations[-1] else len(generations) - 1
+        count = bisect_left(generations, bound, hi=used, key=_oldest)
+        return count - 1 if count else None
 
     def _check(self) -> None:
         assert self.generations
@@ -127,10 +127,3 @@ class KeyIndex:
         assert (self.version == 0) == (not self.generations[-1])
         assert self.version >= len(self.generations[-1])
         assert (self.created == 0) == (self.version == 0)
-
-
-def _stored_keys(generation: list[RevisionKey], *, ended: bool) -> list[bytes]:
-    """Return the generation's keys in the B+tree."""
-    if not ended:
-        return generation
-    return [*generation[:-1], generation[-1] + TOMBSTONE_MARK]

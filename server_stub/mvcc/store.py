@@ -21,7 +21,7 @@ from ...protos.errors import COMPACTED, FUTURE_REVISION, Refused
 from ...protos.mvccpb import KeyValue
 from .backend import SCHEDULED_COMPACT_KEY, Backend, Bucket
 from .compaction import Compaction
-from .hashing import CompactionHashing, KVHash, KVHashing
+from .hashing import CompactionHash, KVHash, KVHashing, load_unhashed, save_unhashed
 from .index import FROM_KEY
 from .restoring import Restored, restore
 from .revision import TOMBSTONE_MARK, RevisionKey, main_of, revision_key
@@ -248,11 +248,14 @@ class Store:
         """Return a write transaction, to be used in a ``with`` statement. Only one may be open."""
         return WriteTxn(self)
 
-    def compact(self, revision: int) -> Compaction:
+    def compact(self, revision: int, *, is_legacy: bool = False) -> Compaction:
         """Compact the store to `revision`; return the work of deleting the older revisions.
 
-        Reads before `revision` are refused from now on. It is recorded in the backend, so that a
-        restart resumes the deletion. Raises ``Refused`` (COMPACTED, FUTURE_REVISION).
+        Reads before `revision` are rejected from now on. The backend records the compaction, so a
+        restart resumes it. Raises ``Refused`` (COMPACTED, FUTURE_REVISION).
+
+        Set `is_legacy` while a member of release 68782b6 may apply the same compaction. That
+        release continues to hash the values that `revision` recreated; see :mod:`.hashing`.
         """
         if revision <= self.compacted_revision:
             raise Refused(COMPACTED)
@@ -260,12 +263,15 @@ class Store:
             raise Refused(FUTURE_REVISION)
         self._backend.put(Bucket.META, SCHEDULED_COMPACT_KEY, revision_key(revision))
         previous, self.compacted_revision = self.compacted_revision, revision
+        unhashed = load_unhashed(self._backend)
+        if not is_legacy and (recreated := self._index.recreated_at(revision)):
+            save_unhashed(self._backend, unhashed.union(recreated))
         return Compaction(
             self._backend,
             self._index,
             revision,
             self._compactions,
-            hashing=CompactionHashing(self._backend, self._index, previous, revision),
+            checksum=CompactionHash(previous, revision, unhashed),
             on_hash=self._keep_hash,
         )
 
@@ -528,6 +534,6 @@ class WriteTxn:
 def _tombstone(key: bytes) -> bytes:
     """Return a serialized ``KeyValue`` that has only a key."""
     size = len(key)
-    if size < 128:  # the length fits in one byte
+    if 0 < size < 128:  # the length fits in one byte
         return b"\n%c%b" % (size, key)
     return KeyValue(key=key).SerializeToString()

@@ -41,6 +41,8 @@ TIME_TO_LIVE: Final = Request("POST", "/leases/internal", PROTOBUF)
 PROMOTION: Final = Request("POST", "/members/promote/")
 """The learner's id follows, in decimal, unlike all other ids."""
 DOWNGRADE: Final = Request("GET", "/downgrade/enabled")
+EXACT: Final = "exact"
+"""Marks a hash request from a bundled member that does not need ``KVHash.legacy_hash``."""
 ANEW: Final = "anew"
 """In the question for a hash, which etcd ignores: of the store as it is, not of a compaction."""
 
@@ -114,7 +116,7 @@ class Questions:
         For that of a recent compaction it is what the compaction has found, unless the member is a
         bundled one and is asked to compute it ``anew``.
         """
-        body = json.dumps({"revision": revision, ANEW: anew}).encode()
+        body = json.dumps({"revision": revision, ANEW: anew, EXACT: True}).encode()
         response = await self._ask(HASH_KV, body, timeout_seconds)
         with _reading(response):
             found = json.loads(response.body)  # without what is 0

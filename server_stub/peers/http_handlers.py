@@ -102,6 +102,9 @@ class Answers:
         except (ValueError, AttributeError, RecursionError):
             raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
         found = await self._context.receiver.hash_kv(revision, anew=anew)
+        is_legacy = http_client.ANEW in asked and http_client.EXACT not in asked
+        if is_legacy and found.legacy_hash is not None:
+            found = found._replace(hash=found.legacy_hash)
         return _json(
             {
                 "header": {"revision": found.current_revision},

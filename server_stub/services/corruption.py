@@ -186,10 +186,12 @@ class CorruptionChecks:
         async def ask(member: int) -> tuple[int, KVHash] | None:
             revision, seconds = own.hash_revision, self._timeout_seconds
             try:
-                return member, await self._peers.ask(member).hash_kv(revision, seconds, anew=anew)
+                found = await self._peers.ask(member).hash_kv(revision, seconds, anew=anew)
             except (PeerUnreachable, Refused) as error:  # it is away, or behind
                 log.warning("member %x has no hash of its store: %s", member, error)
                 return None
+            # A legacy member hashes the same data differently at some revisions.
+            return member, found._replace(hash=own.hash) if found.hash == own.legacy_hash else found
 
         asked = await asyncio.gather(*map(ask, self._others()))
         return {self._raft.id: own, **dict(filter(None, asked))}

@@ -67,6 +67,21 @@ async def test_renewals_share_requests_and_those_that_wait_hold_up_no_other(pair
         each.cancel()
 
 
+@pytest.mark.parametrize(
+    ("body", "expected"),
+    [(b"{}", 77), (b'{"anew": true, "exact": true}', 77), (b'{"anew": true}', 78)],
+    ids=["etcd", "bundled", "legacy"],
+)
+async def test_only_a_legacy_member_gets_the_legacy_hash(make, body, expected):
+    async def hash_kv(revision, *, anew):
+        return KVHash(77, -1, revision, 12, legacy_hash=78)
+
+    a = await make(A)
+    a.receiver.hash_kv = hash_kv
+    _, response = await by_hand(a, request("GET /members/hashkv", body=body))
+    assert json.loads(response)["hash"] == expected
+
+
 async def test_an_etcd_asks_in_its_own_way(make):
     a = await make(A)
     versions = {"etcdserver": "3.7.4", "etcdcluster": "3.6.0", "storage": "3.6.0"}

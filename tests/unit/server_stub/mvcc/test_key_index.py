@@ -26,11 +26,6 @@ def written(index: KeyIndex) -> str:
     return " | ".join([f"{one}x" for one in generations[:-1]] + generations[-1:])
 
 
-def stored(keys: list[bytes]) -> str:
-    """Return keys of the B+tree in the notation of :func:`build`."""
-    return " ".join(f"{main_of(key)}{key[17:].replace(b't', b'x').decode()}" for key in keys)
-
-
 HISTORY = "2 5 6x 9 12 13x 15"
 
 
@@ -56,26 +51,26 @@ def test_reading_the_past(at: int, seen: int | None) -> None:
 
 
 @pytest.mark.parametrize(
-    ("at", "left", "deleted"),
+    ("at", "left", "kept"),
     [
-        (1, "2 5 6x | 9 12 13x | 15", ""),
-        (2, "2 5 6x | 9 12 13x | 15", ""),
-        (5, "5 6x | 9 12 13x | 15", "2"),
-        (6, "6x | 9 12 13x | 15", "2 5"),
-        (7, "9 12 13x | 15", "2 5 6x"),
-        (9, "9 12 13x | 15", "2 5 6x"),
-        (12, "12 13x | 15", "2 5 6x 9"),
-        (13, "13x | 15", "2 5 6x 9 12"),
-        (14, "15", "2 5 6x 9 12 13x"),
-        (99, "15", "2 5 6x 9 12 13x"),
+        (1, "2 5 6x | 9 12 13x | 15", []),
+        (2, "2 5 6x | 9 12 13x | 15", [2]),
+        (5, "5 6x | 9 12 13x | 15", [5]),
+        (6, "6x | 9 12 13x | 15", [6]),
+        (7, "9 12 13x | 15", []),
+        (9, "9 12 13x | 15", [9]),
+        (12, "12 13x | 15", [12]),
+        (13, "13x | 15", [13]),
+        (14, "15", []),
+        (99, "15", [15]),
     ],
 )
-def test_compacting(at: int, left: str, deleted: str) -> None:
+def test_compacting(at: int, left: str, kept: list[int]) -> None:
     index = build(HISTORY)
-    assert stored(index.compact(at)) == deleted
-    assert written(index) == left
-    index._check()
-    assert index.compact(at) == []
+    for _ in range(2):
+        assert [main_of(revision) for revision in index.compact(at)] == kept
+        assert written(index) == left
+        index._check()
 
 
 @pytest.mark.parametrize(("at", "is_empty"), [(6, False), (7, True)])
@@ -105,7 +100,8 @@ def test_a_single_tombstone_is_restored_as_a_generation() -> None:
     index._check()
     assert written(index) == "6x | "
     assert index.newest() is None
-    assert stored(index.compact(7)) == "6x"
+    assert index.compact(7) == []
+    assert index.is_empty
 
 
 def test_keys_with_one_version_need_no_object() -> None:
@@ -117,6 +113,6 @@ def test_keys_with_one_version_need_no_object() -> None:
     index.add_tombstones((b"deleted",), (revision_key(5),))
     index.put(b"deleted", revision_key(6))
     assert isinstance(index._tree[b"deleted"], KeyIndex)
-    index.compact_after(b"", 6, 10)
+    assert not index.compact_key(b"deleted", 7, revision_key(4))
     assert [type(entry) for entry in index._tree.values()] == [bytes, bytes, bytes]
     index._check()

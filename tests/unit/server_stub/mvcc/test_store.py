@@ -115,15 +115,14 @@ def test_compaction_deletes_in_batches(store: Store) -> None:
     left = []
     while compaction.step():
         left.append(len(store._backend.range(Bucket.KEY, b"")))
-    assert left == [2_600, 1_600, 600, 1]  # the first step hashes
+    assert left == [1_600, 600, 600]
     assert compaction.is_done
 
 
 def test_a_compaction_of_many_keys_pauses_without_deletions(store: Store) -> None:
     for number in range(25_000):
         put(store, b"%05d" % number)
-    hashing = 25_000 // PAGE_ROWS
-    assert finish(store.compact(store.revision).step) == hashing + 3
+    assert finish(store.compact(store.revision).step) == 25_000 // PAGE_ROWS + 2
 
 
 def test_a_compaction_hashes_the_store_as_it_was(store: Store) -> None:
@@ -220,7 +219,7 @@ class TestHashing:
             put(store, b"news")
             steps += 1
         assert steps >= 3
-        assert hashing.result() == (expected, -1, 25_001, 25_001)
+        assert hashing.result() == (expected, -1, 25_001, 25_001, None)
 
     def test_a_compaction_during_the_hashing(self, store: Store) -> None:
         for _ in range(3):

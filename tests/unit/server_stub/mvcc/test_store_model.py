@@ -4,7 +4,7 @@ Programs are drawn from a seed, which hypothesis picks and prints. Hypothesis' o
 disable rules at random (swarm testing), which hardly ever produces a useful history.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
@@ -27,8 +27,8 @@ from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
 from tests.support.effort import scaled
 from tests.support.server_stub.memory_backend import MemoryBackend
 
-NAMES = [b"a", b"aa", b"ab", b"b", b"b\0", b"c", b"\xff", b"\xff\xff"]
-ENDS = [b"", b"", b"\0", *NAMES, b"\xff\xff\xff"]
+NAMES = [b"", b"a", b"aa", b"ab", b"b", b"b\0", b"c" * 200, b"\xff", b"\xff\xff"]
+ENDS = [b"", b"\0", *NAMES, b"\xff\xff\xff"]
 Op: TypeAlias = tuple[bytes, bytes, int] | tuple[bytes, bytes]
 """A put (key, value, lease) or a deletion (key, end)."""
 
@@ -71,6 +71,12 @@ class Change:
         return revision_key(self.main, self.sub) + mark
 
 
+def checksum_of(changes: Iterable[Change]) -> int:
+    rows = (change.stored_key + change.kv.SerializeToString() for change in changes)
+    checksum: int = google_crc32c.value(b"key" + b"".join(rows))
+    return checksum
+
+
 def in_range(key: bytes, start: bytes, end: bytes) -> bool:
     if not end:
         return key == start
@@ -84,6 +90,8 @@ class Twin:
     changes: list[Change] = field(default_factory=list)
     revision: int = 1
     compacted: int = -1
+    deleted: set[bytes] = field(default_factory=set)
+    """The rows that etcd's compactions have deleted."""
 
     def state(self, main: int) -> dict[bytes, Change]:
         """Return the visible changes at a revision, by key in order."""
@@ -99,19 +107,27 @@ class Twin:
         state = self.state(main or self.revision)
         return [change.kv for name, change in state.items() if in_range(name, key, end)]
 
+    def survivors(self, main: int) -> dict[bytes, Change]:
+        """Return the one row of each key up to `main` that etcd's compaction keeps."""
+        tombstones = [c for c in reversed(self.changes) if c.main == main and c.is_tombstone]
+        return self.state(main) | {change.kv.key: change for change in tombstones}
+
+    def compact(self, main: int) -> None:
+        kept = list(self.survivors(main).values())
+        self.deleted |= {c.stored_key for c in self.changes if c.main <= main and c not in kept}
+        self.compacted = main
+
     def hash(self, main: int, *, to_compact: bool = False) -> int:
-        """Compute HashKV from all changes ever made, or what a compaction to `main` finds."""
-        kept = {change.stored_key for change in self.state(main).values()}
-        if not kept and not to_compact:
-            kept = {change.stored_key for change in self.state(self.compacted).values()}
-        checksum: int = google_crc32c.extend(0, b"key")
-        for change in self.changes:
-            if change.main > main:
-                break
-            if change.main > self.compacted or change.stored_key in kept:
-                row = change.stored_key + change.kv.SerializeToString()
-                checksum = google_crc32c.extend(checksum, row)
-        return checksum
+        """Compute etcd's HashKV at `main`, or the hash of its compaction to `main`."""
+        kept = [c for c in self.survivors(main).values() if to_compact or not c.is_tombstone]
+        return checksum_of(
+            change
+            for change in self.changes
+            if change.main <= main
+            and change.stored_key not in self.deleted
+            and (change.main > self.compacted or not kept or change in kept)
+            and not (change.main == self.compacted and change.is_tombstone)
+        )
 
     def put(self, main: int, sub: int, key: bytes, value: bytes, lease: int) -> None:
         before = next((c.kv for c in reversed(self.changes) if c.kv.key == key), KeyValue())
@@ -174,6 +190,8 @@ class Program:
     def write(self) -> None:
         random = self.random
         ops = [self.draw_op() for _ in range(random.choice([1, 1, 1, 2, 4]))]
+        if random.random() < 0.15:
+            ops.insert(random.randrange(len(ops)), (b"", b"\0"))
         key, end = random.choice(NAMES), random.choice(ENDS)
         main, sub = self.twin.revision + 1, 0
         with self.store.write() as txn:
@@ -221,7 +239,7 @@ class Program:
         assert first == [kv.SerializeToString() for kv in expected[: limit + 1]]
 
     def compact(self) -> None:
-        main = max(self.twin.revision - self.random.randrange(-1, 9), 0)
+        main = max(self.twin.revision - self.random.choice([0, 0, *range(-1, 9)]), 0)
         if main <= self.twin.compacted or main > self.twin.revision:
             with pytest.raises(Refused) as caught:
                 self.store.compact(main)
@@ -232,7 +250,7 @@ class Program:
         compaction._batch_limit = 2
         self.compactions.append(compaction)
         self.hashes[main] = self.twin.hash(main, to_compact=True)
-        self.twin.compacted = main
+        self.twin.compact(main)
 
     def step_compaction(self) -> None:
         if not self.compactions:
@@ -253,15 +271,8 @@ class Program:
             hashed = self.store.hash_of_compaction(at)
             assert hashed is None or hashed.hash == expected_hash
         main = self.twin.compacted
-        newest = {c.kv.key: c for c in self.twin.changes if c.main <= main}
-        expected = [
-            change.stored_key
-            for change in self.twin.changes
-            if change.main > main
-            or (
-                change is newest[change.kv.key] and (change.main == main or not change.is_tombstone)
-            )
-        ]
+        kept = [*self.twin.survivors(main).values(), *self.twin.state(main).values()]
+        expected = [c.stored_key for c in self.twin.changes if c.main > main or c in kept]
         assert [key for key, _ in self.backend.range(Bucket.KEY, b"")] == expected
 
     def restart(self) -> None:
@@ -288,13 +299,13 @@ class Program:
         main = max(self.twin.revision - self.random.randrange(7), self.twin.compacted, 1)
         found = self.store.hash_by_revision(main)
         assert found.hash == self.twin.hash(main)
-        assert found[1:] == (self.twin.compacted, main, self.twin.revision)
+        assert found[1:4] == (self.twin.compacted, main, self.twin.revision)
 
     def check(self) -> None:
         self.store._check()
         assert self.store.revision == self.twin.revision
         assert self.store.compacted_revision == self.twin.compacted
-        attached = {kv.key: kv.lease for kv in self.twin.range(b"\0", b"\0", 0) if kv.lease}
+        attached = {kv.key: kv.lease for kv in self.twin.range(b"", b"\0", 0) if kv.lease}
         assert self.book.attached == attached
 
 
