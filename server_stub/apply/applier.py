@@ -282,7 +282,7 @@ class Applier:
         return work
 
     def _compact(self, request: CompactionRequest, now: float) -> CompactionResponse:
-        self._on_compaction(self._store.compact(request.revision))
+        self._on_compaction(self._store.compact(request.revision, is_legacy=self.rules.is_legacy))
         reply = CompactionResponse()
         reply.header.revision = self._store.revision
         return reply
