@@ -225,24 +225,26 @@ class KV:
                 reply.MergeFromString(b"".join(pieces))
                 return reply
             return Pieces([reply.SerializeToString(), *pieces])
-        if not self._kinds.are_all_bundled:
-            await self._check_for_etcds(request, call)
-        entry = call.user.signed(InternalRaftRequest(txn=request))
-        reply = cast("TxnResponse", await self._proposals.propose(entry))
-        self._headers.fill(reply.header)
-        return reply
+        if self._needs_nested_ranges(request, call):
+            nested = await self._propose_txn(txn_compat.nest_ranges(request), call)
+            return txn_compat.unnest_ranges(request, nested)
+        return await self._propose_txn(request, call)
 
-    async def _check_for_etcds(self, request: TxnRequest, call: Call) -> None:
-        txn_compat.check_puts(request)
-        if self._access.is_on and not self._authorizer.is_root(call.user):
-            txn_compat.check_no_inverted_range(request)
+    def _needs_nested_ranges(self, request: TxnRequest, call: Call) -> bool:
+        """Return whether an older etcd could apply a transaction that this member rejects."""
         release = release_of(self._membership.version or UNDECIDED_VERSION)
-        revisions = txn_compat.past_revisions(request)
-        if revisions and release < txn_compat.CHECKS_ALL_RANGES:
-            await self._reads.barrier()
-            self._authorizer.check_txn(call.user, request)
-            store = self._store
-            txn_compat.check_revisions(revisions, store.compacted_revision, store.revision)
+        if release >= txn_compat.CHECKS_ALL_RANGES or self._kinds.are_all_bundled:
+            return False
+        may_read_all = not self._access.is_on or self._authorizer.is_root(call.user)
+        return txn_compat.can_fail_on_ranges(request, may_read_all=may_read_all)
+
+    async def _propose_txn(self, request: TxnRequest, call: Call) -> TxnResponse:
+        if not self._kinds.are_all_bundled:
+            txn_compat.check_puts(request)
+        entry = call.user.signed(InternalRaftRequest(txn=request))
+        response = cast("TxnResponse", await self._proposals.propose(entry))
+        self._headers.fill(response.header)
+        return response
 
     async def _check_txn(self, request: TxnRequest) -> None:
         await self._slices.run(check_txn_in_slices(request, self._settings.max_txn_ops))

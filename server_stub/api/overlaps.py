@@ -17,12 +17,9 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Final
 
 from ...protos.errors import DUPLICATE_KEY, Refused
-from ..mvcc.slices import Work
-
-OPS_PER_SLICE: Final = 1_000
+from ..mvcc.slices import Pacer, Work
 
 
 @dataclass(slots=True)
@@ -44,21 +41,6 @@ class Branch:
             yield branch
             for pair in branch.nested:
                 pending += pair
-
-
-class Pacer:
-    """A counter of operations that ends a slice after every :data:`OPS_PER_SLICE`."""
-
-    def __init__(self) -> None:
-        self._ops = 0
-
-    def is_due(self, ops: int) -> bool:
-        """Count `ops` more operations, and return whether the caller should yield."""
-        self._ops += ops
-        if self._ops < OPS_PER_SLICE:
-            return False
-        self._ops = 0
-        return True
 
 
 def check_overlaps(branch: Branch, pacer: Pacer) -> Work[None]:

@@ -1,68 +1,71 @@
-"""Txns that an etcd would die of, or apply in another way than this server.
+"""Protection for the etcd members of a mixed cluster against transactions that they mishandle.
 
-This server refuses them when it applies them, if at all. While an etcd may be a member that is too
-late, so they are refused before they are in the log, whichever branch they would take.
+These measures apply before a transaction is proposed. Once it is in the log, it is too late.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
 from typing import Final
 
-from ...protos.errors import COMPACTED, FUTURE_REVISION, KEY_NOT_FOUND, PERMISSION_DENIED, Refused
-from ...protos.etcdserverpb import Compare, DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest
-from ..auth.keys import FROM_KEY
+from ...protos.errors import KEY_NOT_FOUND, Refused
+from ...protos.etcdserverpb import RequestOp, TxnRequest, TxnResponse
+from ..apply.txn import nested_txns
+from ..mvcc.index import FROM_KEY
 
 CHECKS_ALL_RANGES: Final = (3, 7)
-"""In earlier releases only the member that has proposed a txn looks at its ranges."""
+"""The first release in which every member checks the top-level ranges of a transaction."""
 
 
 def check_puts(request: TxnRequest) -> None:
-    """Raise ``Refused`` for a put that keeps the value or lease of a key that the txn deletes.
+    """Reject a put that keeps the value or lease of a key that the same branch may delete.
 
-    etcd overlooks a deletion without an end, and dies then, again at every start.
+    etcd's validation overlooks a deletion without an end. Every etcd member then panics on the
+    entry, and again at each restart.
     """
     for branch in (request.success, request.failure):
-        kept = [
-            op.request_put.key
-            for op in _all_of(branch)
-            if op.request_put.ignore_value or op.request_put.ignore_lease
-        ]
-        deletes = (op.request_delete_range for op in _all_of(branch))
-        last = max(kept, default=None)
-        if last and any(each.range_end == FROM_KEY and each.key <= last for each in deletes):
+        ops = list(branch)
+        for nested in (op.request_txn for op in branch if op.HasField("request_txn")):
+            ops += [op for txn in nested_txns(nested) for op in (*txn.success, *txn.failure)]
+        puts = (op.request_put for op in ops)
+        last = max((put.key for put in puts if put.ignore_value or put.ignore_lease), default=None)
+        deletions = (op.request_delete_range for op in ops)
+        if last and any(each.range_end == FROM_KEY and each.key <= last for each in deletions):
             raise Refused(KEY_NOT_FOUND)
 
 
-def check_no_inverted_range(request: TxnRequest) -> None:
-    """Raise ``Refused`` for a range that ends before it begins; for a user who is not root.
+def can_fail_on_ranges(request: TxnRequest, *, may_read_all: bool) -> bool:
+    """Return whether a top-level range could make a member reject the transaction."""
+    return any(
+        op.HasField("request_range") and (op.request_range.revision or not may_read_all)
+        for op in (*request.success, *request.failure)
+    )
 
-    Whether etcd permits one depends on the shape of its tree of permissions.
+
+def nest_ranges(request: TxnRequest) -> TxnRequest:
+    """Return an equivalent transaction in which each top-level range is in a nested one.
+
+    etcd 3.5 and 3.6 drop the top-level ranges from other members' transactions before they check
+    permissions and revisions, so they would apply writes that the proposer rejects. They do check
+    nested ranges. Unlike a check before proposing, this cannot race with a compaction.
     """
-    ranges: list[Compare | RangeRequest | DeleteRangeRequest] = [*request.compare]
-    for op in _all_of((*request.success, *request.failure)):
-        ranges += op.request_range, op.request_delete_range, *op.request_txn.compare
-    if any(each.range_end not in (b"", FROM_KEY) and each.range_end <= each.key for each in ranges):
-        raise Refused(PERMISSION_DENIED)
+    nested = TxnRequest()
+    nested.CopyFrom(request)
+    for op, original in zip(
+        (*nested.success, *nested.failure), (*request.success, *request.failure), strict=True
+    ):
+        if original.HasField("request_range"):
+            op.request_txn.success.append(original)
+    return nested
 
 
-def past_revisions(request: TxnRequest) -> list[int]:
-    """Return the revisions that the txn's own ranges name, without those of nested txns."""
-    ops = (*request.success, *request.failure)
-    return [op.request_range.revision for op in ops if op.request_range.revision]
-
-
-def check_revisions(revisions: list[int], compacted: int, current: int) -> None:
-    """Raise ``Refused`` if one of them cannot be read."""
-    if max(revisions) > current:
-        raise Refused(FUTURE_REVISION)
-    if min(revisions) < compacted:
-        raise Refused(COMPACTED)
-
-
-def _all_of(ops: Iterable[RequestOp]) -> Iterator[RequestOp]:
-    """Yield ops, and all that are nested in them."""
-    for op in ops:
-        yield op
-        if op.HasField("request_txn"):
-            yield from _all_of((*op.request_txn.success, *op.request_txn.failure))
+def unnest_ranges(request: TxnRequest, response: TxnResponse) -> TxnResponse:
+    """Return the response to ``request``, given the response to ``nest_ranges(request)``."""
+    ops: list[RequestOp] = (request.success if response.succeeded else request.failure)[:]
+    return TxnResponse(
+        header=response.header,
+        succeeded=response.succeeded,
+        responses=[
+            each.response_txn.responses[0] if op.HasField("request_range") else each
+            for op, each in zip(ops, response.responses, strict=True)
+        ],
+    )

@@ -25,8 +25,8 @@ from ...protos.etcdserverpb import (
     TxnRequest,
 )
 from ..apply.ranges import has_filters
-from ..mvcc.slices import Work
-from .overlaps import Branch, Pacer, check_overlaps
+from ..mvcc.slices import Pacer, Work
+from .overlaps import Branch, check_overlaps
 
 CANNOT_STREAM_SORTED: Final = Refusal(
     Code.UNIMPLEMENTED, "RangeStream does not support custom sort orders"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ...protos.etcdserverpb import CORRUPT, NONE, NOSPACE, AlarmMember, AlarmRequest, AlarmResponse
 from ..mvcc.backend import Backend, Bucket
 
@@ -18,7 +20,8 @@ def name_of(alarm: Alarm) -> str:
 class Alarms:
     """Which member raised which alarm: a copy in memory of the backend's bucket."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: Backend, *, is_legacy: Callable[[], bool] = lambda: False) -> None:
+        self._is_legacy = is_legacy
         self._backend = backend
         self._raised: dict[tuple[Alarm, int], AlarmMember] = {}
         self.active: frozenset[Alarm] = frozenset()
@@ -45,8 +48,10 @@ class Alarms:
             return AlarmResponse(alarms=self.raised(request.alarm))
         if request.action == AlarmRequest.ACTIVATE:
             affected = self._raise(request.alarm, request.memberID)
-        else:
+        elif request.action == AlarmRequest.DEACTIVATE or self._is_legacy():
             affected = self._clear(request.alarm, request.memberID)
+        else:  # etcd ignores an unknown action
+            affected = None
         return AlarmResponse(alarms=[affected] if affected else [])
 
     def _raise(self, alarm: Alarm, member_id: int) -> AlarmMember | None:

@@ -92,7 +92,7 @@ class Applier:
         self._lessor = lessor
         self._on_compaction = on_compaction
         self.rules = rules = Rules(backend)
-        self.alarms = Alarms(backend)
+        self.alarms = Alarms(backend, is_legacy=lambda: rules.is_legacy)
         self.writes = Writes(store, lessor)
         self.membership = membership
         self.quota = quota
@@ -106,6 +106,9 @@ class Applier:
         self.term = 0
         self._read_position()
         leases = Leases(backend, store, lessor)
+        self._txn_without_caller = _Kind(
+            lambda request, _: self.writes.txn(request, skip_ranges=True), txn_cost
+        )
         self._kinds: dict[str, _Kind] = {
             "put": _Kind(_short(lambda request, _: self.writes.put(request)), put_cost),
             "txn": _Kind(lambda request, _: self.writes.txn(request), txn_cost),
@@ -159,11 +162,18 @@ class Applier:
         return run_to_end(self.apply_in_slices(index, term, request, now))
 
     def apply_in_slices(
-        self, index: int, term: int, request: InternalRaftRequest | None, now: float
+        self,
+        index: int,
+        term: int,
+        request: InternalRaftRequest | None,
+        now: float,
+        *,
+        has_caller: bool = True,
     ) -> Work[Message | None]:
         """Apply an entry as :meth:`apply` does, but in slices. One entry at a time.
 
-        Until the entry is finished, ``index`` is that of the previous one.
+        Until the entry is finished, ``index`` is that of the previous one. Without ``has_caller``,
+        nobody waits for the response, so the ranges of a transaction are not read.
         """
         if index <= self.index:
             return None
@@ -171,7 +181,7 @@ class Applier:
             self._save_position(index, term)
             return None
         try:
-            reply = yield from self._in_one_batch(self._execute(request, now))
+            reply = yield from self._in_one_batch(self._execute(request, now, has_caller))
         except Refused:
             self._finish(index, term)
             raise
@@ -197,8 +207,10 @@ class Applier:
             self.is_busy = False
             self._backend.release()
 
-    def _execute(self, request: InternalRaftRequest, now: float) -> Work[Message]:
+    def _execute(self, request: InternalRaftRequest, now: float, has_caller: bool) -> Work[Message]:
         name, kind, message = self._parse(request)
+        if name == "txn" and not has_caller:
+            kind = self._txn_without_caller
         self.kind = name
         if kind.changes_data and CORRUPT_ALARM in self.alarms.active:
             raise Refused(CORRUPT)

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Final
 
-from ...protos.etcdserverpb import PutRequest, RequestOp, TxnRequest
+from ...protos.etcdserverpb import PutRequest, TxnRequest
 from ..mvcc.backend import Backend
 
 PUT_OVERHEAD_BYTES: Final = 256
@@ -21,18 +20,22 @@ def put_cost(request: PutRequest) -> int:
 
 def txn_cost(request: TxnRequest) -> int:
     """Return the cost in bytes of the more expensive branch, including nested transactions."""
-    return max(_branch_cost(request.success), _branch_cost(request.failure))
-
-
-def _branch_cost(ops: Sequence[RequestOp]) -> int:
-    cost = 0
-    for op in ops:
-        kind = op.WhichOneof("request")
-        if kind == "request_put":
-            cost += put_cost(op.request_put)
-        elif kind == "request_txn":
-            cost += txn_cost(op.request_txn)
-    return cost
+    # Each row has a transaction, its parent's branch costs, and its branch in that parent
+    total = [0]
+    rows = [(request, total, 0)]
+    costs: list[list[int]] = []
+    for txn, _, _ in rows:  # grows while it is read, because recursion would limit the depth
+        costs.append([0, 0])
+        for branch, ops in enumerate((txn.success, txn.failure)):
+            for op in ops:
+                kind = op.WhichOneof("request")
+                if kind == "request_put":
+                    costs[-1][branch] += put_cost(op.request_put)
+                elif kind == "request_txn":
+                    rows.append((op.request_txn, costs[-1], branch))
+    for (_, parent, branch), own in zip(reversed(rows), reversed(costs), strict=True):
+        parent[branch] += max(own)
+    return total[0]
 
 
 class Quota:

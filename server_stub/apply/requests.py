@@ -15,6 +15,7 @@ from ...protos.membershippb import (
     ClusterMemberAttrSetRequest,
     ClusterVersionSetRequest,
 )
+from .lenient_parser import merge_leniently
 from .rules import RulesMarker
 
 WITHOUT_EFFECT: Final = frozenset(
@@ -68,7 +69,12 @@ def parse_request(data: bytes) -> InternalRaftRequest:
         try:
             return InternalRaftRequest.FromString(data)
         except DecodeError:
+            request = InternalRaftRequest()
+        try:
+            merge_leniently(request, data)
+        except DecodeError:
             return _from_unreadable(_fields(EmptyResponse.FromString(data)))
+        return request
     except (DecodeError, ValueError):
         raise UnknownRequest(f"an entry of {len(data)} bytes in an unknown format") from None
 

@@ -1,17 +1,20 @@
-"""Transactions: which branches are taken, and whether their operations are valid.
+"""The path of a transaction: the branches that it takes, and whether their operations are valid.
 
-There are three passes, as in etcd. First all comparisons, including nested ones, are made against
-the state before the transaction. Then every operation on the chosen path is checked, so that a
-transaction that fails has no effect. Then the operations run in order, each seeing the changes of
-those before it. A comparison may cover the whole store, so comparisons run in slices.
+There are three passes, as in etcd. First, all comparisons are evaluated against the state before
+the transaction, including nested ones. Next, every operation on the chosen path is checked, so that
+a rejected transaction has no effect. Finally, :mod:`.writes` runs the operations in order.
+
+Nothing here recurses, because etcd commits transactions that are nested as deeply as
+``--max-txn-ops`` allows. The passes run in slices: one request can have 100,000 operations, and a
+comparison can cover the whole store.
 """
 
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
 
 from ...protos.errors import COMPACTED, FUTURE_REVISION, KEY_NOT_FOUND, LEASE_NOT_FOUND, Refused
 from ...protos.etcdserverpb import (
@@ -24,7 +27,7 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.mvccpb import KeyValue
 from ..mvcc.index import FROM_KEY
-from ..mvcc.slices import KEYS_PER_SLICE, Work
+from ..mvcc.slices import Pacer, Work
 from ..mvcc.store import RangeResult
 
 _HOLDS: Final[dict[int, Callable[[bytes | int, bytes | int], bool]]] = {
@@ -40,7 +43,7 @@ _FIELDS: Final[dict[int, str]] = {
     Compare.VALUE: "value",
     Compare.LEASE: "lease",
 }
-"""The field that a target compares. The key-value and the request use the same name."""
+"""The field that each target compares. ``KeyValue`` and ``Compare`` use the same name."""
 _ABSENT: Final = KeyValue()
 
 
@@ -56,99 +59,119 @@ class State(Protocol):
     def has_lease(self, lease_id: int, /) -> bool: ...
 
 
+class Step(NamedTuple):
+    """One operation on the path of a transaction."""
+
+    op: RequestOp
+    kind: str | None
+    """The field of ``op`` that is set."""
+    depth: int
+    """The number of nested transactions around the operation."""
+    succeeded: bool = False
+    """For a nested transaction: whether its comparisons hold."""
+
+
 @dataclass(frozen=True, slots=True)
 class Path:
-    """The branch that a transaction takes, and the paths of the transactions in it, in order."""
+    """The operations that a transaction runs, in order. A nested one precedes its own."""
 
     succeeded: bool
-    ops: Sequence[RequestOp]
-    nested: list[Path]
+    steps: list[Step]
+
+
+def nested_txns(request: TxnRequest) -> Iterator[TxnRequest]:
+    """Yield a transaction and all transactions in either of its branches, parents first."""
+    pending = [request]
+    while pending:
+        txn = pending.pop()
+        yield txn
+        pending += [
+            op.request_txn for op in (*txn.success, *txn.failure) if op.HasField("request_txn")
+        ]
 
 
 def choose(state: State, request: TxnRequest) -> Work[Path]:
     """Evaluate all comparisons and return the resulting path."""
-    succeeded = True
-    for compare in request.compare:
-        if not (yield from holds(state, compare)):
-            succeeded = False
-            break
-    ops = request.success if succeeded else request.failure
-    nested: list[Path] = []
-    for inner in (op.request_txn for op in ops if op.WhichOneof("request") == "request_txn"):
-        nested += [(yield from choose(state, inner))]
-    return Path(succeeded, ops, nested)
-
-
-def holds(state: State, compare: Compare) -> Work[bool]:
-    """Return whether a comparison holds for every key of its range.
-
-    A missing key compares as zeros. But a comparison of its value is always false, even NOT_EQUAL.
-    """
-    found = (yield from state.range_in_slices(compare.key, compare.range_end)).values
-    for start in range(0, len(found), KEYS_PER_SLICE):
-        if start:
+    pacer = Pacer()
+    path = Path((yield from _all_hold(state, request, pacer)), [])
+    branches = [iter((request.success if path.succeeded else request.failure)[:])]
+    while branches:
+        op = next(branches[-1], None)
+        if op is None:
+            branches.pop()
+            continue
+        kind, depth = op.WhichOneof("request"), len(branches) - 1
+        if kind == "request_txn":
+            nested = op.request_txn
+            succeeded = yield from _all_hold(state, nested, pacer)
+            path.steps.append(Step(op, kind, depth, succeeded))
+            branches.append(iter((nested.success if succeeded else nested.failure)[:]))
+        else:
+            path.steps.append(Step(op, kind, depth))
+        if pacer.is_due():
             yield
-        page = map(KeyValue.FromString, found[start : start + KEYS_PER_SLICE])
-        if not all(_holds_for(pair, compare) for pair in page):
+    return path
+
+
+def _all_hold(state: State, request: TxnRequest, pacer: Pacer) -> Work[bool]:
+    """Return whether each comparison holds for every key in its range.
+
+    A missing key compares as zeros, but a comparison of its value is false, even for NOT_EQUAL.
+    """
+    for compare in request.compare:
+        found = (yield from state.range_in_slices(compare.key, compare.range_end)).values
+        if not found and (compare.target == Compare.VALUE or not _holds(_ABSENT, compare)):
             return False
-    if found:
-        return True
-    return compare.target != Compare.VALUE and _holds_for(_ABSENT, compare)
+        for stored in found:
+            if not _holds(KeyValue.FromString(stored), compare):
+                return False
+            if pacer.is_due():
+                yield
+        if pacer.is_due():
+            yield
+    return True
 
 
-def _holds_for(pair: KeyValue, compare: Compare) -> bool:
+def _holds(pair: KeyValue, compare: Compare) -> bool:
     test = _HOLDS.get(compare.result)
-    if test is None:  # in etcd an unknown result is true
+    if test is None:  # etcd treats an unknown result as true
         return True
     field = _FIELDS.get(compare.target)
-    if field is None:  # and an unknown target is equal
+    if field is None:  # and an unknown target as equal
         return test(0, 0)
     return test(getattr(pair, field), getattr(compare, field))
 
 
-def check(state: State, path: Path) -> None:
-    """Raise ``Refused`` if an operation on the path would fail, for the first one that does."""
-    deleted: list[DeleteRangeRequest] = []
-    for op in _ops_along(path):
-        if op.WhichOneof("request") == "request_put":
-            _check_put(state, op.request_put, deleted)
-        elif op.WhichOneof("request") == "request_delete_range":
-            deleted.append(op.request_delete_range)
-        else:
+def check(state: State, path: Path) -> Work[None]:
+    """Raise ``Refused`` for the first operation on the path that would fail."""
+    pacer = Pacer()
+    deleted_from: bytes | None = None
+    for op, kind, _, _ in path.steps:
+        if kind == "request_put":
+            _check_put(state, op.request_put, deleted_from)
+        elif kind == "request_range":
             _check_range(state, op.request_range)
+        elif kind == "request_delete_range":
+            deleted_from = _lowest_open_start(op.request_delete_range, deleted_from)
+        if pacer.is_due():
+            yield
 
 
-def check_ranges(state: State, path: Path) -> None:
-    """Raise ``Refused`` if a range on the path requests a revision that cannot be read."""
-    for op in _ops_along(path):
-        if op.WhichOneof("request") == "request_range":
-            _check_range(state, op.request_range)
+def _lowest_open_start(deletion: DeleteRangeRequest, lowest: bytes | None) -> bytes | None:
+    """Track deletions without an end. Validation lets no other kind precede a put of its key."""
+    if deletion.range_end != FROM_KEY:
+        return lowest
+    return deletion.key if lowest is None else min(lowest, deletion.key)
 
 
-def _ops_along(path: Path) -> Iterator[RequestOp]:
-    nested = iter(path.nested)
-    for op in path.ops:
-        if op.WhichOneof("request") == "request_txn":
-            yield from _ops_along(next(nested))
-        else:
-            yield op
-
-
-def _check_put(state: State, request: PutRequest, deleted: Sequence[DeleteRangeRequest]) -> None:
-    """Check a put that follows `deleted`: to keep its value or lease, the key must exist."""
+def _check_put(state: State, request: PutRequest, deleted_from: bytes | None) -> None:
+    """Check a put that follows the deletion of all keys from ``deleted_from``, if not None."""
     if request.lease and not state.has_lease(request.lease):
         raise Refused(LEASE_NOT_FOUND)
-    if (request.ignore_value or request.ignore_lease) and (
-        not state.has_key(request.key)
-        or any(_includes(deletion, request.key) for deletion in deleted)
-    ):
-        raise Refused(KEY_NOT_FOUND)
-
-
-def _includes(deletion: DeleteRangeRequest, key: bytes) -> bool:
-    """Whether a deletion includes `key`."""
-    start, end = deletion.key, deletion.range_end
-    return start <= key and (key < end or end == FROM_KEY) if end else key == start
+    if request.ignore_value or request.ignore_lease:
+        is_deleted = deleted_from is not None and request.key >= deleted_from
+        if is_deleted or not state.has_key(request.key):
+            raise Refused(KEY_NOT_FOUND)
 
 
 def _check_range(state: State, request: RangeRequest) -> None:

@@ -8,14 +8,14 @@ from ...protos.etcdserverpb import (
     DeleteRangeResponse,
     PutRequest,
     PutResponse,
-    RequestOp,
-    ResponseOp,
+    RangeRequest,
+    RangeResponse,
     TxnRequest,
     TxnResponse,
 )
 from ...protos.mvccpb import KeyValue
 from ..lease.lessor import Lessor
-from ..mvcc.slices import KEYS_PER_SLICE, Work, run_to_end
+from ..mvcc.slices import KEYS_PER_SLICE, Pacer, Work, run_to_end
 from ..mvcc.store import RangeResult, ReadTxn, Store, WriteTxn
 from . import txn as txn_rules
 from .ranges import RangeAnswer, RangeView, read_range_in_slices
@@ -69,35 +69,39 @@ class Writes:
         with self._store.write() as txn:
             return (yield from self._delete_range(txn, request))
 
-    def txn(self, request: TxnRequest) -> Work[TxnResponse]:
+    def txn(self, request: TxnRequest, *, skip_ranges: bool = False) -> Work[TxnResponse]:
         """Run a transaction, which creates at most one revision.
 
+        With ``skip_ranges``, ranges are checked but not read, and their responses are empty.
         Raises ``Refused`` before anything is changed.
         """
         state = StateBefore(self._store.read(), self._leases)
         path = yield from txn_rules.choose(state, request)
-        txn_rules.check(state, path)
+        yield from txn_rules.check(state, path)
         with self._store.write() as txn:
-            reply = yield from self._run(txn, path)
-            reply.header.revision = txn.revision
-        return reply
+            response = yield from self._run(txn, path, skip_ranges)
+            response.header.revision = txn.revision
+        return response
 
     def read_txn(self, request: TxnRequest) -> Work[tuple[TxnResponse, list[RangeAnswer]]]:
-        """Run a read-only transaction, which needs no entry in the log.
+        """Run a read-only transaction, which needs no log entry.
 
-        Returns the reply without its responses, and the answers of the ranges. Raises ``Refused``,
-        also COMPACTED if the revision is compacted meanwhile.
+        Returns the response without its ``responses``, and the result of each range. Raises
+        ``Refused``, including COMPACTED if the revision is compacted during the read.
         """
         store = self._store.read()
         state = StateBefore(store, self._leases)
         path = yield from txn_rules.choose(state, request)
-        txn_rules.check_ranges(state, path)
+        yield from txn_rules.check(state, path)
         head = TxnResponse(succeeded=path.succeeded)
         head.header.revision = store.revision
-        answers: list[RangeAnswer] = []
-        for op in path.ops:
-            answers += [(yield from read_range_in_slices(store, op.request_range))]
-        return head, answers
+        results: list[RangeAnswer] = []
+        pacer = Pacer()
+        for step in path.steps:
+            results += [(yield from read_range_in_slices(store, step.op.request_range))]
+            if pacer.is_due(1 + results[-1].head.count):
+                yield
+        return head, results
 
     def _put(self, txn: WriteTxn, request: PutRequest) -> PutResponse:
         value, lease = request.value, request.lease
@@ -132,32 +136,35 @@ class Writes:
         reply.header.revision = txn.revision
         return reply
 
-    def _run(self, txn: WriteTxn, path: txn_rules.Path) -> Work[TxnResponse]:
-        """Run the operations of a path in order; nested replies have empty headers, as in etcd."""
-        reply = TxnResponse(succeeded=path.succeeded)
-        reply.header.SetInParent()
-        nested = iter(path.nested)
-        for op in path.ops:
-            match op.WhichOneof("request"):
-                case "request_range":
-                    yield from _add_range(reply, txn, op)
-                case "request_put":
-                    done = self._put(txn, op.request_put)
-                    reply.responses.append(ResponseOp(response_put=done))
-                case "request_delete_range":
-                    gone = yield from self._delete_range(txn, op.request_delete_range)
-                    reply.responses.append(ResponseOp(response_delete_range=gone))
-                case "request_txn":
-                    inner = yield from self._run(txn, next(nested))
-                    reply.responses.append(ResponseOp(response_txn=inner))
-        return reply
+    def _run(self, txn: WriteTxn, path: txn_rules.Path, skip_ranges: bool) -> Work[TxnResponse]:
+        """Run the operations on a path. Nested responses have empty headers, as in etcd."""
+        parents = [TxnResponse(succeeded=path.succeeded)]
+        pacer = Pacer()
+        for op, kind, depth, succeeded in path.steps:
+            del parents[depth + 1 :]
+            added, keys = parents[depth].responses.add(), 0
+            if kind == "request_put":
+                added.response_put.CopyFrom(self._put(txn, op.request_put))
+            elif kind == "request_delete_range":
+                deletion = yield from self._delete_range(txn, op.request_delete_range)
+                added.response_delete_range.CopyFrom(deletion)
+                keys = deletion.deleted
+            elif kind == "request_txn":
+                added.response_txn.header.SetInParent()
+                added.response_txn.succeeded = succeeded
+                parents.append(added.response_txn)
+            elif kind == "request_range" and not skip_ranges:
+                yield from _read_into(added.response_range, txn, op.request_range)
+                keys = added.response_range.count
+            if pacer.is_due(1 + keys):
+                yield
+        return parents[0]
 
 
-def _add_range(reply: TxnResponse, view: RangeView, op: RequestOp) -> Work[None]:
-    found = yield from read_range_in_slices(view, op.request_range)
-    answer = reply.responses.add().response_range
-    answer.MergeFrom(found.head)
+def _read_into(response: RangeResponse, view: RangeView, request: RangeRequest) -> Work[None]:
+    found = yield from read_range_in_slices(view, request)
+    response.MergeFrom(found.head)
     for piece in found.pieces:
-        answer.MergeFromString(piece)
+        response.MergeFromString(piece)
         if len(found.pieces) > 1:
             yield

@@ -143,9 +143,12 @@ class Authorizer:
             raise Refused(refusals.PERMISSION_DENIED)
 
     def _check_put(self, user: User, request: pb.PutRequest) -> None:
-        """Check the key, and those that share the lease: its end will delete them."""
-        self.check_write(user, request.key)
+        """Check the key, and the other keys of its lease, which expire together with it."""
+        self._check_put_key(user, request)
         self.check_lease_writes(user, request.lease)
+
+    def _check_put_key(self, user: User, request: pb.PutRequest) -> None:
+        self.check_write(user, request.key)
         if request.prev_kv:
             self.check_read(user, request.key)
 
@@ -155,19 +158,28 @@ class Authorizer:
             self.check_read(user, request.key, request.range_end)
 
     def check_txn(self, user: User, request: pb.TxnRequest) -> None:
-        """Raise ``Refused`` unless a user may do all of a txn, whichever branch it takes."""
-        for compare in request.compare:
-            self.check_read(user, compare.key, compare.range_end)
-        for op in (*request.success, *request.failure):
-            match op.WhichOneof("request"):
-                case "request_range":
+        """Raise ``Refused`` unless a user may run every operation in every branch."""
+        if not self._store.is_enabled:
+            return
+        leases: set[int] = set()
+        pending = [request]  # no recursion: etcd commits transactions of any depth
+        while pending:
+            txn = pending.pop()
+            for compare in txn.compare:
+                self.check_read(user, compare.key, compare.range_end)
+            for op in (*txn.success, *txn.failure):
+                kind = op.WhichOneof("request")
+                if kind == "request_range":
                     self.check_read(user, op.request_range.key, op.request_range.range_end)
-                case "request_put":
-                    self._check_put(user, op.request_put)
-                case "request_delete_range":
+                elif kind == "request_put":
+                    self._check_put_key(user, op.request_put)
+                    leases.add(op.request_put.lease)
+                elif kind == "request_delete_range":
                     self._check_delete(user, op.request_delete_range)
-                case "request_txn":
-                    self.check_txn(user, op.request_txn)
+                elif kind == "request_txn":
+                    pending.append(op.request_txn)
+        for lease_id in leases:
+            self.check_lease_writes(user, lease_id)
 
     def _check_alarm(self, user: User, request: pb.AlarmRequest) -> None:
         """Allow every alarm entry: etcd raises NOSPACE in the name of whoever hit the quota."""

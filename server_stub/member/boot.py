@@ -119,7 +119,7 @@ def boot(
             catch_up_entries=settings.snapshot_catchup_entries,
         )
         raft.snapshot = replica.snapshot
-        while done := replica.apply(REPLAYED_AT_ONCE, clock()):
+        while done := replica.apply(REPLAYED_AT_ONCE, clock(), request_of=lambda _: None):
             log_changes(replica.raft.id, done)
             backend.start_commit_if_full()
         undoing.pop_all()

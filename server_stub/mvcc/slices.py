@@ -21,6 +21,23 @@ BYTES_PER_SLICE: Final = 2 * 2**20
 """Keys, and bytes of values, to read or delete in one slice: a few milliseconds."""
 
 
+class Pacer:
+    """Counter that ends a slice after many small operations."""
+
+    __slots__ = ("_keys",)
+
+    def __init__(self) -> None:
+        self._keys = 0
+
+    def is_due(self, keys: int = 1) -> bool:
+        """Count operations on `keys` more keys, and return whether the caller should yield."""
+        self._keys += keys
+        if self._keys < KEYS_PER_SLICE:
+            return False
+        self._keys = 0
+        return True
+
+
 def run_to_end(work: Work[T]) -> T:
     """Run a work to its end and return its result."""
     while True:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import Final
+from typing import Final, TypeAlias
 
 from ...protos import raftpb
 from ...protos.errors import Refused
@@ -29,6 +29,9 @@ SNAPSHOT_BYTES: Final = 256 * 2**20
 """How much a log may grow between two snapshots, even by few entries: a start has to read it."""
 CATCH_UP_BYTES: Final = 256 * 2**20
 """How much of the log stays behind a snapshot at most; members that lack more get the state."""
+
+RequestOf: TypeAlias = Callable[[bytes], InternalRaftRequest | None]
+"""Return the request in an entry's data, or None if no caller waits for its response."""
 
 
 class Replica:
@@ -58,28 +61,29 @@ class Replica:
 
     # Applying
 
-    def apply(self, limit: int, now: float) -> list[AppliedEntry]:
+    def apply(
+        self, limit: int, now: float, request_of: RequestOf = parse_request
+    ) -> list[AppliedEntry]:
         """Apply up to `limit` entries that are committed and saved; return their results.
 
         Raises what the backend raises, and ``UnknownRequest``.
         That leaves the state in doubt: the replica cannot go on.
         """
-        done = self.apply_slice(limit, now)
+        done = self.apply_slice(limit, now, request_of)
         while self.is_applying:
-            done += self.apply_slice(limit, now)
+            done += self.apply_slice(limit, now, request_of)
         return done
 
     def apply_slice(
         self,
         limit: int,
         now: float,
-        request_of: Callable[[bytes], InternalRaftRequest] = parse_request,
+        request_of: RequestOf = parse_request,
     ) -> list[AppliedEntry]:
         """Apply as :meth:`apply` does, but pause within an entry that takes long.
 
         The next call goes on from there. Until then no reader sees any change by that entry.
-        ``request_of`` returns the request in the data of an entry; a caller that still has the
-        request saves the parsing.
+        By default, every entry gets a complete response.
         """
         if not self._taken:
             self._taken.extend(self.raft.committed(limit))
@@ -104,14 +108,14 @@ class Replica:
         """Whether some entries were taken and not wholly applied."""
         return bool(self._taken)
 
-    def _begin(
-        self, entry: raftpb.Entry, now: float, request_of: Callable[[bytes], InternalRaftRequest]
-    ) -> Work[AppliedEntry]:
+    def _begin(self, entry: raftpb.Entry, now: float, request_of: RequestOf) -> Work[AppliedEntry]:
         if entry.Type != raftpb.EntryNormal:
             return self._apply_change(entry)
         data = entry.Data
+        awaited = None
         try:
-            applied = AppliedEntry(entry, request_of(data) if data else None)
+            awaited = request_of(data) if data else None
+            applied = AppliedEntry(entry, awaited or (parse_request(data) if data else None))
         except UnreadableName as unreadable:
             auth, user = self.applier.auth, unreadable.nameless.header.username
             if not auth.is_enabled or auth.has_role(user, ROOT_NAME):
@@ -119,7 +123,7 @@ class Replica:
             applied = AppliedEntry(entry, unreadable.nameless)  # all members refuse it
         try:
             applied.reply = yield from self.applier.apply_in_slices(
-                entry.Index, entry.Term, applied.request, now
+                entry.Index, entry.Term, applied.request, now, has_caller=awaited is not None
             )
         except Refused as refused:
             applied.refused = refused

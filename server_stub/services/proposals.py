@@ -36,7 +36,6 @@ from ...protos.errors import (
 from ...protos.etcdserverpb import NOSPACE, AlarmRequest, InternalRaftRequest
 from ..apply.applied_entry import AppliedEntry
 from ..apply.applier import Applier
-from ..apply.requests import parse_request
 from ..auth.user import MEMBER
 from ..latencies import DISK_BOUNDS_SECONDS, LatenciesByKind
 from ..raft.core import ProposalDropped, Raft, Role
@@ -161,6 +160,9 @@ class Proposals:
             raise Refused(STOPPED)
         self._refuse_if_behind(request)
         request.header.ID = self._ids.next()
+        if not request.HasField("cluster_member_attr_set"):  # which has this server's own markers
+            # A client's field with the wrong wire type counts as unknown, and panics etcd 3.6
+            request.DiscardUnknownFields()
         data = request.SerializeToString()
         if len(data) > self._max_request_bytes:
             raise Refused(REQUEST_TOO_LARGE)
@@ -231,14 +233,11 @@ class Proposals:
                     self._answer_change(change.change.id, refused)
             self._queued_changes.popleft()
 
-    def request_of(self, data: bytes) -> InternalRaftRequest:
-        """Return the request in the data of an entry that is being applied.
-
-        One that was proposed here need not be parsed again.
-        """
+    def request_of(self, data: bytes) -> InternalRaftRequest | None:
+        """Return the request in an entry that is being applied, if its caller waits here."""
         waiter = self._waiting.get(data)
         if waiter is None:
-            return parse_request(data)
+            return None
         waiter.is_applied = True
         return waiter.request
 

@@ -6,8 +6,8 @@ import pytest
 
 from etcd_pinwheel.protos.errors import DUPLICATE_KEY, Refused
 from etcd_pinwheel.protos.etcdserverpb import TxnRequest
-from etcd_pinwheel.server_stub.api import overlaps
 from etcd_pinwheel.server_stub.api.validation import MAX_NESTING, check_txn_in_slices
+from etcd_pinwheel.server_stub.mvcc import slices
 from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from tests.support.effort import scaled
 from tests.support.server_stub.random_txns import random_txn
@@ -100,7 +100,7 @@ def test_depth_does_not_multiply_the_cost(branch):
 
 
 def test_a_large_transaction_is_checked_in_short_slices(monkeypatch):
-    monkeypatch.setattr(overlaps, "OPS_PER_SLICE", 20)
+    monkeypatch.setattr(slices, "KEYS_PER_SLICE", 20)
     work, steps = check_txn_in_slices(wide(50), 128), []
     while work.gi_frame is not None:
         steps.append(count_steps(lambda: next(work, None)))

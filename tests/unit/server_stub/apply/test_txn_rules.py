@@ -18,7 +18,7 @@ from etcd_pinwheel.protos.errors import (
 from etcd_pinwheel.protos.etcdserverpb import Compare, RequestOp, TxnRequest
 from etcd_pinwheel.protos.mvccpb import KeyValue
 from etcd_pinwheel.server_stub.apply import txn
-from etcd_pinwheel.server_stub.apply.txn import Path, check, check_ranges
+from etcd_pinwheel.server_stub.apply.txn import Path
 from etcd_pinwheel.server_stub.mvcc.slices import Work, run_to_end
 from etcd_pinwheel.server_stub.mvcc.store import RangeResult
 
@@ -56,7 +56,11 @@ def choose(state: PlainState, request: TxnRequest) -> Path:
 
 
 def holds(state: PlainState, compare: Compare) -> bool:
-    return run_to_end(txn.holds(state, compare))
+    return choose(state, TxnRequest(compare=[compare])).succeeded
+
+
+def check(state: PlainState, path: Path) -> None:
+    run_to_end(txn.check(state, path))
 
 
 A = KeyValue(key=b"a", create_revision=2, mod_revision=4, version=3, value=b"m", lease=7)
@@ -161,9 +165,13 @@ def test_the_path_goes_through_nested_transactions() -> None:
     )
     path = choose(STATE, request)
     assert path.succeeded
-    assert [inner.succeeded for inner in path.nested] == [False, True]
-    assert [inner.succeeded for inner in path.nested[1].nested] == [True]
-    assert path.nested[0].ops[0].request_put.key == b"else"
+    assert [(step.depth, step.op.request_put.key or step.succeeded) for step in path.steps] == [
+        (0, False),
+        (1, b"else"),
+        (0, b"plain"),
+        (0, True),
+        (1, True),
+    ]
 
 
 def test_all_comparisons_must_hold() -> None:
@@ -229,5 +237,5 @@ def test_an_invalid_operation_is_refused(ops: list[RequestOp], refusal: Refusal 
 def test_a_read_only_transaction_has_its_ranges_checked() -> None:
     path = choose(STATE, TxnRequest(success=[get(b"a", revision=11)]))
     with pytest.raises(Refused) as caught:
-        check_ranges(STATE, path)
+        check(STATE, path)
     assert caught.value.refusal is FUTURE_REVISION
