@@ -138,6 +138,37 @@ class Outbox:
             self.send_data(stream, message)
             self.send_trailers(stream, b"")
 
+    def send_response(self, stream: Stream, block: bytes, message: bytes, trailers: bytes) -> None:
+        """Send the headers, only data and trailers of a response; at once if the windows allow.
+
+        Each header block must fit in one frame.
+        """
+        size = len(message)
+        if (
+            size <= self._small_bytes
+            and size <= self._window
+            and size <= stream.send_window
+            and self._data_bytes < _WRITE_BYTES
+            and self.writable
+            and not (self._ready or self._before_block or stream.local_closed)
+        ):
+            self._window -= size
+            self._data_bytes += size
+            self._out += (
+                pack_header(len(block) << 8 | HEADERS, END_HEADERS, stream.id),
+                block,
+                pack_header(size << 8 | DATA, 0, stream.id),
+                message,
+                pack_header(len(trailers) << 8 | HEADERS, END_HEADERS | END_STREAM, stream.id),
+                trailers,
+            )
+            self.wrote = True
+            self._end(stream)
+        else:
+            self.send_headers(stream, block)
+            self.send_data(stream, message)
+            self.send_trailers(stream, trailers)
+
     def send_data(self, stream: Stream, data: bytes) -> None:
         """Send data, or hold it back until the windows allow it."""
         if stream.local_closed:

@@ -67,15 +67,26 @@ class LatenciesByKind:
             latencies = self.found[kind, succeeded] = Latencies(self._bounds)
         latencies.observe(seconds)
 
-    @contextmanager
-    def timed(self, kind: str) -> Iterator[None]:
-        """Count how long a block takes; an exception means that the request has failed."""
-        began, succeeded = time.perf_counter(), False
-        try:
-            yield
-            succeeded = True
-        finally:
-            self.observe(kind, succeeded, time.perf_counter() - began)
+    def timed(self, kind: str) -> _Timer:
+        """Time a ``with`` block. An exception counts the request as failed."""
+        return _Timer(self, kind)
+
+
+class _Timer:
+    """The context manager of :meth:`LatenciesByKind.timed`; a generator is too slow for gets."""
+
+    __slots__ = ("_began", "_kind", "_latencies")
+
+    def __init__(self, latencies: LatenciesByKind, kind: str) -> None:
+        self._latencies = latencies
+        self._kind = kind
+        self._began = time.perf_counter()
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, failure: object, error: object, traceback: object) -> None:
+        self._latencies.observe(self._kind, failure is None, time.perf_counter() - self._began)
 
 
 def go_number(value: float) -> str:

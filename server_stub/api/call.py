@@ -50,11 +50,20 @@ class Call:
         return self.metadata.get("hasleader") == "true"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Pieces:
-    """A reply in serialized pieces that, joined, are the whole message."""
+    """A serialized response, in one or more parts that make up the message when joined."""
 
     parts: Sequence[bytes]
+
+    @property
+    def size_bytes(self) -> int:
+        """The size of the whole message."""
+        return sum(map(len, self.parts))
+
+    def joined(self) -> bytes:
+        """Return the whole message."""
+        return b"".join(self.parts)
 
 
 @dataclass(slots=True)

@@ -320,8 +320,9 @@ def _bytes_of(name: str, text: Any) -> bytes:
 async def _written(rpc: Rpc[Any, Any], reply: Any) -> bytes:
     """Return a reply as JSON."""
     if isinstance(reply, Pieces):
-        parts = reply.parts
-        return await asyncio.to_thread(lambda: _json_of(rpc.reply.FromString(b"".join(parts))))
+        return await _unless_small(
+            reply.size_bytes, lambda: _json_of(rpc.reply.FromString(reply.joined()))
+        )
     return await _unless_small(reply.ByteSize(), lambda: _json_of(reply))
 
 

@@ -23,7 +23,7 @@ from ...protos.etcdserverpb import (
 )
 from ..apply.applier import Applier
 from ..apply.quota import put_cost, txn_cost
-from ..apply.ranges import read_range_in_slices, response_of, without_value
+from ..apply.ranges import RangeAnswer, read_range_in_slices, response_of, without_value
 from ..apply.sorting import ROWS_PER_SLICE
 from ..config import Settings
 from ..member.compactor import Compactor
@@ -37,6 +37,7 @@ from ..version import UNDECIDED_VERSION, release_of
 from . import txn_compat
 from .call import Call, Method, Pieces
 from .header import Headers
+from .single_key import is_single_key, read_single_key
 from .slice_runner import SliceRunner
 from .validation import (
     check_delete,
@@ -94,20 +95,24 @@ class KV:
             Method(rpcs.KV_COMPACT, self.Compact),
         )
 
-    async def Range(self, request: RangeRequest, call: Call) -> RangeResponse | Pieces:
-        """Read a range of keys; a large reply comes in pieces."""
+    async def Range(self, request: RangeRequest, call: Call) -> Pieces:
+        """Read a range of keys, and return the serialized ``RangeResponse``."""
         check_range(request)
         with self._proposals.durations.timed("range"):
             if not request.serializable:
                 await self._catch_up(call)
-            self._authorizer.check_read(call.user, request.key, request.range_end)
+            key = request.key
+            self._authorizer.check_read(call.user, key, request.range_end)
             with self._reads.range_durations.timed("range"):
-                answer = await self._read(lambda: read_range_in_slices(self._store.read(), request))
+                if is_single_key(request):
+                    return read_single_key(self._store, self._headers, key)
+                answer = await self._read_range(request)
             self._authorizer.check_current(call.user)
         self._headers.fill(answer.head.header)
-        if len(answer.pieces) == 1:
-            return answer.message()
         return Pieces([answer.head.SerializeToString(), *answer.pieces])
+
+    async def _read_range(self, request: RangeRequest) -> RangeAnswer:
+        return await self._read(lambda: read_range_in_slices(self._store.read(), request))
 
     async def _catch_up(self, call: Call) -> None:
         """Wait until a read sees all that was acknowledged: the users may be others then, too."""
@@ -141,7 +146,7 @@ class KV:
             await self._catch_up(call)
         self._authorizer.check_read(call.user, request.key, request.range_end)
         if request.count_only or not request.range_end or request.sort_target:
-            answer = await self._read(lambda: read_range_in_slices(self._store.read(), request))
+            answer = await self._read_range(request)
             self._headers.fill(answer.head.header)
             *first, last = map(RangeResponse.FromString, answer.pieces)
             for piece in first:

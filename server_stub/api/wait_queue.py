@@ -27,7 +27,7 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.mvccpb import Event, KeyValue
 from ..services.authentication import Authenticator
-from .call import Call, Pieces
+from .call import Call
 from .kv import KV
 from .lease import Lease
 from .watch import Watch
@@ -112,9 +112,7 @@ class Contest:
         """
         if self._access.is_on:
             call.user = await self._access.user_of(call.metadata, call.common_name)
-        answer = await self._kv.Range(request, call)
-        assert not isinstance(answer, Pieces)
-        return answer
+        return RangeResponse.FromString((await self._kv.Range(request, call)).joined())
 
     async def txn(
         self,

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import sys
 import time
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from contextlib import aclosing
 from typing import Any, Final, Protocol
 
@@ -15,6 +15,7 @@ from google.protobuf.message import DecodeError
 from ...http2 import grpc_wire
 from ...http2.frames import ErrorCode
 from ...http2.header_blocks import encode
+from ...http2.outbox import Outbox
 from ...http2.server import ServerSide
 from ...http2.stream import Stream
 from ...protos.errors import Code, Refusal, Refused
@@ -227,10 +228,10 @@ class GrpcCall(Stream):
         try:
             if self._method.rpc.server_streaming:
                 await self._serve_many(request)
-            else:
-                self._send(await self._method.serve(request, self.call))
-            if not self.finished:
                 self._connection.http2.outbox.send_trailers(self, _OK)
+            else:
+                self._respond(await self._method.serve(request, self.call))
+            if not self.finished:
                 self._finish(Code.OK)
                 self._connection.flush_soon()
         except Refused as refused:
@@ -264,25 +265,48 @@ class GrpcCall(Stream):
         if waiter is not None and not waiter.done():
             waiter.set_result(None)
 
-    def _send(self, reply: Any) -> int:
-        """Send a reply; return its size in bytes. Raises Refused if the client does not read."""
+    def _respond(self, response: Any) -> None:
+        """Send a unary response with its headers and trailers. Raises as :meth:`_admit` does."""
         if self.finished:
-            return 0
+            return
+        outbox = self._admit()
+        parts = _serialized(response)
+        if len(parts) == 1:
+            outbox.send_response(self, _HEAD, grpc_wire.frame(parts[0]), _OK)
+        else:
+            self._send_parts(outbox, parts)
+            outbox.send_trailers(self, _OK)
+
+    def _send(self, response: Any) -> int:
+        """Send one message of a stream, and return its size. Raises as :meth:`_admit` does."""
+        return 0 if self.finished else self._send_parts(self._admit(), _serialized(response))
+
+    def _admit(self) -> Outbox:
+        """Count a response and return the outbox. Raises ``Refused`` if too much is unread."""
         self._method.counts.sent += 1
         outbox = self._connection.http2.outbox
         if outbox.pending_bytes > self._connection.context.limits.max_buffered_bytes:
             raise Refused(UNREAD)
+        return outbox
+
+    def _send_parts(self, outbox: Outbox, parts: Sequence[bytes]) -> int:
         if not self._head_sent:
             self._head_sent = True
             outbox.send_headers(self, _HEAD)
-        if isinstance(reply, Pieces):
-            outbox.send_data(self, grpc_wire.prefix(sum(map(len, reply.parts))))
-            for part in reply.parts:
-                outbox.send_data(self, part)
-            return _BURST_BYTES
-        data = grpc_wire.frame(reply.SerializeToString())
-        outbox.send_data(self, data)
-        return len(data)
+        size = sum(map(len, parts))
+        outbox.send_data(self, grpc_wire.prefix(size) + parts[0])
+        for part in parts[1:]:
+            outbox.send_data(self, part)
+        return grpc_wire.PREFIX_BYTES + size
+
+
+def _serialized(response: Any) -> Sequence[bytes]:
+    """Return a response in one or more parts. Only a large one stays split, to save a copy."""
+    if not isinstance(response, Pieces):
+        return (response.SerializeToString(),)
+    if len(response.parts) != 1 and response.size_bytes <= _BURST_BYTES:
+        return (response.joined(),)
+    return response.parts
 
 
 class OneRequestCall(GrpcCall):

@@ -166,6 +166,12 @@ class Store:
         before = self._bound(revision)
         return self._range(key, end, before, self.revision, limit, count_only)
 
+    def get(self, key: bytes) -> bytes | None:
+        """Return the current ``KeyValue`` of `key` in serialized form, or None."""
+        self.counters.ranges += 1
+        revision = self._index.get(key, self._open_from)
+        return None if revision is None else self._backend.get(_KEY, revision)
+
     def read(self) -> ReadTxn:
         """Return a view of the current revision, for reads that take several turns of the event
         loop.

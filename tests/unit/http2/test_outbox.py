@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hyperframe.frame import DataFrame, Frame
 
 from etcd_pinwheel.http2.frames import DEFAULT_WINDOW
@@ -102,3 +103,32 @@ def test_reset_streams_leave_nothing() -> None:
     outbox.send_data(stream, b"more")
     assert outbox.take() == b""
     assert not streams
+
+
+OBSTACLES = {
+    "none": lambda outbox, stream: None,
+    "stream window": lambda outbox, stream: outbox.widen_stream(stream, 5 - DEFAULT_WINDOW),
+    "connection window": lambda outbox, stream: outbox.widen(5 - DEFAULT_WINDOW),
+    "paused transport": lambda outbox, stream: setattr(outbox, "writable", False),
+    "table size update": lambda outbox, stream: outbox.announce_no_table(),
+    "reset": lambda outbox, stream: outbox.forget(stream),
+}
+
+
+@pytest.mark.parametrize("obstacle", OBSTACLES)
+@pytest.mark.parametrize("size", [10, 20_000])
+def test_a_whole_response_equals_its_three_parts(obstacle, size):
+    def in_parts(outbox, stream, block, message, trailers):
+        outbox.send_headers(stream, block)
+        outbox.send_data(stream, message)
+        outbox.send_trailers(stream, trailers)
+
+    def outcome(send):
+        outbox = Outbox({})
+        (stream,) = opened(outbox, outbox.streams, 1)
+        stream.remote_closed = True
+        OBSTACLES[obstacle](outbox, stream)
+        send(outbox, stream, b"head", bytes(size), b"trailers")
+        return outbox.take(), list(outbox.streams), outbox.completed, outbox.wrote, outbox._window
+
+    assert outcome(Outbox.send_response) == outcome(in_parts)

@@ -11,7 +11,7 @@ from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Refusal, Refused
 from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.api import http_routes, services
-from etcd_pinwheel.server_stub.api.call import Call, ClientBytes, HttpRequest, HttpResponse
+from etcd_pinwheel.server_stub.api.call import Call, ClientBytes, HttpRequest, HttpResponse, Pieces
 from etcd_pinwheel.server_stub.config import Settings
 from etcd_pinwheel.server_stub.member import lifecycle
 from etcd_pinwheel.server_stub.member.member import Member
@@ -60,7 +60,8 @@ class Served:
 
     async def __call__(self, rpc: Rpc[Any, Any], /, **fields: Any) -> Any:
         """Call a unary method with a request made of `fields`."""
-        return await self.methods[rpc.path].serve(rpc.request(**fields), Call({}))
+        reply = await self.methods[rpc.path].serve(rpc.request(**fields), Call({}))
+        return rpc.reply.FromString(reply.joined()) if isinstance(reply, Pieces) else reply
 
     async def put(self, key: bytes, value: bytes = b"", **fields: Any) -> int:
         """Put a key; return the revision."""
