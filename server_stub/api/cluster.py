@@ -23,7 +23,7 @@ from ..services.reconfiguration import Reconfiguration, checked_urls
 from .call import Call, Method
 from .header import Headers
 
-_Reply = (
+_Response = (
     MemberAddResponse
     | MemberListResponse
     | MemberPromoteResponse
@@ -33,9 +33,9 @@ _Reply = (
 
 
 class Cluster:
-    """Lists and changes the members.
+    """Handlers that list and change the members.
 
-    Headers have no revision: the members are not in the store.
+    Response headers have no revision, because the membership is not part of the key space.
     """
 
     def __init__(
@@ -53,7 +53,7 @@ class Cluster:
         self._headers = headers
 
     def methods(self) -> tuple[Method, ...]:
-        """The RPCs of the service."""
+        """Return the service's RPC handlers."""
         return (
             Method(rpcs.CLUSTER_MEMBER_LIST, self.MemberList),
             Method(
@@ -70,47 +70,47 @@ class Cluster:
         """List the members."""
         if request.linearizable:
             await self._reads.barrier()
-        reply = MemberListResponse()
-        self._fill(reply)
-        return reply
+        response = MemberListResponse()
+        self._fill(response)
+        return response
 
     async def MemberAdd(self, request: MemberAddRequest, call: Call) -> MemberAddResponse:
         """Add a voter or a learner."""
         added = await self._reconfiguration.add(request.peerURLs, is_learner=request.isLearner)
-        reply = MemberAddResponse(member=added.to_proto())
-        self._fill(reply)
-        return reply
+        response = MemberAddResponse(member=added.to_proto())
+        self._fill(response)
+        return response
 
     async def MemberRemove(self, request: MemberRemoveRequest, call: Call) -> MemberRemoveResponse:
         """Remove a member."""
         await self._reconfiguration.remove(request.ID)
-        reply = MemberRemoveResponse()
-        self._fill(reply)
-        return reply
+        response = MemberRemoveResponse()
+        self._fill(response)
+        return response
 
     async def MemberUpdate(self, request: MemberUpdateRequest, call: Call) -> MemberUpdateResponse:
-        """Change the peer URLs of a member."""
+        """Update a member's peer URLs."""
         await self._reconfiguration.update(request.ID, request.peerURLs)
-        reply = MemberUpdateResponse()
-        self._fill(reply)
-        return reply
+        response = MemberUpdateResponse()
+        self._fill(response)
+        return response
 
     async def MemberPromote(
         self, request: MemberPromoteRequest, call: Call
     ) -> MemberPromoteResponse:
-        """Make a learner a voter; the members in the reply are as the leader knows them."""
+        """Promote a learner, and respond with the leader's member list."""
         token = token_in(call.metadata) if call.user.name else None
         members = await self._promotion.promote(request.ID, token or "")
-        reply = MemberPromoteResponse(members=[member.to_proto() for member in members])
-        self._fill_header(reply)
-        return reply
+        response = MemberPromoteResponse(members=[member.to_proto() for member in members])
+        self._fill_header(response)
+        return response
 
-    def _fill(self, reply: _Reply) -> None:
-        """Fill the header and the members of a reply."""
+    def _fill(self, response: _Response) -> None:
+        """Set the header and the member list of a response."""
         members = self._membership.cluster.members
-        reply.members.extend(member.to_proto() for member in members)
-        self._fill_header(reply)
+        response.members.extend(member.to_proto() for member in members)
+        self._fill_header(response)
 
-    def _fill_header(self, reply: _Reply) -> None:
-        self._headers.fill(reply.header)
-        reply.header.revision = 0
+    def _fill_header(self, response: _Response) -> None:
+        self._headers.fill(response.header)
+        response.header.revision = 0

@@ -1,4 +1,4 @@
-"""Maintenance's Downgrade."""
+"""The Downgrade RPC of the Maintenance service."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _VERSION: Final = re.compile(r"(\d+)\.(\d+)(?:\.(\d+))?")
 
 
 class Downgrades:
-    """Begins and ends downgrades; :mod:`.member.versions` carries them out."""
+    """Handler that starts and cancels downgrades, which :mod:`.member.versions` executes."""
 
     def __init__(
         self, proposals: Proposals, reads: Reads, membership: Membership, headers: Headers
@@ -36,19 +36,19 @@ class Downgrades:
         self._headers = headers
 
     def methods(self) -> tuple[Method, ...]:
-        """The RPC."""
+        """Return the RPC handler."""
         return (Method(rpcs.MAINTENANCE_DOWNGRADE, self.Downgrade),)
 
     async def Downgrade(self, request: DowngradeRequest, call: Call) -> DowngradeResponse:
-        """Check, begin or cancel a downgrade by one minor release."""
+        """Validate, enable or cancel a downgrade by one minor version."""
         membership = self._membership
         if request.action not in DowngradeRequest.DowngradeAction.values():
             raise Refused(UNKNOWN_METHOD)
-        await self._reads.barrier()  # another member may have begun or ended one
-        reply = DowngradeResponse()
+        await self._reads.barrier()  # another member may have started or canceled a downgrade
+        response = DowngradeResponse()
         if request.action == DowngradeRequest.CANCEL:
-            if membership.downgrade_target:  # without one, etcd says the same
-                reply = await self._set_downgrade(DowngradeInfoSetRequest(enabled=False))
+            if membership.downgrade_target:  # otherwise a no-op, as in etcd
+                response = await self._set_downgrade(DowngradeInfoSetRequest(enabled=False))
         else:
             _check_downgrade_target(request.version, membership.version)
             if membership.downgrade_target:
@@ -56,10 +56,10 @@ class Downgrades:
         if request.action == DowngradeRequest.ENABLE:
             major, minor = request.version.split(".")[:2]
             target = f"{major}.{minor}.0"
-            reply = await self._set_downgrade(DowngradeInfoSetRequest(enabled=True, ver=target))
-        reply.version = membership.version.rpartition(".")[0]
-        self._headers.fill(reply.header)
-        return reply
+            response = await self._set_downgrade(DowngradeInfoSetRequest(enabled=True, ver=target))
+        response.version = membership.version.rpartition(".")[0]
+        self._headers.fill(response.header)
+        return response
 
     async def _set_downgrade(self, request: DowngradeInfoSetRequest) -> DowngradeResponse:
         entry = InternalRaftRequest(downgrade_info_set=request)
@@ -67,9 +67,9 @@ class Downgrades:
 
 
 def _check_downgrade_target(target: str, current: str) -> None:
-    """Raise ``Refused`` unless `target` is exactly one minor release below `current`."""
-    wanted, has = _VERSION.fullmatch(target), _VERSION.fullmatch(current)
-    if wanted is None or has is None:
+    """Raise ``Refused`` unless ``target`` is exactly one minor version below ``current``."""
+    wanted, actual = _VERSION.fullmatch(target), _VERSION.fullmatch(current)
+    if wanted is None or actual is None:
         raise Refused(WRONG_DOWNGRADE_FORMAT)
-    if (int(wanted[1]), int(wanted[2])) != (int(has[1]), int(has[2]) - 1):
+    if (int(wanted[1]), int(wanted[2])) != (int(actual[1]), int(actual[2]) - 1):
         raise Refused(INVALID_DOWNGRADE_TARGET)

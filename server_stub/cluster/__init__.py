@@ -1,1 +1,1 @@
-"""The members of a cluster and their ids, as etcd computes and stores them."""
+"""Cluster membership, with etcd's ID computation and storage format."""

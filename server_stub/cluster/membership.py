@@ -1,7 +1,7 @@
-"""The members of a cluster: ids as etcd computes them, members as etcd stores them.
+"""Cluster members, their IDs, and etcd's encoding of them in the log and the store.
 
-An id is computed once, when the cluster is made or the member is added. After that the stored id
-counts, even if the URLs change.
+An ID is computed once, when the cluster is bootstrapped or the member is added. It stays the same
+even if the member's URLs change.
 """
 
 from __future__ import annotations
@@ -16,17 +16,17 @@ from ...protos import etcdserverpb, raftpb
 from ..mvcc.backend import Backend, Bucket, Rows
 
 FOUNDING_TERM: Final = 1
-"""The term of the first entries of a cluster; the first election increases it."""
+"""The term of a cluster's bootstrap entries. The first election increments it."""
 _REMOVED = b"removed"
 _IS_DEMOTION = "isDemotion"
 _BUNDLED = "bundledMembers"
 
 
 def member_id(peer_urls: Iterable[str], token: str, added_at_seconds: int | None = None) -> int:
-    """Compute the id of a member.
+    """Compute a member ID.
 
-    ``added_at_seconds`` (since the epoch) is for a member added to a running cluster. The founding
-    members have none, so that all of them compute the same ids.
+    ``added_at_seconds`` is the Unix time at which the member was added to a running cluster.
+    Initial members omit it, so that they all compute the same IDs.
     """
     seed = "".join(sorted(peer_urls)) + token
     if added_at_seconds is not None:
@@ -35,14 +35,14 @@ def member_id(peer_urls: Iterable[str], token: str, added_at_seconds: int | None
 
 
 def cluster_id(member_ids: Iterable[int]) -> int:
-    """Compute the id of a cluster from those of its founding members."""
+    """Compute a cluster ID from the IDs of its initial members."""
     seed = b"".join(each.to_bytes(8, "big") for each in sorted(member_ids))
     return int.from_bytes(hashlib.sha1(seed, usedforsecurity=False).digest()[:8], "big")
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterMember:
-    """One member. One that never started has no name and no client URLs."""
+    """A cluster member. An added member has no name or client URLs until it first starts."""
 
     id: int
     peer_urls: tuple[str, ...]
@@ -51,7 +51,7 @@ class ClusterMember:
     is_learner: bool = False
 
     def to_json(self) -> bytes:
-        """Encode as etcd stores a member, and as a membership change carries one."""
+        """Encode the member as etcd does in the store and in configuration changes."""
         fields: dict[str, object] = {"id": self.id, "peerURLs": list(self.peer_urls)}
         if self.is_learner:
             fields["isLearner"] = True
@@ -63,7 +63,7 @@ class ClusterMember:
 
     @classmethod
     def from_json(cls, encoded: bytes) -> ClusterMember:
-        """Decode what ``to_json`` and etcd write. Raises ValueError for anything else."""
+        """Decode etcd's JSON encoding of a member. Raises ``ValueError`` if it is invalid."""
         try:
             fields = json.loads(encoded)
             return cls(
@@ -74,10 +74,10 @@ class ClusterMember:
                 is_learner=bool(fields.get("isLearner", False)),
             )
         except (KeyError, TypeError, AttributeError) as error:
-            raise ValueError(f"not a member: {encoded[:100]!r}") from error
+            raise ValueError(f"invalid member record: {encoded[:100]!r}") from error
 
     def to_proto(self) -> etcdserverpb.Member:
-        """Return the member as a message of the Cluster service."""
+        """Return the member as a Cluster service message."""
         return etcdserverpb.Member(
             ID=self.id,
             name=self.name,
@@ -88,18 +88,18 @@ class ClusterMember:
 
 
 def members_to_json(members: Iterable[ClusterMember]) -> bytes:
-    """Encode a list of members, as they tell each other."""
+    """Encode a member list for the peer protocol."""
     return b"[%b]" % b",".join(member.to_json() for member in members)
 
 
 def members_from_json(encoded: bytes) -> tuple[ClusterMember, ...]:
-    """Decode a list of members, and order it by id. Raises ValueError, TypeError."""
+    """Decode a member list, sorted by ID. Raises ``ValueError`` or ``TypeError`` if invalid."""
     members = (ClusterMember.from_json(json.dumps(each).encode()) for each in json.loads(encoded))
     return tuple(sorted(members, key=lambda member: member.id))
 
 
-class Founding(Protocol):
-    """The settings that a new cluster is made from; the server's ``Settings`` are one."""
+class BootstrapSettings(Protocol):
+    """The subset of the server's ``Settings`` that defines a new cluster."""
 
     @property
     def name(self) -> str: ...
@@ -113,59 +113,59 @@ class Founding(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """A cluster as one of its members knows it: the members, ordered by id."""
+    """One member's view of the cluster, with the members sorted by ID."""
 
     id: int
     members: tuple[ClusterMember, ...]
 
     @classmethod
-    def initial(cls, founding: Founding) -> Cluster:
-        """Return the cluster that a first start makes; all founding members must make the same one.
+    def initial(cls, settings: BootstrapSettings) -> Cluster:
+        """Return the initial cluster, which must be identical on every initial member.
 
-        Client URLs are not known yet. Without an ``initial_cluster``, this member is the only one.
+        Client URLs are not known yet. An empty ``initial_cluster`` means a single-member cluster.
         """
-        alone = ((founding.name, founding.initial_advertise_peer_urls),)
+        alone = ((settings.name, settings.initial_advertise_peer_urls),)
         members = []
-        for name, urls in founding.initial_cluster or alone:
+        for name, urls in settings.initial_cluster or alone:
             peer_urls = tuple(sorted(urls))
-            own_id = member_id(peer_urls, founding.initial_cluster_token)
+            own_id = member_id(peer_urls, settings.initial_cluster_token)
             members.append(ClusterMember(own_id, peer_urls, name))
         members.sort(key=lambda member: member.id)
         return cls(cluster_id(member.id for member in members), tuple(members))
 
     def named(self, name: str) -> ClusterMember | None:
-        """Return the member of this name, if there is one; founding members have names."""
+        """Return the member with this name, or None. Initial members always have names."""
         return next((each for each in self.members if each.name == name), None)
 
     def member(self, wanted: int) -> ClusterMember | None:
-        """Return the member with this id, if there is one."""
+        """Return the member with this ID, or None."""
         return next((each for each in self.members if each.id == wanted), None)
 
     def voters_besides(self, own_id: int) -> list[ClusterMember]:
-        """Return the voters, without the member of this id."""
+        """Return all voters except ``own_id``."""
         return [each for each in self.members if not each.is_learner and each.id != own_id]
 
     def is_last_voter(self, member_id: int) -> bool:
-        """Return whether the member of this id votes, and no other does."""
+        """Return whether this member is the only voter."""
         return [each.id for each in self.members if not each.is_learner] == [member_id]
 
     def with_member(self, member: ClusterMember) -> Cluster:
-        """Return the cluster with ``member`` added, or replacing the one with its id."""
+        """Return a copy with ``member`` added, replacing any member with the same ID."""
         others = [each for each in self.members if each.id != member.id]
         return replace(self, members=tuple(sorted([*others, member], key=lambda each: each.id)))
 
     def without_member(self, removed: int) -> Cluster:
-        """Return the cluster without the member of this id."""
+        """Return a copy without the member that has this ID."""
         return replace(self, members=tuple(each for each in self.members if each.id != removed))
 
     def metadata(self, own_id: int) -> bytes:
-        """Return the metadata at the beginning of the log of the member with ``own_id``."""
+        """Return the WAL metadata record for the member ``own_id``."""
         return etcdserverpb.Metadata(NodeID=own_id, ClusterID=self.id).SerializeToString()
 
     def bootstrap_entries(self) -> list[raftpb.Entry]:
-        """Return the first entries of every founding member's log, which add the members.
+        """Return the entries that start every initial member's log, one to add each member.
 
-        They have ``FOUNDING_TERM``, and count as committed from the start.
+        The entries have ``FOUNDING_TERM`` and are committed from the start.
         """
         changes = (
             raftpb.ConfChange(
@@ -184,34 +184,34 @@ class Cluster:
         ]
 
     def conf_state(self) -> raftpb.ConfState:
-        """Return the voters and learners as Raft's configuration."""
+        """Return the voters and learners as a Raft configuration."""
         return raftpb.ConfState(
             voters=[each.id for each in self.members if not each.is_learner],
             learners=[each.id for each in self.members if each.is_learner],
         )
 
 
-# Changes of the membership as they are in the log; their context is etcd's JSON.
+# Configuration changes for the Raft log. Their context is etcd's JSON encoding of the member.
 
 
 def adding(member: ClusterMember) -> raftpb.ConfChange:
-    """Return the change that adds a member, as a learner or a voter."""
+    """Return the change that adds a learner or a voter."""
     kind = raftpb.ConfChangeAddLearnerNode if member.is_learner else raftpb.ConfChangeAddNode
     return raftpb.ConfChange(type=kind, node_id=member.id, context=_context(member, False))
 
 
 def promoting(learner: int) -> raftpb.ConfChange:
-    """Return the change that makes a learner a voter; it has only the member's id."""
+    """Return the change that promotes a learner. Its context carries only the member ID."""
     context = _context(ClusterMember(learner, ()), True)
     return raftpb.ConfChange(type=raftpb.ConfChangeAddNode, node_id=learner, context=context)
 
 
 def demoting(voter: ClusterMember, bundled: Iterable[int]) -> raftpb.ConfChange:
-    """Return the change that makes a voter a learner. etcd has no such change, and refuses it.
+    """Return the change that demotes a voter to a learner.
 
-    So it names the members that are known to be ``bundled``, and these refuse it as well if there
-    is another one by then. Its type is that of adding a learner, as the type of a promotion is that
-    of adding a voter.
+    etcd has no demotion and rejects this change. To keep all members consistent, the change lists
+    the IDs known to be ``bundled`` servers, and they also reject it if the cluster has any other
+    member at apply time. A demotion uses the add-learner type, just as a promotion uses add-voter.
     """
     learner = replace(voter, is_learner=True)
     fields = {**json.loads(learner.to_json()), "isPromote": False, _IS_DEMOTION: True}
@@ -224,35 +224,35 @@ def demoting(voter: ClusterMember, bundled: Iterable[int]) -> raftpb.ConfChange:
 
 
 def updating(member: ClusterMember) -> raftpb.ConfChange:
-    """Return the change of a member's peer URLs."""
+    """Return the change that updates a member's peer URLs."""
     return raftpb.ConfChange(
         type=raftpb.ConfChangeUpdateNode, node_id=member.id, context=member.to_json()
     )
 
 
 def removing(removed: int) -> raftpb.ConfChange:
-    """Return the change that removes a member for good."""
+    """Return the change that permanently removes a member."""
     return raftpb.ConfChange(type=raftpb.ConfChangeRemoveNode, node_id=removed)
 
 
 def is_promotion(change: raftpb.ConfChange) -> bool:
-    """Return whether a change makes a learner a voter, and does not add one."""
+    """Return whether a change promotes a learner, as opposed to adding a voter."""
     if change.type != raftpb.ConfChangeAddNode:
         return False
     return json.loads(change.context).get("isPromote") is True
 
 
 def is_demotion(change: raftpb.ConfChange) -> bool:
-    """Return whether a change makes a voter a learner."""
+    """Return whether a change demotes a voter to a learner."""
     if change.type != raftpb.ConfChangeAddLearnerNode:
         return False
     return json.loads(change.context).get(_IS_DEMOTION) is True
 
 
 def is_known_to_all(demotion: raftpb.ConfChange, members: Iterable[ClusterMember]) -> bool:
-    """Return whether a demotion names all members as bundled ones.
+    """Return whether a demotion lists every member as a bundled server.
 
-    One without names is of an earlier version, whose clusters had no others.
+    A demotion without a list comes from a release that could not form mixed clusters.
     """
     bundled = json.loads(demotion.context).get(_BUNDLED)
     return bundled is None or all(member.id in bundled for member in members)
@@ -263,29 +263,29 @@ def _context(member: ClusterMember, is_promotion: bool) -> bytes:
     return json.dumps(fields, separators=(",", ":")).encode()
 
 
-# The members in the store: one key for each member, its id in hex.
+# Stored members, keyed by their ID in hexadecimal.
 
 
 def load_members(backend: Rows) -> tuple[ClusterMember, ...]:
-    """Return the members in the store, ordered by id. Raises ValueError for anything else."""
+    """Return the stored members, sorted by ID. Raises ``ValueError`` for an invalid record."""
     stored = backend.range(Bucket.MEMBERS, b"", None)
     members = (ClusterMember.from_json(value) for _, value in stored)
     return tuple(sorted(members, key=lambda member: member.id))
 
 
 def removed_members(backend: Rows) -> frozenset[int]:
-    """Return the ids of members that were removed; they never come back."""
+    """Return the IDs of removed members, which can never rejoin."""
     stored = backend.range(Bucket.MEMBERS_REMOVED, b"", None)
     return frozenset(int(key, 16) for key, _ in stored)
 
 
 def save_member(backend: Backend, member: ClusterMember) -> None:
-    """Store a new or changed member, in the open batch."""
+    """Write a new or changed member to the open batch."""
     backend.put(Bucket.MEMBERS, b"%x" % member.id, member.to_json())
 
 
 def remove_member(backend: Backend, removed: int) -> None:
-    """Delete a member from the store, and record that it was removed."""
+    """Delete a member from the store and record its removal."""
     backend.delete(Bucket.MEMBERS, b"%x" % removed)
     backend.put(Bucket.MEMBERS_REMOVED, b"%x" % removed, _REMOVED)
 

@@ -1,8 +1,8 @@
-"""``--force-new-cluster``: one member goes on alone after the quorum is lost for good.
+"""``--force-new-cluster``: recovery from permanent quorum loss as a single-member cluster.
 
-It keeps its data and what it knows to be committed, drops the rest of its log, and removes all
-other members. What the others acknowledged and this member never received is lost: that is what
-"force" means. The cluster's id stays, and the removed ids never come back.
+The member keeps its data and the entries that it knows to be committed, discards the rest of its
+log, and removes all other members. Acknowledged writes that never reached this member are lost.
+The cluster ID stays the same, and the removed member IDs can never rejoin.
 """
 
 from __future__ import annotations
@@ -15,19 +15,19 @@ from .membership import is_demotion, is_promotion, promoting, removing
 
 
 class NotAMember(Exception):
-    """The member was removed, so it cannot go on alone: its id never comes back."""
+    """The member was removed from its cluster, so its ID cannot form a new one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Standalone:
-    """A log that makes its member the only one."""
+    """A rewritten log that leaves its owner as the only member."""
 
     kept: list[raftpb.Entry]
     """The committed entries."""
     added: list[raftpb.Entry]
-    """Further entries, committed too, which remove the other members one by one."""
+    """New committed entries that remove the other members one at a time."""
     hard_state: raftpb.HardState
-    """Save it after the added entries."""
+    """The new hard state, which must be saved after the added entries."""
 
 
 def standalone(
@@ -37,11 +37,17 @@ def standalone(
     entries: Sequence[raftpb.Entry],
     hard_state: raftpb.HardState,
 ) -> Standalone:
-    """Return the log that makes `own_id` the only member.
+    """Rewrite the log so that ``own_id`` is the only member.
 
-    ``conf_state`` is the configuration as of ``applied_index``; ``entries`` are those of the log,
-    from there on or from before. The commit index on disk may be older than what was applied.
-    Raises ``NotAMember``.
+    Args:
+        own_id: The ID of the surviving member.
+        conf_state: The configuration at ``applied_index``.
+        applied_index: The index of the last entry applied to the store.
+        entries: The log, starting at or before the first unapplied entry.
+        hard_state: The saved state. Its commit index may be lower than ``applied_index``.
+
+    Raises:
+        NotAMember: The log shows that ``own_id`` was removed.
     """
     commit = max(hard_state.commit, applied_index)
     voters, learners = set(conf_state.voters), set(conf_state.learners)
@@ -50,14 +56,14 @@ def standalone(
         if entry.Index > commit:
             if voters != {own_id}:
                 break
-            commit = entry.Index  # a sole voter commits what it saves
+            commit = entry.Index  # a sole voter commits every entry that it saves
         kept.append(entry)
         if entry.Type == raftpb.EntryConfChange and entry.Index > applied_index:
-            _follow(raftpb.ConfChange.FromString(entry.Data), voters, learners)
+            _apply_change(raftpb.ConfChange.FromString(entry.Data), voters, learners)
     if own_id not in voters | learners:
-        raise NotAMember(f"member {own_id:x} is not in the cluster of its log")
+        raise NotAMember(f"cannot force a new cluster: member {own_id:x} has been removed")
     changes = [removing(other) for other in sorted(voters | learners) if other != own_id]
-    if own_id in learners:  # first, as a cluster always needs a voter
+    if own_id in learners:  # promote first, because a cluster always needs a voter
         changes.insert(0, promoting(own_id))
     added = [
         raftpb.Entry(
@@ -72,12 +78,12 @@ def standalone(
     return Standalone(kept, added, state)
 
 
-def _follow(change: raftpb.ConfChange, voters: set[int], learners: set[int]) -> None:
-    """Apply a change to the sets; one that will be refused later at most adds an id too many."""
+def _apply_change(change: raftpb.ConfChange, voters: set[int], learners: set[int]) -> None:
+    """Apply a change to the sets. A change that is later rejected adds at most one extra ID."""
     if voters == {change.node_id} and (
         change.type == raftpb.ConfChangeRemoveNode or is_demotion(change)
     ):
-        return  # refused when applied: the last voter stays
+        return  # rejected at apply time, because the last voter must stay
     if change.type == raftpb.ConfChangeRemoveNode:
         voters.discard(change.node_id)
         learners.discard(change.node_id)

@@ -1,4 +1,4 @@
-"""Leases: their expiry and keys, decided without clock or disk.
+"""Sans-I/O lease expiry and key attachment.
 
-Start at :mod:`.lessor`; :mod:`.clock` is the clock that its owner passes in.
+Start with :mod:`.lessor`. Its owner passes in the time from :mod:`.clock`.
 """

@@ -6,29 +6,28 @@ from collections.abc import Callable
 from typing import Final
 
 COUNTED_HEARTBEATS: Final = 3
-"""The time after a beat counts up to this many heartbeats; only then are heartbeats late, too."""
+"""A gap between beats counts for at most this many heartbeat intervals. The rest is a stall."""
 
 
 class LeaseClock:
-    """A clock that stops while this process could not answer calls.
+    """A clock that pauses while this process cannot serve requests.
 
-    A client renews its lease within the TTL. If the server was suspended or busy at the time, the
-    renewal waits to be read, and the lease must not expire before that. So leases last longer by
-    the time that the server was away. Only leases use this clock. In particular, whether this
-    member is still leader does not depend on it.
+    If the server is suspended or busy, a renewal that a client sent in time waits in the socket.
+    The lease must not expire before the server reads it, so stalls do not count toward the TTL.
+    Only leases use this clock. In particular, leadership checks do not.
     """
 
     def __init__(self, clock: Callable[[], float], beat_seconds: float) -> None:
-        """``clock`` returns monotonic seconds. :meth:`beat` must be called every `beat_seconds`."""
+        """Wrap ``clock`` (monotonic seconds). Call :meth:`beat` every ``beat_seconds``."""
         self._clock = clock
-        self._most_seconds = COUNTED_HEARTBEATS * beat_seconds
+        self._max_gap_seconds = COUNTED_HEARTBEATS * beat_seconds
         self._beat_at = self._counted = clock()
 
     def __call__(self) -> float:
-        """Return monotonic seconds, without those that do not count."""
-        return self._counted + min(self._clock() - self._beat_at, self._most_seconds)
+        """Return monotonic seconds, excluding stalls."""
+        return self._counted + min(self._clock() - self._beat_at, self._max_gap_seconds)
 
     def beat(self) -> None:
-        """Record that this process answers calls now."""
+        """Record that the process is responsive."""
         self._counted = self()
         self._beat_at = self._clock()

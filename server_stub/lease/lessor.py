@@ -1,11 +1,11 @@
-"""Leases: their expiry and their keys.
+"""The lessor, which tracks lease expiry and attached keys.
 
-The lessor only decides. It reads no clock: ``now`` is an argument, in seconds of any monotonic
-clock. It writes nothing: the applier saves a lease in the batch that grants it. It revokes nothing:
-the member proposes to revoke the leases that :meth:`Lessor.expired` returns.
+The lessor is sans-I/O. Callers pass ``now`` in seconds of any monotonic clock. The applier persists
+a lease in the batch that grants it, and the member proposes the revocation of each lease that
+:meth:`Lessor.expired` returns.
 
-Leases expire only at the *primary* lessor, the leader's. Everywhere else a lease exists until the
-log revokes it, so two members never disagree about it.
+Leases expire only on the *primary* lessor, which is the leader's. On other members, a lease exists
+until a log entry revokes it, so members never disagree about which leases exist.
 """
 
 from __future__ import annotations
@@ -30,27 +30,27 @@ from ..latencies import TTL_BOUNDS_SECONDS, Latencies
 NO_LEASE: Final = 0
 MAX_TTL_SECONDS: Final = 9_000_000_000
 REVOKES_PER_SECOND: Final = 1000
-"""The maximum rate of revocations, so that a mass expiry does not flood the log."""
+"""The maximum revocation rate, so that a mass expiry does not flood the log."""
 CHECKPOINT_INTERVAL_SECONDS: Final = 300
 MAX_CHECKPOINTS_PER_BATCH: Final = 1000
 _MAX_STALE_ENTRIES: Final = 1000
-"""The heap may contain this many removed leases, or as many as there are leases."""
+"""The heap is rebuilt when its removed leases outnumber both this and the live leases."""
 
 
 @dataclass(slots=True)
 class Lease:
-    """One lease and its keys."""
+    """A lease and its attached keys."""
 
     id: int
     ttl_seconds: int
     remaining_seconds: int = 0
-    """The remaining TTL according to the last checkpoint; 0: no checkpoint, so the whole TTL."""
+    """The remaining TTL at the last checkpoint, or 0 if there is no checkpoint."""
     expiry: float = inf
-    """When it expires at the primary; infinite at all other members."""
+    """The expiry time on the primary. Infinite on all other members."""
     keys: set[bytes] = field(default_factory=set)
     first_key: bytes = b""
     last_key: bytes = b""
-    """All keys are from ``first_key`` to ``last_key``, which may be attached no more themselves."""
+    """With ``first_key``, the inclusive bounds of ``keys``. Detaching does not narrow them."""
 
     def attach(self, key: bytes) -> None:
         """Add a key."""
@@ -64,7 +64,7 @@ class Lease:
 
     @property
     def span_seconds(self) -> int:
-        """How long the lease lasts after a refresh."""
+        """The lease's lifetime after a refresh."""
         return self.remaining_seconds or self.ttl_seconds
 
     def to_record(self) -> leasepb.Lease:
@@ -74,7 +74,7 @@ class Lease:
 
 @dataclass(slots=True)
 class Counters:
-    """Number of lease events since the start, for metrics."""
+    """Counts of lease events since startup, for metrics."""
 
     granted: int = 0
     revoked: int = 0
@@ -83,40 +83,41 @@ class Counters:
 
 
 class Lessor:
-    """All leases of a member.
+    """The lease table of a member.
 
-    Invariants: ``lease_of(key) == id`` iff ``key in lease(id).keys``. While primary, each lease has
-    exactly one entry in the expiry heap, at or before its expiry.
+    Invariants: ``lease_of(key) == id`` iff ``key in lease(id).keys``. On the primary, each lease
+    has exactly one entry in the expiry heap, at or before its expiry.
     """
 
     def __init__(
         self, min_ttl_seconds: int, *, retry_seconds: float = 3.0, checkpoints: bool = False
     ) -> None:
-        """Start without leases.
+        """Create an empty lessor.
 
-        ``retry_seconds`` is the delay before an expired lease that still exists is returned again,
-        or a failed checkpoint is repeated. ``checkpoints`` enables regular checkpoints of the
-        remaining TTL of long leases, so that a new leader does not restart them (etcd's
-        LeaseCheckpoint gate, off by default).
+        Args:
+            min_ttl_seconds: The minimum TTL. Shorter TTLs are raised to it.
+            retry_seconds: The delay before a revocation or a failed checkpoint is retried.
+            checkpoints: Whether to checkpoint the remaining TTL of long leases, so that a new
+                leader does not reset them (etcd's LeaseCheckpoint feature gate).
         """
         self._min_ttl_seconds = min_ttl_seconds
         self._retry_seconds = retry_seconds
         self._checkpoints = checkpoints
         self.counters = Counters()
         self.ttls = Latencies(TTL_BOUNDS_SECONDS)
-        """Of the leases granted."""
+        """Histogram of granted TTLs."""
         self._leases: dict[int, Lease] = {}
         self._lease_of: dict[bytes, int] = {}
         self._primary = False
         self._due: list[tuple[float, int, Lease]] = []
         self._stale_entries = 0
-        """Number of entries of removed leases in the heap."""
+        """Number of heap entries that belong to removed leases."""
         self._serial = count()
         self._next_checkpoint: dict[int, float] = {}
         self._proposed_checkpoints: set[int] = set()
         """Leases with a proposed checkpoint whose outcome is unknown."""
 
-    # The store's side.
+    # Called by the store.
 
     def exists(self, lease_id: int) -> bool:
         return lease_id in self._leases
@@ -135,26 +136,25 @@ class Lessor:
             self._leases[lease_id].keys.discard(key)
 
     def keys_of(self, lease_id: int) -> Collection[bytes]:
-        """Return the keys attached to a lease; none if it does not exist."""
+        """Return the keys attached to a lease, or no keys if the lease does not exist."""
         lease = self._leases.get(lease_id)
         return () if lease is None else lease.keys
 
     def range_of(self, lease_id: int) -> tuple[bytes, bytes]:
-        """Return a range that has all keys of a lease with keys, and perhaps others."""
+        """Return a range that covers every key of a non-empty lease, and possibly other keys."""
         lease = self._leases[lease_id]
         return lease.first_key, lease.last_key + b"\0"
 
     def lease_of(self, key: bytes) -> int:
-        """Return the lease that `key` is attached to; 0 if none."""
+        """Return the ID of the lease that `key` is attached to, or 0."""
         return self._lease_of.get(key, NO_LEASE)
 
-    # The log's side.
+    # Called when log entries are applied.
 
     def recover(self, records: Iterable[leasepb.Lease]) -> None:
-        """Load the leases of the backend; call this before the store is restored.
+        """Replace all leases with the backend's records. Call this before restoring the store.
 
-        All previous leases are dropped: on a running member, the backend has another member's state
-        now.
+        A running member does this after it installs another member's snapshot.
         """
         self.demote()
         self._leases.clear()
@@ -164,7 +164,7 @@ class Lessor:
             self._leases[record.ID] = Lease(record.ID, ttl_seconds, record.RemainingTTL)
 
     def grant(self, lease_id: int, ttl_seconds: int, now: float) -> Lease:
-        """Create a lease; a TTL below the minimum is raised to it."""
+        """Create a lease, raising its TTL to the minimum if necessary."""
         if lease_id == NO_LEASE:
             raise Refused(LEASE_NOT_FOUND)
         if ttl_seconds > MAX_TTL_SECONDS:
@@ -195,7 +195,7 @@ class Lessor:
         self._proposed_checkpoints.discard(lease_id)
 
     def checkpoint(self, lease_id: int, remaining_seconds: int, now: float) -> Lease | None:
-        """Record a checkpoint of the remaining TTL; return None if the lease is gone."""
+        """Record a lease's remaining TTL. Return the lease, or None if it no longer exists."""
         lease = self._leases.get(lease_id)
         if lease is not None:
             lease.remaining_seconds = remaining_seconds
@@ -203,10 +203,10 @@ class Lessor:
             self._schedule_checkpoint(lease, now)
         return lease
 
-    # The client's side.
+    # Called for client requests.
 
     def lease(self, lease_id: int) -> Lease:
-        """Return the lease; raises ``Refused(LEASE_NOT_FOUND)``."""
+        """Return a lease, or raise ``Refused(LEASE_NOT_FOUND)``."""
         try:
             return self._leases[lease_id]
         except KeyError:
@@ -217,9 +217,9 @@ class Lessor:
         return sorted(self._leases.values(), key=lambda lease: lease.expiry)
 
     def time_to_live(self, lease_id: int, now: float) -> int:
-        """Return the whole seconds until the lease expires, rounded towards zero as in etcd.
+        """Return the seconds until the lease expires, rounded toward zero as in etcd.
 
-        Only the primary knows. Other members raise ``Refused(LEADER_CHANGED)``.
+        Raises ``Refused(LEADER_CHANGED)`` unless this lessor is the primary.
         """
         self._check_primary()
         remaining = self.lease(lease_id).expiry - now
@@ -230,12 +230,13 @@ class Lessor:
         return self.lease(lease_id).expiry <= now
 
     def renew(self, lease_id: int, now: float) -> int:
-        """Renew a lease for its whole TTL; return the TTL in seconds.
+        """Reset a lease to its full TTL, and return the TTL in seconds.
 
-        An expired lease must not be renewed, because a client may already know that it is gone.
-        Wait until it is removed (see :meth:`has_expired`). A checkpoint must be cleared through the
-        log first (see :meth:`must_clear_checkpoint`). Only the primary renews. Other members raise
-        ``Refused(LEADER_CHANGED)``.
+        An expired lease cannot be renewed, because a client may already have seen it expire. The
+        caller should wait for its removal (see :meth:`has_expired`). The caller must also clear
+        any checkpoint through the log first (see :meth:`must_clear_checkpoint`).
+
+        Raises ``Refused(LEADER_CHANGED)`` unless this lessor is the primary.
         """
         self._check_primary()
         lease = self.lease(lease_id)
@@ -247,10 +248,10 @@ class Lessor:
         return lease.ttl_seconds
 
     def must_clear_checkpoint(self, lease_id: int, now: float) -> bool:
-        """Return whether the log has, or may get, a checkpoint of less than the whole TTL.
+        """Return whether a checkpoint below the full TTL is in the log or in flight.
 
-        If so, a checkpoint of 0 must be applied before a renewal. Otherwise the next leader would
-        not know that the lease has its whole TTL again. No other checkpoint is due before that.
+        If so, a checkpoint of 0 must be applied before the renewal, or the next leader would use
+        the shorter TTL. This call postpones the lease's next periodic checkpoint.
         """
         lease = self.lease(lease_id)
         if not (lease.remaining_seconds or lease_id in self._proposed_checkpoints):
@@ -258,18 +259,18 @@ class Lessor:
         self._schedule_checkpoint(lease, now)
         return True
 
-    # The leader's side.
+    # Called by the leader.
 
     @property
     def is_primary(self) -> bool:
         return self._primary
 
     def promote(self, now: float, extend_seconds: float) -> None:
-        """Become primary: all leases start to expire, `extend_seconds` later than their TTL.
+        """Become the primary, and set each lease to expire after its TTL plus `extend_seconds`.
 
-        The extension (an election timeout) makes up for renewals lost with the old leader. If many
-        leases would expire together, their expiry is spread, so that revoking them leaves room for
-        other requests.
+        The extension, one election timeout, compensates for renewals lost with the old leader. If
+        many leases would expire together, their expiry is spread out so that the revocations do
+        not starve other requests.
         """
         self._primary = True
         for lease in self._leases.values():
@@ -281,7 +282,7 @@ class Lessor:
         self._stale_entries = 0
 
     def demote(self) -> None:
-        """Stop being primary: leases no longer expire here."""
+        """Stop being the primary, so that leases no longer expire on this member."""
         self._primary = False
         self._due.clear()
         self._stale_entries = 0
@@ -291,7 +292,7 @@ class Lessor:
             lease.expiry = inf
 
     def has_due(self, now: float) -> bool:
-        """Return whether there may be leases to revoke or to checkpoint now."""
+        """Return whether a revocation or a checkpoint may be due."""
         has_expired = bool(self._due) and self._due[0][0] <= now
         return has_expired or any(at <= now for at in self._next_checkpoint.values())
 
@@ -306,7 +307,7 @@ class Lessor:
             if self._leases.get(lease.id) is not lease:
                 heapq.heappop(self._due)
                 self._stale_entries -= 1
-            elif lease.expiry > now:  # it was renewed since
+            elif lease.expiry > now:  # renewed since it was pushed
                 heapq.heapreplace(self._due, (lease.expiry, serial, lease))
             else:
                 found.append(lease.id)
@@ -315,9 +316,9 @@ class Lessor:
         return found
 
     def due_checkpoints(self, now: float) -> list[tuple[int, int]]:
-        """Return the due checkpoints of long leases, as (lease, remaining seconds).
+        """Return the due checkpoints of long leases as (lease ID, remaining seconds).
 
-        Each is returned once; see :meth:`checkpoints_failed`.
+        Each checkpoint is returned once, unless it is passed to :meth:`checkpoints_failed`.
         """
         due = [id_ for id_, at in self._next_checkpoint.items() if at <= now]
         checkpoints: list[tuple[int, int]] = []
@@ -331,7 +332,7 @@ class Lessor:
         return checkpoints
 
     def checkpoints_failed(self, lease_ids: Iterable[int], now: float) -> None:
-        """Repeat these checkpoints after ``retry_seconds``; they may or may not be in the log."""
+        """Retry these checkpoints after ``retry_seconds``. Their outcome is unknown."""
         for lease_id in lease_ids:
             if self._primary and lease_id in self._leases:
                 self._next_checkpoint.setdefault(lease_id, now + self._retry_seconds)
@@ -345,7 +346,7 @@ class Lessor:
         self._schedule_checkpoint(lease, now)
 
     def _drop_stale_entries(self) -> None:
-        """Drop the heap entries of removed leases, which would stay until their expiry."""
+        """Drop the heap entries of removed leases, which would otherwise stay until they expire."""
         self._due = [entry for entry in self._due if self._leases.get(entry[2].id) is entry[2]]
         heapq.heapify(self._due)
         self._stale_entries = 0
@@ -360,7 +361,7 @@ class Lessor:
             self._next_checkpoint[lease.id] = now + CHECKPOINT_INTERVAL_SECONDS
 
     def _spread(self, now: float, extend_seconds: float) -> None:
-        """Spread the expiry of leases: per second at most three quarters of the revoke rate."""
+        """Delay leases so that they expire at no more than 75% of the maximum revocation rate."""
         target_per_second = 3 * REVOKES_PER_SECOND // 4
         leases = self.leases()
         window_start = leases[0].expiry - now

@@ -1,6 +1,6 @@
-"""Changes of the membership: adding, removing and updating members.
+"""Membership changes: adding, removing and updating members.
 
-Any member can be asked. Promoting a learner is for the leader: see :mod:`.learner_promotion`.
+Any member can propose these changes. Only the leader promotes; see :mod:`.learner_promotion`.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from .admission import View, check_addition, check_removal
 from .proposals import Proposals
 
 Check = Callable[[View], None]
-"""Raises ``Refused`` for a change that the cluster cannot afford now."""
+"""A check that raises ``Refused`` if a change would put the quorum at risk."""
 
 
 class Reconfiguration:
-    """Checks changes of the membership, proposes them, and waits until they are applied."""
+    """Service that checks and proposes membership changes, and waits until they are applied."""
 
     def __init__(
         self,
@@ -35,7 +35,7 @@ class Reconfiguration:
         settings: Settings,
         clock: Callable[[], float],
     ) -> None:
-        """``clock`` is the one that ``peers`` goes by."""
+        """Create the service. ``clock`` must be the clock that ``peers`` uses."""
         self._own_id = own_id
         self._membership = membership
         self._proposals = proposals
@@ -44,10 +44,10 @@ class Reconfiguration:
         self._clock = clock
 
     async def add(self, peer_urls: Sequence[str], *, is_learner: bool) -> ClusterMember:
-        """Add a member that will be found at ``peer_urls``; return it with its new id.
+        """Add a member at ``peer_urls``, and return it with its new ID.
 
-        With ``--learner-by-default`` it is a learner even if a voter was asked for. Raises
-        ``Refused``: BAD_MEMBER_URLS, what ``check_addition`` and what applying raises.
+        ``--learner-by-default`` overrides ``is_learner``. Raises ``Refused`` if a URL is invalid,
+        ``check_addition`` fails, or the change is rejected at apply time.
         """
         is_learner = is_learner or self._settings.learner_by_default
         urls = checked_urls(peer_urls)
@@ -56,24 +56,24 @@ class Reconfiguration:
         return added
 
     async def remove(self, removed: int) -> None:
-        """Remove a member for good. Raises ``Refused``."""
-        # Before it is in the log: an etcd that is a learner would die of it
+        """Permanently remove a member. Raises ``Refused``."""
+        # Reject this before proposing it, because the entry would crash an etcd learner.
         if self._membership.cluster.is_last_voter(removed):
             raise Refused(NOT_ENOUGH_STARTED)
         await self.propose(removing(removed), partial(check_removal, removed=removed))
 
     async def update(self, updated: int, peer_urls: Sequence[str]) -> None:
-        """Change a member's peer URLs. Raises ``Refused``."""
+        """Update a member's peer URLs. Raises ``Refused``."""
         known = self._membership.cluster.member(updated)
         urls = checked_urls(peer_urls) if known is not None else tuple(peer_urls)
         await self.propose(updating(ClusterMember(updated, urls)))
 
     async def propose(self, change: raftpb.ConfChange, check: Check = lambda _: None) -> None:
-        """Propose a change that ``--strict-reconfig-check`` admits; wait until it is applied here.
+        """Propose a change, and wait until this member has applied it. Raises ``Refused``.
 
-        ``check`` runs now and again when Raft is given the change: of changes that are asked for
-        together, the cluster must be able to afford each one after those before it. Raises
-        ``Refused``.
+        With ``--strict-reconfig-check``, ``check`` runs immediately and again when the change is
+        passed to Raft. Each of several concurrent changes is therefore checked against the result
+        of the earlier ones.
         """
 
         def admit() -> None:
@@ -83,12 +83,12 @@ class Reconfiguration:
         await self._proposals.propose_change(change, admit)
 
     def _view(self) -> View:
-        """Return the cluster as this member sees it now."""
+        """Return this member's current view of the cluster."""
         members = self._membership.cluster.members
         return View(self._own_id, members, self._peers.connected_since, self._clock())
 
     def _new_id(self, urls: tuple[str, ...]) -> int:
-        """Compute an id as etcd does, but never that of a member removed within this second."""
+        """Compute an ID as etcd does, skipping IDs of members removed within the same second."""
         seconds = int(time.time())
         while (new := member_id(urls, "", seconds)) in self._membership.removed:
             seconds += 1
@@ -96,7 +96,7 @@ class Reconfiguration:
 
 
 def checked_urls(peer_urls: Sequence[str]) -> tuple[str, ...]:
-    """Return the URLs, sorted. Raises ``Refused(BAD_MEMBER_URLS)`` for a bad one, and for none."""
+    """Return the URLs, sorted. Raises ``Refused`` if the list is empty or a URL is invalid."""
     stripped = sorted(text.strip() for text in peer_urls)
     try:
         for text in stripped:
