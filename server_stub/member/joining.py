@@ -21,7 +21,7 @@ from urllib.parse import urlsplit
 from ..acceptor import socket_path
 from ..cluster.membership import Cluster, ClusterMember
 from ..config import Settings
-from ..peers import ClusterInfo, FormerProtocol, PeerUnreachable
+from ..peers import ClusterInfo, LegacyProtocol, PeerUnreachable
 from ..version import OLDEST_PEER_VERSION, SERVER_VERSION, UNDECIDED_VERSION, release_of
 
 log = logging.getLogger(__name__)
@@ -187,7 +187,7 @@ async def _ask(members: Sequence[Sequence[str]], fetch: Fetch, seconds: float) -
     async def ask(urls: Sequence[str]) -> ClusterInfo | None:
         try:
             return await fetch(urls, seconds)
-        except FormerProtocol as error:
+        except LegacyProtocol as error:
             raise JoinRefused(f"cannot join the member at {error}") from None
         except PeerUnreachable as error:
             log.debug("no answer from a peer", extra={"urls": urls, "reason": str(error)})

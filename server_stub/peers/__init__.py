@@ -1,12 +1,12 @@
-"""The transport between members, in etcd's protocol: HTTP/1.1 on the peer port.
+"""The peer transport: etcd's HTTP/1.1 protocol on the peer port (rafthttp and its neighbors).
 
-Begin with :class:`.Peers`, one member's side of it. It calls the member through ``Receiver``.
-``fetch_cluster`` describes a cluster to a server that is about to join it.
+Start at :class:`.Peers`, which calls back into the member through ``Receiver``. A server that is
+about to join a cluster uses ``fetch_cluster`` to get its member list.
 """
 
 from .bootstrap import fetch_cluster
-from .http_client import Questions
-from .legacy_protocol import FormerProtocol
+from .http_client import PeerClient
+from .legacy_protocol import LegacyProtocol
 from .limits import PeerLimits
 from .peers import Peers
 from .receiver import ClusterInfo, PeerUnreachable, Receiver, UnusableSnapshot
@@ -14,11 +14,11 @@ from .traffic import Traffic
 
 __all__ = [
     "ClusterInfo",
-    "FormerProtocol",
+    "LegacyProtocol",
+    "PeerClient",
     "PeerLimits",
     "PeerUnreachable",
     "Peers",
-    "Questions",
     "Receiver",
     "Traffic",
     "UnusableSnapshot",

@@ -1,4 +1,4 @@
-"""Asks a member about its cluster, for a server that is not a member yet."""
+"""Cluster information for a server that is not a member yet."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from http import HTTPStatus
 
 from ..cluster.membership import members_from_json
 from ..version import release_of
-from .connection import Connection, Request, Response
+from .connection import PeerConnection, Request, Response
 from .dialer import Dialer
 from .headers import CLUSTER_ID, OF_A_STRANGER, is_bundled
 from .http_client import MEMBERS, VERSION
-from .legacy_protocol import FormerProtocol
+from .legacy_protocol import LegacyProtocol
 from .limits import PeerLimits
 from .receiver import ClusterInfo, PeerUnreachable
 
@@ -26,9 +26,11 @@ async def fetch_cluster(
     timeout_seconds: float,
     limits: PeerLimits | None = None,
 ) -> ClusterInfo:
-    """Return the cluster as the first of ``urls`` that answers describes it.
+    """Return the cluster information from the first of ``urls`` that responds.
 
-    Raises ``PeerUnreachable`` with each URL's reason if none answers in time; ``FormerProtocol``.
+    Raises:
+        PeerUnreachable: No URL responded in time. The message has the reason for each URL.
+        LegacyProtocol: A member uses the legacy peer protocol.
     """
     dialer = Dialer(tls, limits or PeerLimits())
     failures = []
@@ -37,20 +39,20 @@ async def fetch_cluster(
             for url in urls:
                 try:
                     return await _fetch(dialer, url)
-                except FormerProtocol:
+                except LegacyProtocol:
                     raise
                 except PeerUnreachable as error:
                     failures.append(str(error))
     except TimeoutError:
-        failures.append(f"no answer within {timeout_seconds:g} s")
-    raise PeerUnreachable("cannot get the list of members: " + ("; ".join(failures) or "no URL"))
+        failures.append(f"no response within {timeout_seconds:g} s")
+    raise PeerUnreachable("cannot get the member list: " + ("; ".join(failures) or "no URL"))
 
 
 async def _fetch(dialer: Dialer, url: str) -> ClusterInfo:
     members, versions = await _get(dialer, url, MEMBERS), await _get(dialer, url, VERSION)
     try:
-        said = json.loads(versions.body)
-        server, cluster = said["etcdserver"], said["etcdcluster"].replace("not_decided", "")
+        reported = json.loads(versions.body)
+        server, cluster = reported["etcdserver"], reported["etcdcluster"].replace("not_decided", "")
         for version in filter(None, (server, cluster)):
             release_of(version)
         return ClusterInfo(
@@ -60,17 +62,17 @@ async def _fetch(dialer: Dialer, url: str) -> ClusterInfo:
             etcd_version="" if is_bundled(versions.headers) else server,
         )
     except (ValueError, KeyError, TypeError, AttributeError):
-        raise PeerUnreachable(f"{url}: it does not answer as a member does") from None
+        raise PeerUnreachable(f"{url}: the response is not from an etcd member") from None
 
 
 async def _get(dialer: Dialer, url: str, request: Request) -> Response:
-    async def ask(connection: Connection) -> Response:
-        asked = replace(request, headers=OF_A_STRANGER)
-        return await connection.call(asked, b"", dialer.limits.max_answer_bytes)
+    async def send(connection: PeerConnection) -> Response:
+        anonymous = replace(request, headers=OF_A_STRANGER)
+        return await connection.call(anonymous, b"", dialer.limits.max_response_bytes)
 
-    connection, response = await dialer.dial_and(url, ask)
+    connection, response = await dialer.dial_and(url, send)
     connection.close()
     await connection.wait_closed()
     if response.status != HTTPStatus.OK:
-        raise PeerUnreachable(f"{url}: it answers {response}")
+        raise PeerUnreachable(f"{url}: unexpected response: {response}")
     return response

@@ -1,4 +1,4 @@
-"""One connection between two members: HTTP/1.1 with h11, until it becomes a stream."""
+"""A connection between two members. It speaks HTTP/1.1 through h11 until it becomes a stream."""
 
 from __future__ import annotations
 
@@ -15,27 +15,27 @@ import h11
 from .headers import Headers
 from .limits import PeerLimits
 
-_KEEPALIVE: Final = (  # detects a dead host in 10 to 20 s, also for a side that only writes
+_KEEPALIVE: Final = (  # detects a dead host in 10 to 20 s, even on a write-only connection
     ("TCP_KEEPIDLE", 5),
     ("TCP_KEEPINTVL", 5),
     ("TCP_KEEPCNT", 2),
     ("TCP_USER_TIMEOUT", 15_000),
 )
 _MAX_HEAD_BYTES: Final = 16 << 10
-_BEGINNING_BYTES: Final = 16
+_PREFIX_BYTES: Final = 16
 
 
 class BadHttp(ConnectionError):
-    """Bytes that are not HTTP/1.1, or more of them than is allowed."""
+    """The peer sent invalid HTTP/1.1, or exceeded a size limit."""
 
 
-class NoAnswer(ConnectionError):
-    """The other side has closed the connection before it sent anything."""
+class NoResponse(ConnectionError):
+    """The peer closed the connection without sending anything."""
 
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """The head of a request."""
+    """The method, path and headers of an HTTP request."""
 
     method: str
     path: str
@@ -44,34 +44,34 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """An answer."""
+    """An HTTP response."""
 
     status: int
     body: bytes = b""
     headers: Headers = field(default_factory=dict[str, str])
 
     @classmethod
-    def saying(cls, status: int, text: str) -> Self:
-        """Return an answer of one line of text."""
+    def plain_text(cls, status: int, text: str) -> Self:
+        """Return a plain-text response with a one-line body."""
         return cls(status, f"{text}\n".encode(), {"content-type": "text/plain; charset=utf-8"})
 
     @property
     def text(self) -> str:
-        """The beginning of the body, as one line."""
+        """The start of the body, as a single line."""
         return " ".join(self.body[:300].decode(errors="replace").split())
 
     def __str__(self) -> str:
         return f"{self.status} {self.text}".rstrip()
 
 
-class Connection(asyncio.Protocol):
-    """Either side of a connection, for one task at a time.
+class PeerConnection(asyncio.Protocol):
+    """The client or server side of a peer connection, for use by one task at a time.
 
-    No method has a time limit. Those that wait raise ``ConnectionError`` if the connection ends.
+    No method has a timeout. Methods that wait raise ``ConnectionError`` if the connection closes.
     """
 
     def __init__(self, limits: PeerLimits, host: str | None = None) -> None:
-        """``host`` is what was dialed; None: the connection was accepted."""
+        """Create a client connection to ``host``, or a server connection if it is None."""
         self._loop = asyncio.get_running_loop()
         self._limits = limits
         self._host = host
@@ -79,20 +79,20 @@ class Connection(asyncio.Protocol):
         self._transport: asyncio.Transport
         self._unread_bytes = 0
         self._changed = asyncio.Event()
-        self._take: Callable[[bytes], None] | None = None
-        """Gets what arrives, once this is a stream."""
+        self._on_data: Callable[[bytes], None] | None = None
+        """The callback for incoming data, once the connection is a stream."""
         self._abort_timer: asyncio.TimerHandle | None = None
-        self._beginning = b""
+        self._first_bytes = b""
         self.closed: asyncio.Future[None] = self._loop.create_future()
         """Done when the socket is closed."""
         self.reason = ""
-        """Why it has ended."""
+        """The reason why the connection was closed."""
         self.paused = False
-        """The write buffer is full."""
+        """Whether the write buffer is full."""
         self.on_writable: Callable[[], None] = lambda: None
-        """Called when ``paused`` is False again."""
+        """Called when the write buffer has drained and ``paused`` is cleared."""
 
-    # Life
+    # Lifecycle
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
@@ -100,20 +100,20 @@ class Connection(asyncio.Protocol):
         _tune(transport.get_extra_info("socket"))
 
     def close(self) -> None:
-        """Close after sending what was written; abort if that takes ``close_seconds``."""
+        """Flush the write buffer and close, or abort after ``close_seconds``."""
         if self._abort_timer is None and not self.closed.done():
-            self.reason = self.reason or "closed by us"
+            self.reason = self.reason or "closed locally"
             self._transport.close()
             self._abort_timer = self._loop.call_later(self._limits.close_seconds, self.abort)
 
-    def abort(self, reason: str = "closed by us") -> None:
-        """Close at once, without sending what is buffered."""
+    def abort(self, reason: str = "closed locally") -> None:
+        """Close immediately, discarding the write buffer."""
         if not self.closed.done():
             self.reason = self.reason or reason
             self._transport.abort()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.reason = self.reason or (str(exc) if exc else "") or "closed by the other side"
+        self.reason = self.reason or (str(exc) if exc else "") or "closed by the peer"
         if self._abort_timer is not None:
             self._abort_timer.cancel()
         if not self.closed.done():
@@ -130,48 +130,48 @@ class Connection(asyncio.Protocol):
 
     @property
     def certificate(self) -> object:
-        """What ``ssl`` says of the other side's certificate; None without one."""
+        """The peer's certificate as decoded by ``ssl``, or None."""
         return self._transport.get_extra_info("peercert")
 
-    # Bytes
+    # Raw I/O
 
     def data_received(self, data: bytes) -> None:
-        if self._take is not None:
-            self._take(data)
+        if self._on_data is not None:
+            self._on_data(data)
             return
-        self._beginning = self._beginning or data[:_BEGINNING_BYTES]
+        self._first_bytes = self._first_bytes or data[:_PREFIX_BYTES]
         self._http.receive_data(data)
         self._unread_bytes += len(data)
         if self._unread_bytes > self._limits.chunk_bytes:
             self._transport.pause_reading()
         self._changed.set()
 
-    async def beginning(self) -> bytes:
-        """Wait for the other side's first bytes; empty if it has closed without any."""
-        while not self._beginning and not self.closed.done():
+    async def first_bytes(self) -> bytes:
+        """Return the first bytes received, or nothing if the peer closed without sending any."""
+        while not self._first_bytes and not self.closed.done():
             await self._change()
-        return self._beginning
+        return self._first_bytes
 
-    def stream_to(self, take: Callable[[bytes], None]) -> None:
-        """End HTTP: pass on to ``take`` all that follows the head that was received."""
-        self._take = take
+    def stream_to(self, on_data: Callable[[bytes], None]) -> None:
+        """Stop parsing HTTP, and pass all data after the received headers to ``on_data``."""
+        self._on_data = on_data
         if early := self._http.trailing_data[0]:
-            take(early)
+            on_data(early)
         if self.is_open:
             self._transport.resume_reading()
 
     def write(self, data: bytes) -> None:
-        """Send bytes as they are."""
+        """Send raw bytes."""
         if self.is_open:
             self._transport.write(data)
 
     @property
     def unsent_bytes(self) -> int:
-        """Bytes written that the operating system has not taken yet."""
+        """The number of bytes in the write buffer."""
         return self._transport.get_write_buffer_size() if self.is_open else 0
 
     async def drained(self) -> None:
-        """Wait while ``paused``, unless the connection has ended."""
+        """Wait until the write buffer has drained or the connection is closed."""
         while self.paused and not self.closed.done():
             await self._change()
 
@@ -187,25 +187,25 @@ class Connection(asyncio.Protocol):
         self._changed.clear()
         await self._changed.wait()
 
-    # The side that has dialed
+    # Client side
 
-    async def call(self, request: Request, body: bytes, max_answer_bytes: int) -> Response:
-        """Send a request, and return the answer."""
+    async def call(self, request: Request, body: bytes, max_response_bytes: int) -> Response:
+        """Send a request and return the response."""
         self.write(self._request(request, len(body)) + self._encode(h11.Data(body), _END))
-        return await self.response(max_answer_bytes)
+        return await self.response(max_response_bytes)
 
     def begin_upload(self, request: Request, length: int) -> None:
-        """Send the head of a request whose body follows by :meth:`upload`."""
+        """Send the request headers. Send the body with :meth:`upload`."""
         self.write(self._request(request, length))
 
     def upload(self, part: bytes) -> None:
-        """Send a part of the body; an empty one ends it."""
+        """Send a chunk of the request body. An empty chunk ends the body."""
         self.write(self._encode(h11.Data(part) if part else _END))
 
     async def open_stream(self, request: Request) -> Response:
-        """Ask for a stream. If the answer is 200, its body is left for :meth:`stream_to`.
+        """Request a stream. The body of a 200 response is left for :meth:`stream_to`.
 
-        The request says HTTP/1.0, so that Go does not divide the answer into chunks.
+        The request claims HTTP/1.0, so that Go's server does not use chunked encoding.
         """
         head = self._request(request, None) + self._encode(_END)
         self.write(head.replace(b" HTTP/1.1\r\n", b" HTTP/1.0\r\n", 1))
@@ -215,7 +215,7 @@ class Connection(asyncio.Protocol):
         return Response(status, await self.body(_MAX_HEAD_BYTES), headers)
 
     async def response(self, max_bytes: int) -> Response:
-        """Return the answer. Raises ``NoAnswer``, ``BadHttp``."""
+        """Read the response. Raises ``NoResponse`` or ``BadHttp``."""
         status, headers = await self._response_head()
         return Response(status, await self.body(max_bytes), headers)
 
@@ -225,22 +225,22 @@ class Connection(asyncio.Protocol):
             headers["content-length"] = str(length)
         try:
             head = h11.Request(method=request.method, target=request.path, headers=_raw(headers))
-        except h11.LocalProtocolError:  # its text has the value, which may be a token
-            raise BadHttp("a URL or a token cannot be written into a header") from None
+        except h11.LocalProtocolError:  # h11's message quotes the value, which may be a token
+            raise BadHttp("a URL or token is not a valid HTTP header value") from None
         return self._encode(head)
 
     async def _response_head(self) -> tuple[int, Headers]:
-        if not await self.beginning():
-            raise NoAnswer(f"no answer: {self.reason}")
+        if not await self.first_bytes():
+            raise NoResponse(f"no response: {self.reason}")
         head = await self._next()
         if not isinstance(head, h11.Response):
-            raise ConnectionError(f"no answer: {self.reason or 'only an interim one'}")
+            raise ConnectionError(f"no response: {self.reason or 'got only a 1xx status'}")
         return head.status_code, _headers_of(head)
 
-    # The side that has accepted
+    # Server side
 
     async def request(self) -> Request | None:
-        """Return the head of the next request; None: the caller has closed the connection."""
+        """Read the next request's headers, or return None if the client has disconnected."""
         head = await self._next()
         if not isinstance(head, h11.Request):
             return None
@@ -248,7 +248,7 @@ class Connection(asyncio.Protocol):
         return Request(head.method.decode(), path, _headers_of(head))
 
     def respond(self, response: Response, headers: Headers) -> None:
-        """Answer the request, with these headers beside those of the response."""
+        """Send the response, adding ``headers`` to its own."""
         fields = {**headers, **response.headers, "content-length": str(len(response.body))}
         if response.status == HTTPStatus.NO_CONTENT:
             del fields["content-length"]
@@ -256,11 +256,11 @@ class Connection(asyncio.Protocol):
         head = h11.Response(status_code=status, headers=_raw(fields), reason=status.phrase)
         try:
             self.write(self._encode(head, h11.Data(response.body), _END))
-        except h11.LocalProtocolError:  # as for HEAD, which takes no body
+        except h11.LocalProtocolError:  # for example, a response to HEAD cannot have a body
             self.abort()
 
     def begin_stream(self, headers: Headers) -> None:
-        """Answer the request with a body that only ends with the connection: it needs no chunks."""
+        """Start a response whose body lasts until the connection closes, without chunking."""
         lines = ["HTTP/1.1 200 OK", "connection: close", *map(": ".join, headers.items())]
         self.write(("\r\n".join(lines) + "\r\n\r\n").encode())
         self.stream_to(lambda _: None)
@@ -268,24 +268,24 @@ class Connection(asyncio.Protocol):
     # Both sides
 
     async def part(self) -> bytes:
-        """Return the next part of the body that is being received; empty at its end."""
+        """Return the next chunk of the incoming body, or an empty one at its end."""
         while isinstance(event := await self._next(), h11.Data):
             if event.data:
                 return bytes(event.data)
         return b""
 
     async def body(self, max_bytes: int) -> bytes:
-        """Return the whole body that is being received. Raises ``BadHttp`` for a longer one."""
+        """Return the whole incoming body. Raises ``BadHttp`` if it exceeds ``max_bytes``."""
         parts, size = [], 0
         while part := await self.part():
             parts.append(part)
             size += len(part)
             if size > max_bytes:
-                raise BadHttp(f"a body of more than {max_bytes} bytes")
+                raise BadHttp(f"the body exceeds {max_bytes} bytes")
         return b"".join(parts)
 
     def reuse(self) -> bool:
-        """Prepare for another request; return False if the connection cannot carry one."""
+        """Prepare for another request, and return whether the connection can be reused."""
         http = self._http
         if not (self.is_open and http.our_state is h11.DONE and http.their_state is h11.DONE):
             return False

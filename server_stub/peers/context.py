@@ -1,4 +1,4 @@
-"""What all connections of one member share."""
+"""State that all of a member's peer connections share."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import Any
 
 from ..rate_limited_log import RateLimitedLog
 from . import legacy_protocol
-from .connection import Connection
+from .connection import PeerConnection
 from .dialer import Dialer
 from .headers import Identity, Program
 from .limits import PeerLimits
@@ -39,29 +39,29 @@ class TransportContext:
         greeting = legacy_protocol.greeting(identity.cluster_id, identity.id)
         self.dialer = Dialer(tls_client, limits, self.track, greeting)
         self.receiver: Receiver
-        """Set by :meth:`.peers.Peers.start`, before anything can arrive."""
+        """Set by :meth:`.peers.Peers.start`, before any data can arrive."""
         self.encoder = Encoder()
         self.traffic: dict[int, Traffic] = defaultdict(Traffic)
-        self.connections: set[Connection] = set()
+        self.connections: set[PeerConnection] = set()
         self.connections_changed = asyncio.Event()
-        """Set for a moment when ``connected_since`` of a member becomes or stops being None."""
+        """Pulsed whenever a peer connects or disconnects."""
         self.tasks: set[asyncio.Task[None]] = set()
         self.closing = False
-        """From now on the receiver is not called."""
+        """Whether shutdown has begun. The receiver is not called after that."""
         now = asyncio.get_running_loop().time
         self.limited_log = RateLimitedLog(log, limits.log_interval_seconds, now)
         self._unreachable: set[int] = set()
         self._removed = False
 
-    def patience_ticks(self, program: Program) -> int:
-        """Return for how many ticks a member may be silent."""
+    def read_timeout_ticks(self, program: Program) -> int:
+        """Return how many ticks a stream from this peer may stay silent."""
         limits = self.limits
         if program.is_bundled:
             return limits.silent_ticks
         return max(limits.silent_ticks, math.ceil(limits.etcd_silent_seconds / self.tick_seconds))
 
     async def close(self) -> None:
-        """End all tasks and connections."""
+        """Cancel all tasks and close all connections."""
         for task in self.tasks:
             task.cancel()
         await asyncio.gather(*self.tasks, return_exceptions=True)
@@ -71,7 +71,7 @@ class TransportContext:
             await connection.wait_closed()
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Start a task, which :meth:`close` cancels."""
+        """Start a task that :meth:`close` will cancel."""
         task = asyncio.create_task(work)
         self.tasks.add(task)
         task.add_done_callback(self._ended)
@@ -80,22 +80,22 @@ class TransportContext:
     def _ended(self, task: asyncio.Task[None]) -> None:
         self.tasks.discard(task)
         if not task.cancelled() and task.exception() is not None:
-            log.error("a task of the peer transport has failed", exc_info=task.exception())
+            log.error("a peer transport task failed", exc_info=task.exception())
 
-    def track(self, connection: Connection) -> None:
-        """Have :meth:`close` close this new connection too."""
+    def track(self, connection: PeerConnection) -> None:
+        """Register a new connection, so that :meth:`close` closes it."""
         if self.closing:
             connection.abort()
         self.connections.add(connection)
         connection.closed.add_done_callback(lambda _: self.connections.discard(connection))
 
     def connection_changed(self) -> None:
-        """Wake what waits for a connection to be made or lost."""
+        """Wake the tasks that wait for a peer to connect or disconnect."""
         self.connections_changed.set()
         self.connections_changed.clear()
 
     def report_unreachable(self, peer_id: int) -> None:
-        """Report to the receiver, in the next turn of the loop, that messages were lost."""
+        """Tell the receiver, on the next loop iteration, that messages to a peer were lost."""
         if not self._unreachable:
             asyncio.get_running_loop().call_soon(self._flush_unreachable)
         self._unreachable.add(peer_id)
@@ -107,7 +107,7 @@ class TransportContext:
                 self.receiver.unreachable(peer_id)
 
     def report_removed(self) -> None:
-        """Report to the receiver, once, that this member was removed, as a peer says."""
+        """Tell the receiver, at most once, that a peer reported this member's removal."""
         if not self._removed and not self.closing:
             self._removed = True
             self.receiver.removed()

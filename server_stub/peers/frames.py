@@ -1,17 +1,17 @@
-"""The formats of the two streams between members, without I/O. Numbers are 8 bytes, big-endian.
+"""Sans-I/O codecs for the two rafthttp stream types. Integers are 8 bytes, big-endian.
 
-``message``: a length and a ``raftpb.Message``, again and again.
+The ``message`` stream is a sequence of length-prefixed ``raftpb.Message``.
 
-``msgapp`` has the messages with entries. The first byte of a frame says what follows:
+The ``msgapp`` stream carries the messages with entries. The first byte of a frame is its type:
 
-    =  ==========================================================================
-    0  nothing: a sign of life
-    1  a short append: the number of entries, each with its length; commit index
-    2  a length and a whole message
-    =  ==========================================================================
+    =  ======================================================================================
+    0  a link heartbeat, with no payload
+    1  a short append: the entry count, the length-prefixed entries, and the commit index
+    2  a full, length-prefixed message
+    =  ======================================================================================
 
-A short append continues the frame before it, in the same term, so it needs no ids, terms or index.
-Both sides keep the term and the last index, for each connection.
+A short append continues the previous frame in the same term, so it omits the IDs, terms and index.
+Both ends of a connection track the term and the last index.
 
 Source: etcd's server/etcdserver/api/rafthttp (msg_codec.go, msgappv2_codec.go).
 """
@@ -31,33 +31,33 @@ from .wire import BadMessage, Encoder, check_plain, decode
 
 MESSAGES: Final = "message"
 APPENDS: Final = "msgapp"
-"""The names of the streams in their paths."""
+"""The stream types, as they appear in URL paths."""
 
 NUMBER: Final = struct.Struct(">Q")
 _SHORT_HEAD: Final = struct.Struct(">BQ")
-_ALIVE, _SHORT, _WHOLE = range(3)
-_MOST_IN_SHORT: Final = 6
-"""More entries are read faster as one message, and are not larger: lengths are shorter there."""
+_LINK_HEARTBEAT, _SHORT, _FULL = range(3)
+_MAX_SHORT_ENTRIES: Final = 6
+"""With more entries, a full message decodes faster, and its varint lengths keep it as small."""
 _HEARTBEAT: Final = raftpb.Message(type=raftpb.MsgHeartbeat).SerializeToString()
 
 
 def with_length(encoder: Encoder, message: Message) -> tuple[bytes, ...]:
-    """Return a message behind its length, in parts."""
+    """Return the buffers of a length-prefixed message."""
     head, entries = encoder.encode(message)
     return NUMBER.pack(len(head) + len(entries)), head, entries
 
 
 class _Incomplete(Exception):
-    """The data ends within a frame, which is known to go at least up to ``end``."""
+    """The data ends inside a frame that extends at least to offset ``end``."""
 
     def __init__(self, end: int) -> None:
         self.end = end
 
 
 class Format(ABC):
-    """One connection's frames: a member either writes them or reads them."""
+    """The codec of one stream connection. An instance either writes or reads."""
 
-    SIGN_OF_LIFE: ClassVar[bytes]
+    LINK_HEARTBEAT: ClassVar[bytes]
 
     def __init__(self, encoder: Encoder, sender: int, target: int, max_frame_bytes: int) -> None:
         self._encoder = encoder
@@ -65,12 +65,12 @@ class Format(ABC):
         self._target = target
         self._max_frame_bytes = max_frame_bytes
         self._rest = bytearray()
-        """The beginning of a frame."""
+        """The buffered start of an incomplete frame."""
         self._needed_bytes = 0
 
     @abstractmethod
     def write(self, message: Message) -> Sequence[bytes]:
-        """Return the next frame, in parts. It must be sent: later ones may depend on it."""
+        """Return the next frame's buffers, which must be sent because later frames depend on it."""
 
     def read(self, data: bytes) -> Sequence[Message]:
         """Return the messages that ``data`` completes. Raises ``BadMessage``."""
@@ -91,20 +91,20 @@ class Format(ABC):
             self._rest += data[start:]
         if self._rest and self._needed_bytes > self._max_frame_bytes:
             raise BadMessage(
-                f"a message of {self._needed_bytes} bytes or more, above {self._max_frame_bytes}:"
-                " give all members the same --max-request-bytes"
+                f"a message of at least {self._needed_bytes} bytes, over the limit of"
+                f" {self._max_frame_bytes}: use the same --max-request-bytes on all members"
             )
         return messages
 
     @abstractmethod
     def _read_frame(self, data: bytes, start: int) -> tuple[Message | None, int]:
-        """Return the message at ``start``, None for a sign of life, and where its frame ends."""
+        """Return the message at ``start``, or None for a link heartbeat, and the frame's end."""
 
 
 class MessageFormat(Format):
-    """The format of the stream ``message``. Its sign of life is a heartbeat from and to no one."""
+    """The ``message`` stream codec. Its link heartbeat is a MsgHeartbeat without member IDs."""
 
-    SIGN_OF_LIFE = NUMBER.pack(len(_HEARTBEAT)) + _HEARTBEAT
+    LINK_HEARTBEAT = NUMBER.pack(len(_HEARTBEAT)) + _HEARTBEAT
 
     def write(self, message: Message) -> Sequence[bytes]:
         return with_length(self._encoder, message)
@@ -119,9 +119,9 @@ class MessageFormat(Format):
 
 
 class AppendFormat(Format):
-    """The format of the stream ``msgapp``."""
+    """The ``msgapp`` stream codec."""
 
-    SIGN_OF_LIFE = bytes([_ALIVE])
+    LINK_HEARTBEAT = bytes([_LINK_HEARTBEAT])
     _term = 0
     _index = 0
 
@@ -131,10 +131,10 @@ class AppendFormat(Format):
             message.index == self._index
             and message.term == message.log_term == self._term
             and message.type == raftpb.MsgApp
-            and len(entries) <= _MOST_IN_SHORT
+            and len(entries) <= _MAX_SHORT_ENTRIES
         ):
             self._continue_after(message)
-            return bytes([_WHOLE]), *with_length(self._encoder, message)
+            return bytes([_FULL]), *with_length(self._encoder, message)
         parts = [_SHORT_HEAD.pack(_SHORT, len(entries))]
         for entry in entries:
             data = entry.SerializeToString()
@@ -147,10 +147,10 @@ class AppendFormat(Format):
         kind = data[start]
         if kind == _SHORT:
             return self._read_short(data, start + 1)
-        if kind == _ALIVE:
+        if kind == _LINK_HEARTBEAT:
             return None, start + 1
-        if kind != _WHOLE:
-            raise BadMessage(f"a frame of unknown kind {kind}")
+        if kind != _FULL:
+            raise BadMessage(f"a frame of unknown type {kind}")
         end = _end_of_sized(data, start + 1)
         message = decode(data[start + 1 + NUMBER.size : end])
         check_plain(message, self._sender, self._target)
@@ -158,25 +158,25 @@ class AppendFormat(Format):
         return message, end
 
     def _read_short(self, data: bytes, start: int) -> tuple[Message, int]:
-        count, place = _number_at(data, start), start + NUMBER.size
-        if (least := place + count * NUMBER.size) > len(data):
-            raise _Incomplete(least)
+        count, offset = _number_at(data, start), start + NUMBER.size
+        if (min_end := offset + count * NUMBER.size) > len(data):
+            raise _Incomplete(min_end)
         serialized = []
         for _ in range(count):
-            end = _end_of_sized(data, place)
-            serialized.append(data[place + NUMBER.size : end])
-            place = end
-        commit = _number_at(data, place)
+            end = _end_of_sized(data, offset)
+            serialized.append(data[offset + NUMBER.size : end])
+            offset = end
+        commit = _number_at(data, offset)
         try:
             entries = list(map(raftpb.Entry.FromString, serialized))
         except DecodeError:
-            raise BadMessage("an append with what is no entry") from None
+            raise BadMessage("an append with an invalid entry") from None
         term, index = self._term, self._index
         self._index += count
         message = Message(
             raftpb.MsgApp, self._target, self._sender, term, term, index, entries or (), commit
         )
-        return message, place + NUMBER.size
+        return message, offset + NUMBER.size
 
     def _continue_after(self, message: Message) -> None:
         self._term = message.term
@@ -194,7 +194,7 @@ def _number_at(data: bytes, start: int) -> int:
 
 
 def _end_of_sized(data: bytes, start: int) -> int:
-    """Return where the bytes end whose length is at ``start``."""
+    """Return the end offset of the length-prefixed field at ``start``."""
     end = start + NUMBER.size + _number_at(data, start)
     if end > len(data):
         raise _Incomplete(end)

@@ -1,6 +1,6 @@
-"""What one member asks another one, besides Raft: about leases, hashes and promotions.
+"""The client for non-Raft peer requests: leases, hashes and learner promotion.
 
-:mod:`.answers` is the other side.
+:mod:`.http_handlers` is the server side.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ from ...protos.etcdserverpb import (
 from ...protos.leasepb import LeaseInternalRequest, LeaseInternalResponse
 from ..cluster.membership import ClusterMember, members_from_json
 from ..mvcc.hashing import KVHash
-from .calls import Calls, within
 from .connection import Request, Response
 from .context import TransportContext
 from .headers import JSON, PROTOBUF
+from .pool import ConnectionPool, within
 from .receiver import PeerUnreachable
 from .renewals import Renewals
 
@@ -39,14 +39,14 @@ HASH_KV: Final = Request("GET", "/members/hashkv", JSON)
 RENEWAL: Final = Request("POST", "/leases", PROTOBUF)
 TIME_TO_LIVE: Final = Request("POST", "/leases/internal", PROTOBUF)
 PROMOTION: Final = Request("POST", "/members/promote/")
-"""The learner's id follows, in decimal, unlike all other ids."""
+"""The learner's ID is appended in decimal, although IDs are hexadecimal everywhere else."""
 DOWNGRADE: Final = Request("GET", "/downgrade/enabled")
 EXACT: Final = "exact"
 """Marks a hash request from a bundled member that does not need ``KVHash.legacy_hash``."""
 ANEW: Final = "anew"
-"""In the question for a hash, which etcd ignores: of the store as it is, not of a compaction."""
+"""A hash request field that bypasses the hash cached by a compaction. etcd ignores it."""
 
-IN_ETCDS_WORDS: Final[Mapping[Refusal, tuple[int, str]]] = {
+ERROR_RESPONSES: Final[Mapping[Refusal, tuple[int, str]]] = {
     errors.LEASE_NOT_FOUND: (HTTPStatus.NOT_FOUND, "lease not found"),
     errors.MEMBER_NOT_FOUND: (HTTPStatus.NOT_FOUND, "membership: ID not found"),
     errors.NOT_A_LEARNER: (
@@ -56,7 +56,7 @@ IN_ETCDS_WORDS: Final[Mapping[Refusal, tuple[int, str]]] = {
     errors.LEARNER_NOT_READY: (HTTPStatus.PRECONDITION_FAILED, errors.LEARNER_NOT_READY.text),
     errors.TIMEOUT_APPLIED_INDEX: (HTTPStatus.REQUEST_TIMEOUT, errors.TIMEOUT_APPLIED_INDEX.text),
 }
-"""What an etcd tells its client about. After any other refusal it asks again until its timeout."""
+"""The errors that etcd passes on to its client. It retries any other error until its timeout."""
 _REFUSALS: Final[Mapping[str, Refusal]] = {
     **{
         text: each
@@ -64,62 +64,62 @@ _REFUSALS: Final[Mapping[str, Refusal]] = {
         if isinstance(each, Refusal)
         for text in (each.text, each.text.removeprefix("etcdserver: "))
     },
-    **{text: refusal for refusal, (_, text) in IN_ETCDS_WORDS.items()},
+    **{text: refusal for refusal, (_, text) in ERROR_RESPONSES.items()},
 }
-"""By their texts. The status is not enough: a 404 of a proxy must not end a lease."""
+"""Errors by message. The status alone is ambiguous: a proxy's 404 must not expire a lease."""
 
 
-class Questions:
-    """Asks one member.
+class PeerClient:
+    """The client for non-Raft requests to one peer.
 
-    Each method raises ``Refused`` for a refusal that the member names, and ``PeerUnreachable`` if
-    there is no usable answer in time.
+    Every method raises ``Refused`` if the peer returns a known etcd error, and ``PeerUnreachable``
+    if no valid response arrives in time.
     """
 
     def __init__(
-        self, context: TransportContext, calls: Calls, is_bundled: Callable[[], bool]
+        self, context: TransportContext, pool: ConnectionPool, is_bundled: Callable[[], bool]
     ) -> None:
-        self._calls = calls
+        self._pool = pool
         self._is_bundled = is_bundled
-        self._slices = asyncio.Semaphore(context.limits.max_calls)
-        self._renewals = Renewals(context, calls)
+        self._slots = asyncio.Semaphore(context.limits.max_calls)
+        self._renewals = Renewals(context, pool)
 
     async def probe(self, timeout_seconds: float) -> None:
-        """Wait for an answer that takes no work."""
+        """Send a no-op request and wait for the response."""
         async with within(timeout_seconds):
-            await self._calls.call(PROBING, b"")
+            await self._pool.call(PROBING, b"")
 
     async def renew_lease(self, lease_id: int, timeout_seconds: float) -> int:
-        """Let the leader renew a lease; return its TTL in seconds."""
+        """Renew a lease on the leader, and return its TTL in seconds."""
         body = LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
-        losses = self._calls.losses
+        aborts = self._pool.aborts
         async with within(timeout_seconds):
             if self._is_bundled() and (renewed := await self._renewals.renew(lease_id)):
                 return renewed
-            response = await self._in_turn(RENEWAL, body, losses)
-        with _reading(response):
+            response = await self._call_limited(RENEWAL, body, aborts)
+        with _decoding(response):
             ttl_seconds: int = LeaseKeepAliveResponse.FromString(response.body).TTL
         return ttl_seconds
 
     async def time_to_live(
         self, request: LeaseTimeToLiveRequest, timeout_seconds: float
     ) -> LeaseTimeToLiveResponse:
-        """Return how long a lease has left at the leader."""
+        """Return a lease's remaining TTL according to the leader."""
         body = LeaseInternalRequest(LeaseTimeToLiveRequest=request).SerializeToString()
-        response = await self._ask(TIME_TO_LIVE, body, timeout_seconds)
-        with _reading(response):
+        response = await self._call(TIME_TO_LIVE, body, timeout_seconds)
+        with _decoding(response):
             return LeaseInternalResponse.FromString(response.body).LeaseTimeToLiveResponse
 
     async def hash_kv(self, revision: int, timeout_seconds: float, *, anew: bool) -> KVHash:
-        """Return the member's hash at a revision.
+        """Return the peer's KV hash at a revision.
 
-        For that of a recent compaction it is what the compaction has found, unless the member is a
-        bundled one and is asked to compute it ``anew``.
+        For the revision of a recent compaction, the peer returns the hash that the compaction
+        computed. With ``anew``, a bundled member recomputes it instead.
         """
         body = json.dumps({"revision": revision, ANEW: anew, EXACT: True}).encode()
-        response = await self._ask(HASH_KV, body, timeout_seconds)
-        with _reading(response):
-            found = json.loads(response.body)  # without what is 0
+        response = await self._call(HASH_KV, body, timeout_seconds)
+        with _decoding(response):
+            found = json.loads(response.body)  # zero-valued fields are omitted
             return KVHash(
                 int(found.get("hash", 0)),
                 int(found.get("compact_revision", 0)),
@@ -130,33 +130,33 @@ class Questions:
     async def promote(
         self, learner: int, token: str, timeout_seconds: float
     ) -> Sequence[ClusterMember]:
-        """Let the leader make a learner a voter, for the client with ``token``; return all."""
+        """Ask the leader to promote a learner, with the client's ``token``. Return the members."""
         headers = {"authorization": token} if token else {}
         request = Request(PROMOTION.method, f"{PROMOTION.path}{learner}", headers)
-        response = await self._ask(request, b"", timeout_seconds)
-        with _reading(response):
+        response = await self._call(request, b"", timeout_seconds)
+        with _decoding(response):
             return members_from_json(response.body)
 
-    async def _ask(self, request: Request, body: bytes, timeout_seconds: float) -> Response:
+    async def _call(self, request: Request, body: bytes, timeout_seconds: float) -> Response:
         async with within(timeout_seconds):
-            return await self._in_turn(request, body, self._calls.losses)
+            return await self._call_limited(request, body, self._pool.aborts)
 
-    async def _in_turn(self, request: Request, body: bytes, losses: int) -> Response:
-        """Ask once few enough questions are open, unless the member was lost meanwhile."""
-        async with self._slices:
-            if losses != self._calls.losses:
-                raise PeerUnreachable("the member was lost")
-            return await self._calls.call(request, body)
+    async def _call_limited(self, request: Request, body: bytes, aborts: int) -> Response:
+        """Send a request when a slot is free, unless the peer has disconnected in the meantime."""
+        async with self._slots:
+            if aborts != self._pool.aborts:
+                raise PeerUnreachable("the peer disconnected")
+            return await self._pool.call(request, body)
 
 
 @contextmanager
-def _reading(response: Response) -> Iterator[None]:
-    """Raise for an answer that is a refusal, or that the block cannot read."""
+def _decoding(response: Response) -> Iterator[None]:
+    """Raise for an error response, or if the block fails to decode the response."""
     if response.status != HTTPStatus.OK:
         if response.text in _REFUSALS:
             raise Refused(_REFUSALS[response.text])
-        raise PeerUnreachable(f"it answers {response}")
+        raise PeerUnreachable(f"unexpected response: {response}")
     try:
         yield
     except (DecodeError, ValueError, TypeError, AttributeError) as error:
-        raise PeerUnreachable(f"its answer cannot be read: {error}") from None
+        raise PeerUnreachable(f"cannot decode the response: {error}") from None

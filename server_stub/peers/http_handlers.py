@@ -1,4 +1,4 @@
-"""Answers the questions of other members, and of servers that are about to join."""
+"""Handlers for non-Raft requests from peers and from servers that are about to join."""
 
 from __future__ import annotations
 
@@ -18,29 +18,29 @@ from ...protos.leasepb import LeaseInternalRequest, LeaseInternalResponse
 from ..cluster.membership import members_to_json
 from ..version import versions_of
 from . import http_client, renewals
-from .connection import Connection, Request, Response
+from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .headers import CLUSTER_ID, JSON, PROTOBUF, Rejected
 
-NOT_FOUND: Final = Response.saying(HTTPStatus.NOT_FOUND, "404 page not found")
+NOT_FOUND: Final = Response.plain_text(HTTPStatus.NOT_FOUND, "404 page not found")
 
-Answer = Callable[[Request, bytes], Awaitable[Response]]
+Handler = Callable[[Request, bytes], Awaitable[Response]]
 
 
 def check_method(request: Request, method: str) -> None:
-    """Raise ``Rejected`` for a request with another method."""
+    """Raise ``Rejected`` unless the request uses ``method``."""
     if request.method != method:
-        raise Rejected(HTTPStatus.METHOD_NOT_ALLOWED, f"{request.path[:50]} takes only {method}")
+        raise Rejected(HTTPStatus.METHOD_NOT_ALLOWED, f"{request.path[:50]} requires {method}")
 
 
-class Answers:
-    """Everything at the peer port that is not Raft."""
+class PeerHandlers:
+    """The non-Raft endpoints of the peer port."""
 
     def __init__(self, context: TransportContext) -> None:
         self._context = context
-        self._routes: Mapping[str, tuple[str, Answer]] = {
-            question.path: (question.method, answer)
-            for question, answer in (
+        self._routes: Mapping[str, tuple[str, Handler]] = {
+            request.path: (request.method, handler)
+            for request, handler in (
                 (http_client.PROBING, self._probing),
                 (http_client.MEMBERS, self._members),
                 (http_client.VERSION, self._version),
@@ -53,13 +53,13 @@ class Answers:
             )
         }
 
-    async def answer(self, connection: Connection, request: Request) -> Response:
-        """Return the answer to a request; give up when the caller does. Raises ``Rejected``."""
+    async def handle(self, connection: PeerConnection, request: Request) -> Response:
+        """Handle a request, and cancel it if the client disconnects. Raises ``Rejected``."""
         limits = self._context.limits
         route = self._routes.get(request.path.rstrip("0123456789"))
         if route is None:
             return NOT_FOUND
-        method, answer = route
+        method, handler = route
         check_method(request, method)
         if CLUSTER_ID in request.headers:
             self._context.identity.check_cluster(request.headers)
@@ -69,10 +69,10 @@ class Answers:
         assert task is not None
         connection.closed.add_done_callback(task.cancel)
         try:
-            return await answer(request, body)
+            return await handler(request, body)
         except Refused as refused:
             other = HTTPStatus.BAD_REQUEST, refused.refusal.text
-            return Response.saying(*http_client.IN_ETCDS_WORDS.get(refused.refusal, other))
+            return Response.plain_text(*http_client.ERROR_RESPONSES.get(refused.refusal, other))
         except DecodeError:
             raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
         finally:
@@ -95,14 +95,14 @@ class Answers:
 
     async def _hash_kv(self, request: Request, body: bytes) -> Response:
         try:
-            asked = json.loads(body)
-            revision, anew = asked.get("revision", 0), asked.get(http_client.ANEW) is True
+            fields = json.loads(body)
+            revision, anew = fields.get("revision", 0), fields.get(http_client.ANEW) is True
             if not isinstance(revision, int) or abs(revision) >= 1 << 63:
                 raise ValueError
         except (ValueError, AttributeError, RecursionError):
             raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
         found = await self._context.receiver.hash_kv(revision, anew=anew)
-        is_legacy = http_client.ANEW in asked and http_client.EXACT not in asked
+        is_legacy = http_client.ANEW in fields and http_client.EXACT not in fields
         if is_legacy and found.legacy_hash is not None:
             found = found._replace(hash=found.legacy_hash)
         return _json(
@@ -124,17 +124,18 @@ class Answers:
         return Response(HTTPStatus.OK, renewals.pack(ttls))
 
     async def _time_to_live(self, request: Request, body: bytes) -> Response:
-        asked = LeaseInternalRequest.FromString(body).LeaseTimeToLiveRequest
-        left = await self._context.receiver.time_to_live(asked)
-        left.header.SetInParent()  # an etcd dies of an answer without one
-        return _protobuf(LeaseInternalResponse(LeaseTimeToLiveResponse=left))
+        ttl_request = LeaseInternalRequest.FromString(body).LeaseTimeToLiveRequest
+        response = await self._context.receiver.time_to_live(ttl_request)
+        response.header.SetInParent()  # etcd crashes on a response without a header
+        return _protobuf(LeaseInternalResponse(LeaseTimeToLiveResponse=response))
 
     async def _promotion(self, request: Request, body: bytes) -> Response:
         learner = request.path.removeprefix(http_client.PROMOTION.path)
         if not 0 < len(learner) <= 20 or int(learner) >= 1 << 64:
             raise Refused(errors.MEMBER_NOT_FOUND)
         receiver = self._context.receiver
-        # A bundled member names the cluster. It has checked its client, who may have no token.
+        # A bundled member sends the cluster ID. It has already authorized its client, which may not
+        # have a token.
         if CLUSTER_ID not in request.headers:
             await receiver.check_root(request.headers.get("authorization", ""))
         return Response(HTTPStatus.OK, members_to_json(await receiver.promote(int(learner))), JSON)

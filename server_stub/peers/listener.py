@@ -1,4 +1,4 @@
-"""Accepts connections at the peer port, reads their requests, and refuses what is none."""
+"""The peer port listener, which accepts connections and reads their HTTP requests."""
 
 from __future__ import annotations
 
@@ -15,23 +15,26 @@ from urllib.parse import urlsplit
 from ..acceptor import Acceptor, bind, bind_path, bound_to, socket_path
 from ..client_certificates import CallerRules
 from . import legacy_protocol
-from .connection import BadHttp, Connection, Request, Response
+from .connection import BadHttp, PeerConnection, Request, Response
 from .context import TransportContext
 from .headers import Rejected
 
-Serve = Callable[[Connection, Request], Awaitable[Response | None]]
-"""Returns the answer to a request, or None if it keeps the connection. Raises ``Rejected``."""
+Serve = Callable[[PeerConnection, Request], Awaitable[Response | None]]
+"""A handler that returns the response, or None if it takes over the connection as a stream.
 
-_LAST: Final = {"connection": "close"}
+It may raise ``Rejected``.
+"""
+
+_CLOSE_HEADERS: Final = {"connection": "close"}
 _OTHER_PROTOCOLS: Final[Mapping[bytes, str]] = {
-    legacy_protocol.BEGINNING: legacy_protocol.ADVICE,
-    b"\x16\x03": "TLS on a port without TLS",
-    b"PRI * HTTP/2": "HTTP/2, or gRPC: this is not the port for clients",
+    legacy_protocol.GREETING_PREFIX: legacy_protocol.ADVICE,
+    b"\x16\x03": "TLS handshake on a plaintext port",
+    b"PRI * HTTP/2": "HTTP/2 or gRPC on the peer port: use the client port",
 }
 
 
-class Listener:
-    """The listening sockets, and the accepted connections that are not streams."""
+class PeerListener:
+    """The peer port's listening sockets, and the accepted connections that are not streams."""
 
     def __init__(
         self,
@@ -40,26 +43,26 @@ class Listener:
         tls: ssl.SSLContext | None,
         callers: CallerRules,
     ) -> None:
-        """``callers``: which certificates a caller may have, with ``tls``."""
+        """Create a listener. With ``tls``, ``callers`` restricts the accepted certificates."""
         self._context = context
         self._serve = serve
         self._tls = tls
         self._callers = callers
         self._acceptor = Acceptor(self._receive)
         self._pending: dict[asyncio.Task[Any], str] = {}
-        """The addresses of callers that have not sent a request yet, the oldest first."""
+        """The addresses of the connections that have not sent a request yet, oldest first."""
         self._served: Counter[bool] = Counter()
-        """The other connections, by whether they began with a request of Raft."""
+        """The number of other connections, keyed by whether their first request was for Raft."""
 
     async def listen(self, url: str) -> tuple[str, int]:
-        """Listen at a URL; return the host and port bound.
+        """Listen on a URL, and return the bound host and port.
 
-        Raises ``OSError``, or ValueError for an unusable URL.
+        Raises ``OSError``, or ``ValueError`` for an invalid URL.
         """
         parts = urlsplit(url)
         path = socket_path(parts)
         if not path and (parts.scheme not in {"http", "https"} or parts.port is None):
-            raise ValueError(f"not the URL of a member: {url}")
+            raise ValueError(f"not a valid peer URL: {url}")
         is_secure = parts.scheme in {"https", "unixs"}
         if is_secure and self._tls is None:
             raise ValueError(f"cannot listen on TLS for {url}: TLS is not configured")
@@ -72,13 +75,13 @@ class Listener:
         self._acceptor.close()
 
     def _receive(self, accepted: socket.socket, address: str, tls: ssl.SSLContext | None) -> None:
-        """Wait for a caller's first request; if too many callers wait, drop the oldest."""
+        """Start serving a new connection, evicting the oldest pending one if there are too many."""
         if len(self._pending) >= self._context.limits.max_pending:
             oldest = next(iter(self._pending))
             self._warn(self._pending.pop(oldest), "too many connections without a request")
             oldest.cancel()
         pending = _PendingConnection(accepted, tls)
-        task = self._context.spawn(self._converse(pending, address))
+        task = self._context.spawn(self._serve_connection(pending, address))
         self._pending[task] = address
 
         def ended(task: asyncio.Task[None]) -> None:
@@ -87,48 +90,53 @@ class Listener:
 
         task.add_done_callback(ended)
 
-    async def _converse(self, pending: _PendingConnection, address: str) -> None:
+    async def _serve_connection(self, pending: _PendingConnection, address: str) -> None:
         try:
             async with asyncio.timeout(self._context.limits.handshake_seconds):
                 connection = await pending.connect(self._context)
                 request = await self._first_request(connection)
         except TimeoutError:
-            self._warn(address, "no request in time")
+            self._warn(address, "timed out waiting for a request")
             return
         except OSError as error:
             self._warn(address, str(error) or type(error).__name__)
             return
         self._pending.pop(cast("asyncio.Task[Any]", asyncio.current_task()), None)
-        if request is None:  # as after a check whether the port is open
+        if request is None:  # for example, a TCP health check
             return
-        is_of_raft = request.path.startswith("/raft")  # questions must not keep these out
-        self._served[is_of_raft] += 1
+        is_raft = request.path.startswith("/raft")  # counted apart, so Raft is never starved
+        self._served[is_raft] += 1
         try:
-            is_too_many = self._served[is_of_raft] > self._context.limits.max_callers
+            is_too_many = self._served[is_raft] > self._context.limits.max_callers
             if await self._serve_all(connection, request, address, is_too_many=is_too_many):
                 pending.keep()
         except BadHttp as error:
             self._warn(address, str(error))
-        except OSError:  # the caller is gone, or has no further request
+        except OSError:  # the client disconnected, or the connection was idle too long
             pass
         finally:
-            self._served[is_of_raft] -= 1
+            self._served[is_raft] -= 1
 
-    async def _first_request(self, connection: Connection) -> Request | None:
-        beginning = await connection.beginning()
-        if beginning.startswith(legacy_protocol.BEGINNING):
+    async def _first_request(self, connection: PeerConnection) -> Request | None:
+        first_bytes = await connection.first_bytes()
+        if first_bytes.startswith(legacy_protocol.GREETING_PREFIX):
             connection.write(self._context.dialer.greeting)
-        elif beginning.startswith(legacy_protocol.MAGIC):  # it only wants to know what this is
+        elif first_bytes.startswith(legacy_protocol.MAGIC):  # a peer is probing for that protocol
             return None
         for known, reason in _OTHER_PROTOCOLS.items():
-            if beginning.startswith(known):
+            if first_bytes.startswith(known):
                 raise BadHttp(reason)
         return await connection.request()
 
     async def _serve_all(
-        self, connection: Connection, request: Request | None, address: str, *, is_too_many: bool
+        self,
+        connection: PeerConnection,
+        request: Request | None,
+        address: str,
+        *,
+        is_too_many: bool,
     ) -> bool:
-        """Answer one request after the other; return whether the last has become a stream."""
+        """Serve requests in sequence, and return whether the connection became a stream."""
         context = self._context
         while request is not None:
             try:
@@ -136,8 +144,8 @@ class Listener:
                 response = await self._serve(connection, request)
             except Rejected as rejected:
                 self._warn(address, str(rejected), rejected.event)
-                refusal = Response.saying(rejected.status, rejected.text)
-                connection.respond(refusal, {**context.identity.of_response(), **_LAST})
+                rejection = Response.plain_text(rejected.status, rejected.text)
+                connection.respond(rejection, {**context.identity.of_response(), **_CLOSE_HEADERS})
                 return False
             if response is None:
                 return True
@@ -149,7 +157,7 @@ class Listener:
                 request = await connection.request()
         return False
 
-    def _check(self, connection: Connection, *, is_too_many: bool) -> None:
+    def _check(self, connection: PeerConnection, *, is_too_many: bool) -> None:
         certificate = cast("Mapping[str, Any] | None", connection.certificate)
         if problem := self._callers.problem(certificate):
             raise Rejected(HTTPStatus.UNAUTHORIZED, "the certificate is not accepted", problem)
@@ -157,11 +165,11 @@ class Listener:
             raise Rejected(HTTPStatus.SERVICE_UNAVAILABLE, "too many connections")
 
     def _warn(self, address: str, reason: str, event: str = "") -> None:
-        """Log a refusal, rate-limited by host and by how the reason begins."""
+        """Log a rejection, rate-limited by host and by the start of the reason."""
         key = address.rpartition(":")[0], reason[:12]
-        said = {"remote-addr": address, "error": reason}
+        fields = {"remote-addr": address, "error": reason}
         text = event or "rejected connection on peer endpoint"
-        self._context.limited_log.log(key, text, extra=lambda: said)
+        self._context.limited_log.log(key, text, extra=lambda: fields)
 
 
 class _PendingConnection:
@@ -170,16 +178,16 @@ class _PendingConnection:
     def __init__(self, accepted: socket.socket, tls: ssl.SSLContext | None) -> None:
         self._accepted = accepted
         self._tls = tls
-        self._connection: Connection | None = None
-        self._is_asyncios = False
+        self._connection: PeerConnection | None = None
+        self._is_owned_by_asyncio = False
         self._is_kept = False
 
-    async def connect(self, context: TransportContext) -> Connection:
-        """Make a ``Connection`` of the socket. Raises OSError, also for TLS errors."""
-        self._is_asyncios = True
+    async def connect(self, context: TransportContext) -> PeerConnection:
+        """Wrap the socket in a connection. Raises ``OSError``, which includes TLS errors."""
+        self._is_owned_by_asyncio = True
         limits = context.limits
         _, connection = await asyncio.get_running_loop().connect_accepted_socket(
-            lambda: Connection(limits),
+            lambda: PeerConnection(limits),
             self._accepted,
             ssl=self._tls,
             ssl_handshake_timeout=limits.handshake_seconds if self._tls else None,
@@ -190,16 +198,16 @@ class _PendingConnection:
         return connection
 
     def keep(self) -> None:
-        """Leave the connection open: it has become a stream."""
+        """Keep the connection open, because it has become a stream."""
         self._is_kept = True
 
     def release(self) -> None:
         """Close the socket, unless it is kept."""
-        if not self._is_asyncios:
+        if not self._is_owned_by_asyncio:
             self._accepted.close()
         elif self._connection is None:
-            # Cancelled before its TLS handshake begins, asyncio would still make the connection.
-            with suppress(OSError):  # usually closed already
+            # If canceled before the TLS handshake starts, asyncio would still connect.
+            with suppress(OSError):  # usually already closed
                 self._accepted.shutdown(socket.SHUT_RDWR)
         elif not self._is_kept:
             self._connection.close()

@@ -1,4 +1,4 @@
-"""The transport of one member: its connections to and from the others."""
+"""The peer transport of one member."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from typing import Final
 from ..client_certificates import ANY_CALLER, CallerRules
 from ..raft.messages import Message
 from ..version import SERVER_VERSION, Release
-from .connection import Connection, Request, Response
+from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .frames import FORMATS
 from .headers import TARGET, Caller, Identity, Program, Rejected
-from .http_client import Questions
-from .http_handlers import NOT_FOUND, Answers, check_method
+from .http_client import PeerClient
+from .http_handlers import NOT_FOUND, PeerHandlers, check_method
 from .limits import PeerLimits
-from .listener import Listener
+from .listener import PeerListener
 from .peer import Peer
 from .pipeline import MESSAGE
 from .receiver import PeerUnreachable, Receiver
@@ -30,13 +30,13 @@ from .traffic import Traffic
 from .wire import BadMessage, check_plain, decode
 
 _TICKS: Final = 0.25, 1.0
-"""Bounds in seconds, because machines may be busy and members configured differently."""
+"""Bounds of the tick in seconds, which allow for busy hosts and differently configured members."""
 
 
 class Peers:
-    """Exchanges messages, questions and snapshots with the other members, of either kind.
+    """The transport for Raft messages, snapshots and requests to bundled and etcd members.
 
-    Not thread-safe: call it on the loop's thread.
+    It is not thread-safe. Call it on the event loop thread.
     """
 
     def __init__(
@@ -52,9 +52,10 @@ class Peers:
         server_version: str = SERVER_VERSION,
         limits: PeerLimits | None = None,
     ) -> None:
-        """``snapshot_dir`` is where received snapshots are stored. A stream on which nothing
-        arrives for about three election timeouts is closed. ``callers`` says which certificates
-        may be shown.
+        """Create the transport.
+
+        Received snapshots are stored in ``snapshot_dir``. A stream is closed after about three
+        election timeouts of silence. ``callers`` restricts the accepted peer certificates.
         """
         self._context = TransportContext(
             Identity(own_id, cluster_id, server_version),
@@ -62,29 +63,29 @@ class Peers:
             min(max(election_timeout_seconds / 2, _TICKS[0]), _TICKS[1]),
             tls_client,
         )
-        self._listener = Listener(self._context, self._serve, tls_server, callers)
-        self._answers = Answers(self._context)
+        self._listener = PeerListener(self._context, self._serve, tls_server, callers)
+        self._handlers = PeerHandlers(self._context)
         self._snapshot_receiver = SnapshotReceiver(self._context, snapshot_dir)
         self._snapshot_sender = SnapshotSender(self._context)
         self._peers: dict[int, Peer] = {}
         self._ticking: asyncio.TimerHandle
         self._tick()
 
-    # Life
+    # Lifecycle
 
     def start(self, receiver: Receiver) -> None:
-        """Pass on to ``receiver`` what arrives; call it before :meth:`listen` and the rest."""
+        """Set the receiver for incoming traffic. Call this before any other method."""
         self._context.receiver = receiver
 
     async def listen(self, urls: Iterable[str]) -> list[tuple[str, int]]:
-        """Accept connections at these URLs; return the hosts and ports bound, e.g. for port 0.
+        """Listen on these URLs, and return the bound hosts and ports (useful with port 0).
 
-        Raises ``OSError``, or ValueError for an unusable URL.
+        Raises ``OSError``, or ``ValueError`` for an invalid URL.
         """
         return [await self._listener.listen(url) for url in urls]
 
     def set_members(self, members: Mapping[int, Sequence[str]]) -> None:
-        """Connect to these members, and to no others: peer URLs by id, also of this one."""
+        """Connect to exactly these members, given as peer URLs by ID, including this member's."""
         context, identity = self._context, self._context.identity
         if context.closing:
             return
@@ -98,9 +99,9 @@ class Peers:
             self._peers[peer_id].follow(members[peer_id])
 
     async def close(self) -> None:
-        """Send what is buffered, and close every connection. The receiver is not called any more.
+        """Flush and close all connections, and stop calling the receiver.
 
-        When it returns, no task, socket or unfinished file is left.
+        No task, socket or partial file remains when this returns.
         """
         self._context.closing = True
         self._ticking.cancel()
@@ -109,12 +110,12 @@ class Peers:
             self._forget(peer_id)
         await self._context.close()
 
-    # To others
+    # Outgoing
 
     def send(self, messages: Iterable[Message]) -> None:
-        """Send messages, each to its member ``to``; never blocks. Snapshots: ``send_snapshot``.
+        """Send Raft messages without blocking. Use :meth:`send_snapshot` for snapshots.
 
-        Messages that cannot be sent are dropped; afterwards ``Receiver.unreachable`` is called.
+        A message that cannot be sent is dropped, and ``Receiver.unreachable`` is called later.
         """
         context = self._context
         for message in messages:
@@ -125,16 +126,16 @@ class Peers:
                 context.traffic[message.to].dropped_messages += 1
             context.report_unreachable(message.to)
 
-    def ask(self, peer_id: int) -> Questions:
-        """Return what can be asked of a member. Raises ``PeerUnreachable``."""
+    def ask(self, peer_id: int) -> PeerClient:
+        """Return the request client for a member. Raises ``PeerUnreachable`` if disconnected."""
         if self.connected_since(peer_id) is None:
             raise PeerUnreachable(f"not connected to member {peer_id:x}")
-        return self._peers[peer_id].questions
+        return self._peers[peer_id].client
 
     async def send_snapshot(self, message: Message, database: Path) -> bool:
-        """Send a ``MsgSnap`` with a bbolt file; return whether the member has accepted it.
+        """Send a ``MsgSnap`` with a bbolt file, and return whether the member accepted it.
 
-        ``Receiver.snapshot_status`` is called before.
+        ``Receiver.snapshot_status`` is called before this returns.
         """
         peer = self._peers.get(message.to)
         ok = peer is not None and await self._snapshot_sender.send(peer, message, database)
@@ -145,22 +146,22 @@ class Peers:
     # State
 
     def connected_since(self, peer_id: int) -> float | None:
-        """Return since when a member is heard (``time.monotonic``); None: it is not."""
+        """Return the ``time.monotonic`` at which a member connected, or None if disconnected."""
         peer = self._peers.get(peer_id)
         return peer.connected_since if peer is not None else None
 
     async def until_connected(self, peer_ids: Collection[int], count: int) -> None:
-        """Wait until there are connections to so many of these members."""
+        """Wait until at least ``count`` of these members are connected."""
         while sum(self.connected_since(each) is not None for each in peer_ids) < count:
             await self._context.connections_changed.wait()
 
     async def until_disconnected(self, peer_id: int) -> None:
-        """Wait until there is no connection to a member."""
+        """Wait until a member is disconnected."""
         while self.connected_since(peer_id) is not None:
             await self._context.connections_changed.wait()
 
     def release(self, peer_id: int) -> Release | None:
-        """Return the release that a member runs; None: it is away, and may return with another."""
+        """Return a member's release, or None while it is disconnected and could be upgrading."""
         if self.connected_since(peer_id) is None:
             return None
         program = self._peers[peer_id].program
@@ -177,17 +178,17 @@ class Peers:
         return program is not None and program.is_legacy
 
     def is_bundled(self, peer_id: int) -> bool:
-        """Return whether a member has said that it runs this server, and not etcd."""
+        """Return whether a member has identified itself as a bundled member."""
         peer = self._peers.get(peer_id)
         return peer is not None and peer.is_bundled
 
     @property
     def traffic(self) -> Mapping[int, Traffic]:
-        """The counters, by member id."""
+        """The traffic statistics by member ID."""
         return self._context.traffic
 
     def _tick(self) -> None:
-        """Check all connections, twice in an election timeout."""
+        """Check all connections. This runs about twice per election timeout."""
         for peer_id, peer in list(self._peers.items()):
             peer.tick()
             if not peer.is_member and peer.connected_since is None:
@@ -198,18 +199,18 @@ class Peers:
     def _forget(self, peer_id: int) -> None:
         peer = self._peers.pop(peer_id)
         peer.close()
-        if not peer.is_member:  # it may have invented its id
+        if not peer.is_member:  # an unknown sender's ID may be made up
             del self._context.traffic[peer_id]
         self._context.connection_changed()
 
-    # From others
+    # Incoming
 
-    async def _serve(self, connection: Connection, request: Request) -> Response | None:
-        """Return the answer to a request; None: it has become a stream. Raises ``Rejected``."""
+    async def _serve(self, connection: PeerConnection, request: Request) -> Response | None:
+        """Return a request's response, or None if it became a stream. Raises ``Rejected``."""
         if request.path.startswith(STREAMS):
             return self._serve_stream(connection, request)
         if request.path not in (MESSAGE.path, SNAPSHOT.path):
-            return await self._answers.answer(connection, request)
+            return await self._handlers.handle(connection, request)
         check_method(request, "POST")
         caller = self._admit(request)
         self._peer_for(caller).heard(caller.program)
@@ -223,21 +224,21 @@ class Peers:
             text = f"member {caller.id:x} sent {error}"
             raise Rejected(HTTPStatus.BAD_REQUEST, text) from None
 
-    def _serve_stream(self, connection: Connection, request: Request) -> Response | None:
+    def _serve_stream(self, connection: PeerConnection, request: Request) -> Response | None:
         kind = request.path.removeprefix(STREAMS).partition("/")[0]
         if kind not in FORMATS:
             return NOT_FOUND
         check_method(request, "GET")
         caller = self._admit(request)
         peer = self._peers.get(caller.id)
-        if peer is None or not peer.is_member:  # its addition may not be applied here yet
-            return Response.saying(HTTPStatus.NOT_FOUND, "error sender not found")
+        if peer is None or not peer.is_member:  # the peer's addition may not be applied here yet
+            return Response.plain_text(HTTPStatus.NOT_FOUND, "error sender not found")
         self._context.identity.check_target(request.headers.get(TARGET, ""))
         peer.write_stream(connection, kind)
         peer.heard(caller.program)
         return None
 
-    async def _receive_message(self, connection: Connection, sender: int) -> Response:
+    async def _receive_message(self, connection: PeerConnection, sender: int) -> Response:
         context = self._context
         traffic = context.traffic[sender]
         async with asyncio.timeout(context.limits.stalled_seconds):
@@ -260,10 +261,10 @@ class Peers:
         return caller
 
     def _peer_for(self, caller: Caller) -> Peer:
-        """Return who has sent a message. A leader may be newer than this member's list."""
+        """Return the sender's Peer. The leader may not be in the local member list yet."""
         if caller.id not in self._peers:
             unknown = sum(not peer.is_member for peer in self._peers.values())
             if unknown >= self._context.limits.max_unknown_members:
-                raise Rejected(HTTPStatus.SERVICE_UNAVAILABLE, "too many unknown members call")
+                raise Rejected(HTTPStatus.SERVICE_UNAVAILABLE, "too many unknown members")
             self._peers[caller.id] = Peer(self._context, caller.id, caller.urls)
         return self._peers[caller.id]

@@ -1,4 +1,4 @@
-"""What the transport needs from its member."""
+"""The interface through which the peer transport calls its member."""
 
 from __future__ import annotations
 
@@ -14,60 +14,60 @@ from ..raft.messages import Message
 
 
 class PeerUnreachable(Exception):
-    """No answer: not connected, the connection was lost, or the time is over.
+    """A peer request failed because of a missing or lost connection, or a timeout.
 
-    The request may have been carried out.
+    The peer may still have executed the request.
     """
 
 
 class UnusableSnapshot(Exception):
-    """A snapshot that cannot be accepted; the text says why."""
+    """A received snapshot cannot be accepted. The message gives the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterInfo:
-    """A cluster as one member describes it, for a server that is about to join."""
+    """One member's description of its cluster, for a server that is about to join."""
 
     cluster_id: int
     members: tuple[ClusterMember, ...]
     version: str = ""
-    """The cluster's; empty: it has none yet."""
+    """The cluster version, or empty if it is not decided yet."""
     etcd_version: str = ""
-    """Of the member that describes it; empty: it is a bundled one."""
+    """The etcd version of the responding member, or empty for a bundled member."""
 
 
 class Receiver(Protocol):
-    """The member, as its transport calls it, on the loop's thread.
+    """The member's callbacks, which the transport calls on the event loop thread.
 
-    Methods that are not coroutines must not block or raise. Those that answer questions raise
-    ``Refused``, which travels back.
+    Synchronous methods must not block or raise. Request handlers may raise ``Refused``, which is
+    returned to the peer.
     """
 
     def step(self, message: Message) -> None:
-        """Handle a message. Its sender has been checked against the connection."""
+        """Handle a Raft message, whose sender was already checked against the connection."""
         ...
 
     def unreachable(self, member_id: int) -> None:
-        """Messages to a member were lost."""
+        """Report that messages to a member were lost."""
         ...
 
     def snapshot_status(self, member_id: int, ok: bool) -> None:
-        """Sending a snapshot to a member has ended; ``ok``: the member has accepted it."""
+        """Report that a snapshot transfer ended. ``ok`` means that the member accepted it."""
         ...
 
     def needs_snapshot(self, message: Message) -> bool:
-        """Return whether the file of this snapshot is needed.
+        """Return whether this snapshot's database file is needed.
 
-        If not, only the message is passed on, to ``step``. Must be False while an earlier file of
-        the same index is in use, because the new file would replace it.
+        If not, the file is discarded and the message goes to ``step``. Return False while an
+        earlier file with the same index is in use, because the new file would replace it.
         """
         ...
 
     async def snapshot_arrived(self, message: Message, path: Path) -> None:
-        """Take over a received snapshot: ``path`` is a whole bbolt file.
+        """Take over a received snapshot. ``path`` is a complete bbolt file.
 
-        Its directory is deleted afterwards, with all that is in it. Returning reports success to
-        the sender. Raises ``UnusableSnapshot``, ``OSError``.
+        The file's directory and all its contents are deleted afterward. Return to report success to
+        the sender, or raise ``UnusableSnapshot`` or ``OSError``.
         """
         ...
 
@@ -76,37 +76,37 @@ class Receiver(Protocol):
         ...
 
     def removed(self) -> None:
-        """A peer says that this member was removed from the cluster. Called once."""
+        """Handle a peer's report that this member was removed. Called at most once."""
         ...
 
     def cluster_info(self) -> ClusterInfo:
-        """Return the cluster's id and members, for a server that is about to join."""
+        """Return the cluster ID and the members, for a server that is about to join."""
         ...
 
-    # Questions
+    # Request handlers
 
     async def renew_lease(self, lease_id: int) -> int:
-        """Renew a lease as the leader; return its TTL in seconds."""
+        """Renew a lease as the leader, and return its TTL in seconds."""
         ...
 
     async def renew_leases(self, lease_ids: Sequence[int]) -> Sequence[int]:
-        """Renew those leases that need no wait; return their TTLs, and 0 for the others."""
+        """Renew the leases that can be renewed at once. Return their TTLs, and 0 for the others."""
         ...
 
     async def time_to_live(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
-        """Return, as the leader, how long a lease has left."""
+        """Return a lease's remaining TTL, as the leader."""
         ...
 
     async def hash_kv(self, revision: int, *, anew: bool) -> KVHash:
-        """Return the hash at a revision; unless ``anew``, that of a compaction to it."""
+        """Return the KV hash at a revision, reusing a compaction's hash unless ``anew`` is set."""
         ...
 
     async def check_root(self, token: str) -> None:
-        """Refuse a client that may not change the members."""
+        """Raise ``Refused`` unless the token permits membership changes."""
         ...
 
     async def promote(self, learner: int) -> Sequence[ClusterMember]:
-        """Make a learner a voter as the leader; return the members after that."""
+        """Promote a learner as the leader, and return the resulting members."""
         ...
 
     async def is_downgrading(self) -> bool:

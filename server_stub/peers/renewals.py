@@ -1,6 +1,6 @@
-"""Renews many leases at a bundled leader with one request, which etcd does not have.
+"""Batched lease renewals to a bundled leader, an extension of etcd's peer protocol.
 
-A request for each, as etcd sends them, costs several times the processor time.
+One request per lease, as etcd sends them, costs several times as much CPU time.
 """
 
 from __future__ import annotations
@@ -13,67 +13,67 @@ from http import HTTPStatus
 from itertools import islice
 from typing import Final
 
-from .calls import Calls, within
 from .connection import Request
 from .context import TransportContext
+from .pool import ConnectionPool, within
 from .receiver import PeerUnreachable
 
 RENEWALS: Final = Request("POST", "/leases/several")
-"""The body has ids, and the answer a TTL for each, or 0: ask for that lease alone."""
-_AT_ONCE: Final = 4
-"""Requests under way. Renewals that come meanwhile share the next one."""
-_MOST_IN_ONE: Final = 1000
+"""The request lists lease IDs, and the response their TTLs. A 0 means: renew it individually."""
+_MAX_IN_FLIGHT: Final = 4
+"""The number of concurrent requests. Renewals that arrive meanwhile form the next batch."""
+_MAX_BATCH_SIZE: Final = 1000
 
 
 def pack(numbers: Sequence[int]) -> bytes:
-    """Return ids or TTLs as a body."""
+    """Encode lease IDs or TTLs as a body."""
     return struct.pack(f">{len(numbers)}q", *numbers)
 
 
 def unpack(body: bytes) -> Sequence[int]:
-    """Return the ids or TTLs in a body."""
+    """Decode the lease IDs or TTLs in a body."""
     return struct.unpack_from(f">{len(body) // 8}q", body)
 
 
 class Renewals:
-    """The renewals that wait for a request to one member."""
+    """A batcher for the lease renewals that are forwarded to one peer."""
 
-    def __init__(self, context: TransportContext, calls: Calls) -> None:
+    def __init__(self, context: TransportContext, pool: ConnectionPool) -> None:
         self._context = context
-        self._calls = calls
+        self._pool = pool
         self._waiting: dict[asyncio.Future[int], int] = {}
-        """The ids of leases, by the answers that their callers wait for."""
+        """The queued lease IDs, keyed by the futures that their callers await."""
         self._sending = 0
 
     async def renew(self, lease_id: int) -> int:
-        """Return the TTL of a lease that was renewed; 0: it was not, for whatever reason."""
-        answer: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        self._waiting[answer] = lease_id
-        if self._sending < _AT_ONCE:
+        """Renew a lease and return its TTL, or 0 if it was not renewed for any reason."""
+        future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+        self._waiting[future] = lease_id
+        if self._sending < _MAX_IN_FLIGHT:
             self._sending += 1
             self._context.spawn(self._send_all())
         try:
-            return await answer
+            return await future
         finally:
-            self._waiting.pop(answer, None)
+            self._waiting.pop(future, None)
 
     async def _send_all(self) -> None:
         try:
             while self._waiting:
-                answers = list(islice(self._waiting, _MOST_IN_ONE))
-                await self._send(answers, [self._waiting.pop(each) for each in answers])
+                futures = list(islice(self._waiting, _MAX_BATCH_SIZE))
+                await self._send(futures, [self._waiting.pop(each) for each in futures])
         finally:
             self._sending -= 1
 
-    async def _send(self, answers: Sequence[asyncio.Future[int]], ids: Sequence[int]) -> None:
+    async def _send(self, futures: Sequence[asyncio.Future[int]], ids: Sequence[int]) -> None:
         ttls: Sequence[int] = ()
         try:
             with suppress(PeerUnreachable):
                 async with within(self._context.limits.stalled_seconds):
-                    response = await self._calls.call(RENEWALS, pack(ids))
+                    response = await self._pool.call(RENEWALS, pack(ids))
                 ttls = unpack(response.body) if response.status == HTTPStatus.OK else ()
         finally:
             ttls = ttls if len(ttls) == len(ids) else [0] * len(ids)
-            for answer, ttl_seconds in zip(answers, ttls, strict=True):
-                if not answer.done():
-                    answer.set_result(ttl_seconds)
+            for future, ttl_seconds in zip(futures, ttls, strict=True):
+                if not future.done():
+                    future.set_result(ttl_seconds)

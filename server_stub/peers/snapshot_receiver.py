@@ -1,4 +1,4 @@
-"""Receives snapshots: writes the database of each to a file, verifies it, and passes it on."""
+"""Incoming snapshots, which are written to a file, verified and handed to the member."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from typing import BinaryIO, Final
 from ...protos import raftpb
 from ..blocking import in_thread
 from ..raft.messages import Message
-from .connection import Connection, Request, Response
+from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .frames import NUMBER
 from .headers import Rejected
@@ -25,27 +25,27 @@ from .traffic import Traffic
 from .wire import BadMessage, check_ends, decode
 
 _PARTIAL: Final = ".snap.db.partial"
-"""The ending of the directory of a transfer."""
+"""The suffix of a transfer's temporary directory."""
 
 
 class SnapshotReceiver:
-    """Receives snapshots, each into a directory of its own that is deleted afterwards.
+    """The handler for snapshot requests. Each transfer gets its own temporary directory.
 
-    Invariant: no two transfers have the same index.
+    Invariant: concurrent transfers have different snapshot indexes.
     """
 
     def __init__(self, context: TransportContext, directory: Path) -> None:
-        """Delete what an earlier process has left in ``directory``."""
+        """Delete the partial transfers that an earlier process left in ``directory``."""
         self._context = context
         self._directory = directory
         self._indexes: set[int] = set()
-        """Of the snapshots that are being stored."""
+        """The indexes of the snapshots that are being stored."""
         self._transfers = 0
         for path in directory.glob(f"*{_PARTIAL}"):
             _delete(path)
 
-    async def receive(self, connection: Connection, request: Request, sender: int) -> Response:
-        """Answer a request with a snapshot. Raises ``Rejected``, ``BadMessage``."""
+    async def receive(self, connection: PeerConnection, request: Request, sender: int) -> Response:
+        """Handle a snapshot request. Raises ``Rejected`` or ``BadMessage``."""
         context = self._context
         if self._transfers >= context.limits.max_snapshots:
             raise Rejected(HTTPStatus.SERVICE_UNAVAILABLE, "too many snapshots are being received")
@@ -58,27 +58,27 @@ class SnapshotReceiver:
             return Response(HTTPStatus.NO_CONTENT)
         except (OSError, UnusableSnapshot) as error:
             traffic.snapshot_receive_failures += 1
-            reason = str(error) or "no data arrived in time"
+            reason = str(error) or "timed out waiting for data"
         finally:
             self._transfers -= 1
-        text = "receiving a snapshot from member %x has failed: %s"
+        text = "failed to receive a snapshot from member %x: %s"
         context.limited_log.log((sender, "snapshot"), text, sender, reason)
-        # The leader sends it all again as soon as it has the answer, and a full disk lasts
-        await asyncio.wait({connection.closed}, timeout=context.limits.refusal_seconds)
+        # Delay the response. The leader resends immediately, and a full disk tends to stay full.
+        await asyncio.wait({connection.closed}, timeout=context.limits.rejection_delay_seconds)
         text = f"failed to save KV snapshot ({reason})"
-        return Response.saying(HTTPStatus.INTERNAL_SERVER_ERROR, text)
+        return Response.plain_text(HTTPStatus.INTERNAL_SERVER_ERROR, text)
 
     async def _receive(self, body: _Body, sender: int) -> None:
         receiver = self._context.receiver
         message = await body.message()
         check_ends(message, sender, self._context.identity.id)
         if message.type != raftpb.MsgSnap or message.snapshot is None:
-            raise BadMessage("a snapshot with a message of another type")
+            raise BadMessage("a snapshot whose message is not a MsgSnap")
         index = message.snapshot.metadata.index
         if index in self._indexes:
             raise UnusableSnapshot("this snapshot is already being received")
         if not receiver.needs_snapshot(message):
-            while await body.part():  # a sender that is interrupted may miss the answer
+            while await body.part():  # an interrupted sender could miss the response
                 pass
             receiver.step(message)
             return
@@ -101,12 +101,12 @@ class SnapshotReceiver:
 
 
 class _Body:
-    """The body of a request with a snapshot, as it arrives."""
+    """An incremental reader for the body of a snapshot request."""
 
     def __init__(
         self,
         context: TransportContext,
-        connection: Connection,
+        connection: PeerConnection,
         traffic: Traffic,
         digest: str | None,
     ) -> None:
@@ -119,19 +119,19 @@ class _Body:
         self._has_ended = False
 
     async def message(self) -> Message:
-        """Return the message at the beginning. Raises ``BadMessage``."""
+        """Read the Raft message that precedes the database. Raises ``BadMessage``."""
         (length,) = NUMBER.unpack(await self._exactly(NUMBER.size))
         if length > self._limits.max_frame_bytes:
             raise BadMessage(f"a snapshot with a message of {length} bytes")
         return decode(await self._exactly(length))
 
     async def part(self) -> bytes:
-        """Return the next part of the database; empty at its end."""
+        """Return the next chunk of the database, or an empty one at its end."""
         await self._fill(self._limits.chunk_bytes)
         part = bytes(self._buffer)
         self._buffer.clear()
         if not part and self._expected_digest not in (None, digest_header(self._digest.digest())):
-            raise UnusableSnapshot("it has a wrong checksum")
+            raise UnusableSnapshot("checksum mismatch")
         return part
 
     async def _exactly(self, size: int) -> bytes:
@@ -157,7 +157,7 @@ def _create(path: Path) -> BinaryIO:
 
 
 def _delete(path: Path) -> None:
-    """Delete the directory of a transfer; earlier versions had a file."""
+    """Delete a transfer's directory, or the plain file that earlier versions used."""
     if path.is_dir():
         shutil.rmtree(path, ignore_errors=True)
     else:

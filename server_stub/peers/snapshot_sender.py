@@ -1,4 +1,4 @@
-"""Sends snapshots: each in one request, as the message behind its length, then a bbolt file."""
+"""Outgoing snapshots. Each request has a length-prefixed Raft message, then a bbolt file."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from typing import BinaryIO, Final
 
 from ..blocking import in_thread
 from ..raft.messages import Message
-from .connection import Connection, Request, Response
+from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .frames import with_length
 from .peer import Peer
@@ -22,16 +22,16 @@ from .receiver import PeerUnreachable
 
 SNAPSHOT: Final = Request("POST", "/raft/snapshot", {"content-type": "application/octet-stream"})
 DIGEST: Final = "content-digest"
-"""Of the body (RFC 9530). etcd neither sends nor checks one."""
+"""The header with the body's digest (RFC 9530). etcd neither sends nor checks it."""
 
 
 def digest_header(digest: bytes) -> str:
-    """Return the value of ``DIGEST`` for a SHA-256."""
+    """Format a SHA-256 digest as the value of the ``DIGEST`` header."""
     return f"sha-256=:{base64.b64encode(digest).decode()}:"
 
 
 class SnapshotSender:
-    """Sends snapshots to other members, at most ``max_snapshots`` at a time."""
+    """The sender of snapshots to peers, limited to ``max_snapshots`` concurrent transfers."""
 
     def __init__(self, context: TransportContext) -> None:
         self._context = context
@@ -39,7 +39,7 @@ class SnapshotSender:
         self._transfers = 0
 
     async def send(self, peer: Peer, message: Message, database: Path) -> bool:
-        """Return whether the member has stored the database and given Raft the message."""
+        """Send a snapshot, and return whether the peer stored it and passed it to Raft."""
         context, target = self._context, message.to
         traffic = context.traffic[target]
         self._transfers += 1
@@ -49,7 +49,7 @@ class SnapshotSender:
             with traffic.sending_snapshot(), database.open("rb") as file:
                 response = await self._transfer(peer, message, file)
                 if response.status != HTTPStatus.NO_CONTENT:
-                    raise PeerUnreachable(f"it answers {response}")
+                    raise PeerUnreachable(f"unexpected response: {response}")
         except (OSError, PeerUnreachable) as error:
             traffic.snapshot_send_failures += 1
             reason = str(error) or f"no progress for {self._limits.stalled_seconds:g} s"
@@ -63,13 +63,13 @@ class SnapshotSender:
     async def _transfer(self, peer: Peer, message: Message, file: BinaryIO) -> Response:
         context, limits = self._context, self._limits
         part = b"".join(with_length(context.encoder, message))
-        # Before the call: an etcd gives up on a connection that is silent for five seconds
+        # Hash before dialing, because etcd closes a connection that is silent for five seconds.
         digest, length = await in_thread(partial(_measure, part, file))
         headers = {**context.identity.of_request(), **SNAPSHOT.headers, DIGEST: digest}
-        connection = await peer.calls.dial()
+        connection = await peer.pool.dial()
         try:
             connection.begin_upload(replace(SNAPSHOT, headers=headers), length)
-            while part and connection.is_open:  # a member that refuses it closes early
+            while part and connection.is_open:  # a peer that rejects it closes early
                 connection.upload(part)
                 context.traffic[message.to].sent_bytes += len(part)
                 length -= len(part)
@@ -77,27 +77,30 @@ class SnapshotSender:
                     await connection.drained()
                 part = await in_thread(partial(file.read, min(length, limits.chunk_bytes)))
             if length and connection.is_open:
-                raise OSError(f"the file is {length} bytes shorter than before")
+                raise OSError(f"the file shrank by {length} bytes during the transfer")
             return await self._response(peer, connection)
         finally:
             connection.abort()
 
-    async def _response(self, peer: Peer, connection: Connection) -> Response:
-        """Wait as long as the member is heard: it may convert a large database for minutes."""
+    async def _response(self, peer: Peer, connection: PeerConnection) -> Response:
+        """Wait for the response while the peer is connected.
+
+        There is no fixed timeout, because converting a large database can take minutes.
+        """
         seconds = self._limits.stalled_seconds
         while peer.connected_since is not None:
             with suppress(TimeoutError):
-                await asyncio.wait_for(connection.beginning(), seconds)
+                await asyncio.wait_for(connection.first_bytes(), seconds)
                 break
         async with asyncio.timeout(seconds):
             return await connection.response(self._limits.max_request_bytes)
 
 
-def _measure(beginning: bytes, file: BinaryIO) -> tuple[str, int]:
-    """Return the digest and the length of a body."""
-    digest = hashlib.sha256(beginning)
+def _measure(first_bytes: bytes, file: BinaryIO) -> tuple[str, int]:
+    """Return the digest header and the length of the request body."""
+    digest = hashlib.sha256(first_bytes)
     while chunk := file.read(1 << 20):
         digest.update(chunk)
-    length = len(beginning) + file.tell()
+    length = len(first_bytes) + file.tell()
     file.seek(0)
     return digest_header(digest.digest()), length

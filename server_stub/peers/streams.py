@@ -1,7 +1,7 @@
-"""Streams: requests that are answered slowly, and for ever.
+"""Long-lived HTTP responses that carry Raft messages (rafthttp streams).
 
-The member that wants messages dials, and the member called writes them into the body of its answer.
-So each pair of members has four: both kinds of :mod:`.frames`, each way.
+The receiving member dials, and the sending member writes messages into its response body. Each pair
+of members has four streams: both types in :mod:`.frames`, in both directions.
 """
 
 from __future__ import annotations
@@ -14,29 +14,29 @@ from http import HTTPStatus
 from typing import Final
 
 from ..raft.messages import Message
-from .calls import Calls
-from .connection import Connection, Request, Response
+from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .frames import FORMATS, MESSAGES, Format
 from .headers import CLUSTER_ID, TARGET, Program
+from .pool import ConnectionPool
 from .receiver import PeerUnreachable
 from .wire import BadMessage
 
 STREAMS: Final = "/raft/stream/"
-"""The beginning of their paths; kind and caller follow."""
+"""The path prefix of streams. The stream type and the dialing member's ID follow."""
 _STABLE_SECONDS: Final = 1.0
-"""After a stream that lasted this long, the pause between attempts starts anew."""
+"""A stream that stays open this long resets the reconnect backoff."""
 
 
 class StreamWriter:
-    """Writes messages to a member that has asked for them.
+    """The sending end of a stream, which the peer has opened.
 
-    All messages of one turn of the loop are one write. What the member does not take waits here, up
-    to ``max_queued_messages`` and ``max_queued_bytes``.
+    The messages of one event loop iteration are coalesced into one write. Under backpressure, they
+    queue up to ``max_queued_messages`` and ``max_queued_bytes``.
     """
 
     def __init__(
-        self, context: TransportContext, connection: Connection, peer_id: int, kind: str
+        self, context: TransportContext, connection: PeerConnection, peer_id: int, kind: str
     ) -> None:
         identity, limits = context.identity, context.limits
         self.connection = connection
@@ -51,7 +51,7 @@ class StreamWriter:
         connection.begin_stream(identity.of_response())
 
     def send(self, message: Message) -> bool:
-        """Queue a message; return False if the queue is full."""
+        """Queue a message, or return False if the queue is full."""
         limits = self._limits
         if (
             self._queued_messages >= limits.max_queued_messages
@@ -67,12 +67,12 @@ class StreamWriter:
         return True
 
     def tick(self) -> None:
-        """Show the member that this one is alive."""
+        """Send a link heartbeat, unless data is already waiting to be sent."""
         if not self._parts and not self.connection.paused:
-            self.connection.write(self._format.SIGN_OF_LIFE)
+            self.connection.write(self._format.LINK_HEARTBEAT)
 
     def close(self) -> None:
-        """Send what is queued, and end the stream."""
+        """Flush the queue and close the stream."""
         self._write()
         self.connection.close()
 
@@ -90,77 +90,77 @@ class StreamWriter:
 
 
 class StreamReader:
-    """Asks a member for its messages, passes them on, and asks again when the stream has ended.
+    """The receiving end of a stream. It dials the peer, delivers its messages and reconnects.
 
-    Silence is counted in ticks, not seconds, so that a process that was paused does not close its
-    connections when it continues.
+    The read timeout is counted in ticks instead of seconds, so that a suspended process does not
+    close its connections when it resumes.
     """
 
     def __init__(
         self,
         context: TransportContext,
-        calls: Calls,
+        pool: ConnectionPool,
         peer_id: int,
         kind: str,
         changed: Callable[[Program | None], None],
     ) -> None:
-        """``changed`` is called when a stream begins, with what the member runs, and ends."""
+        """Start reading. ``changed`` gets the peer's software on connect, and None on close."""
         self._context = context
-        self._calls = calls
+        self._pool = pool
         self._peer_id = peer_id
         self._kind = kind
         self._changed = changed
         self._traffic = context.traffic[peer_id]
         self._format: Format
         self._silent_ticks = 0
-        self._patience_ticks = 0
+        self._read_timeout_ticks = 0
         self._retry_now = asyncio.Event()
-        self.connection: Connection | None = None
-        """Of the stream, while there is one."""
-        self.is_refused = False
-        """Whether the last attempt has failed for a reason that single messages have, too."""
+        self.connection: PeerConnection | None = None
+        """The stream's connection, or None while it is disconnected."""
+        self.is_failing = False
+        """Whether the last attempt failed for a reason that would also fail the pipeline."""
         self._task = context.spawn(self._keep_reading())
 
     def retry_now(self) -> None:
-        """Ask now instead of after the pause, because that is likely to succeed."""
+        """Skip the backoff, because an attempt is likely to succeed now."""
         if self.connection is None:
-            self.is_refused = False
+            self.is_failing = False
             self._retry_now.set()
 
     def tick(self) -> None:
-        """End a stream on which nothing arrives."""
+        """Close the stream if it has been silent for too long."""
         self._silent_ticks += 1
-        if self.connection is not None and self._silent_ticks > self._patience_ticks:
-            self.connection.abort("the other side is silent")
+        if self.connection is not None and self._silent_ticks > self._read_timeout_ticks:
+            self.connection.abort("the peer is silent")
 
     def close(self) -> None:
-        """End the stream for good."""
+        """Close the stream and stop reconnecting."""
         self._task.cancel()
         if self.connection is not None:
             self.connection.abort()
 
     async def _keep_reading(self) -> None:
         limits, clock = self._context.limits, asyncio.get_running_loop().time
-        pause_seconds = limits.first_pause_seconds
+        backoff_seconds = limits.min_backoff_seconds
         while True:
             self._retry_now.clear()
             if opened := await self._open():
                 began = clock()
                 await self._read(*opened)
                 if clock() - began >= _STABLE_SECONDS:
-                    pause_seconds = limits.first_pause_seconds
+                    backoff_seconds = limits.min_backoff_seconds
             with suppress(TimeoutError):
-                async with asyncio.timeout(pause_seconds):
+                async with asyncio.timeout(backoff_seconds):
                     await self._retry_now.wait()
-            pause_seconds = min(2 * pause_seconds, limits.longest_pause_seconds)
+            backoff_seconds = min(2 * backoff_seconds, limits.max_backoff_seconds)
 
-    async def _open(self) -> tuple[Connection, Program] | None:
-        """Ask for the stream at each URL in turn; None: there is none now."""
+    async def _open(self) -> tuple[PeerConnection, Program] | None:
+        """Request the stream at each URL in turn, or return None if all attempts fail."""
         context, identity = self._context, self._context.identity
         headers = {**identity.of_request(), TARGET: f"{self._peer_id:x}"}
         request = Request("GET", f"{STREAMS}{self._kind}/{identity.id:x}", headers)
         failures, is_early = [], False
-        for url in self._calls.urls_in_order():
+        for url in self._pool.urls_in_order():
             try:
                 connection, response = await context.dialer.dial_and(
                     url, lambda connection: connection.open_stream(request)
@@ -168,22 +168,22 @@ class StreamReader:
             except PeerUnreachable as error:
                 failures.append(str(error))
                 continue
-            is_ours = identity.is_same_cluster(response.headers)
-            if is_ours and response.status == HTTPStatus.OK:
-                self._calls.good_url, self.is_refused = url, False
+            is_same_cluster = identity.is_same_cluster(response.headers)
+            if is_same_cluster and response.status == HTTPStatus.OK:
+                self._pool.good_url, self.is_failing = url, False
                 return connection, Program.of(response.headers)
             connection.abort()
-            if is_ours and response.status == HTTPStatus.GONE:
+            if is_same_cluster and response.status == HTTPStatus.GONE:
                 context.report_removed()
-            is_early |= is_ours and response.status == HTTPStatus.NOT_FOUND
-            failures.append(f"{url}: {_why(response, is_ours=is_ours)}")
-        self._failed("; ".join(failures) or "it has no URL", is_early=is_early)
+            is_early |= is_same_cluster and response.status == HTTPStatus.NOT_FOUND
+            failures.append(f"{url}: {_failure_reason(response, is_same_cluster=is_same_cluster)}")
+        self._failed("; ".join(failures) or "the member has no peer URL", is_early=is_early)
         return None
 
     def _failed(self, reason: str, *, is_early: bool) -> None:
-        """``is_early``: the member has not applied the addition of this one yet."""
+        """Record a failure. ``is_early``: the peer has not applied this member's addition yet."""
         self._traffic.connection_failures += 1
-        self.is_refused = not is_early and not self._retry_now.is_set()
+        self.is_failing = not is_early and not self._retry_now.is_set()
         self._context.limited_log.log(
             (self._peer_id, reason),
             "cannot connect to member %x: %s",
@@ -192,24 +192,24 @@ class StreamReader:
             level=logging.INFO if is_early else logging.WARNING,
         )
 
-    async def _read(self, connection: Connection, program: Program) -> None:
-        """Pass on the messages of a stream until it ends."""
+    async def _read(self, connection: PeerConnection, program: Program) -> None:
+        """Deliver the stream's messages until it closes."""
         context = self._context
         self._format = FORMATS[self._kind](
             context.encoder, self._peer_id, context.identity.id, context.limits.max_frame_bytes
         )
-        self._silent_ticks, self._patience_ticks = 0, context.patience_ticks(program)
+        self._silent_ticks, self._read_timeout_ticks = 0, context.read_timeout_ticks(program)
         self.connection = connection
         if self._kind == MESSAGES:
             self._log("established TCP streaming connection with remote peer")
         self._changed(program)
-        connection.stream_to(self._take)
+        connection.stream_to(self._on_data)
         await connection.wait_closed()
         self.connection = None
         self._log("lost TCP streaming connection with remote peer", connection.reason)
         self._changed(None)
 
-    def _take(self, data: bytes) -> None:
+    def _on_data(self, data: bytes) -> None:
         self._silent_ticks = 0
         self._traffic.received_bytes += len(data)
         try:
@@ -217,26 +217,28 @@ class StreamReader:
         except BadMessage as error:
             self._traffic.receive_failures += 1
             assert self.connection is not None
-            self.connection.abort(f"it sent {error}")
+            self.connection.abort(f"the peer sent {error}")
             return
         step = self._context.receiver.step
         for message in messages:
             step(message)
 
     def _log(self, text: str, error: str = "") -> None:
-        """Log a change of the connection, in etcd's words."""
-        said = {"remote-peer-id": f"{self._peer_id:x}", **({"error": error} if error else {})}
+        """Log a connection change with etcd's message."""
+        fields = {"remote-peer-id": f"{self._peer_id:x}", **({"error": error} if error else {})}
         key, level = (self._peer_id, text, error), logging.WARNING if error else logging.INFO
-        self._context.limited_log.log(key, text, level=level, extra=lambda: said)
+        self._context.limited_log.log(key, text, level=level, extra=lambda: fields)
 
 
-def _why(response: Response, *, is_ours: bool) -> str:
-    """Say why an answer is not the stream."""
-    if not is_ours:
+def _failure_reason(response: Response, *, is_same_cluster: bool) -> str:
+    """Explain why a response did not open the stream."""
+    if not is_same_cluster:
         other = response.headers.get(CLUSTER_ID)
-        return f"it is in cluster {other[:16]}" if other else f"it is no member: {response}"
+        if other:
+            return f"the peer is in cluster {other[:16]}"
+        return f"the response is not from an etcd member: {response}"
     if response.status == HTTPStatus.GONE:
-        return "it says that this member was removed from the cluster"
+        return "the peer reports that this member was removed from the cluster"
     if response.status == HTTPStatus.NOT_FOUND:
-        return "it does not know this member yet"
-    return f"it answers {response}"
+        return "the peer does not know this member yet"
+    return f"unexpected response: {response}"

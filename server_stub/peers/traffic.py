@@ -1,4 +1,4 @@
-"""Counts what is sent to and received from one member, for metrics and benchmarks."""
+"""Per-peer traffic statistics, for metrics and benchmarks."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ ROUND_TRIP_BUCKETS_SECONDS: Final = tuple(0.0001 * 2**n for n in range(16))
 
 @dataclass(slots=True)
 class Traffic:
-    """Counters of one peer. All but those of what is running only grow."""
+    """The statistics of one peer. All are cumulative except the in-progress snapshot gauges."""
 
     sent_bytes: int = 0
-    """Messages, questions and snapshots with their framing, without HTTP's heads and TLS."""
+    """Messages, requests and snapshots with their framing, excluding HTTP headers and TLS."""
     received_bytes: int = 0
     receive_failures: int = 0
-    """How often the peer sent what cannot be read."""
+    """The number of times that the peer sent invalid data."""
     dropped_messages: int = 0
-    """Messages not sent: there was no connection, or the queue was full."""
+    """Messages dropped because there was no connection or the queue was full."""
     disconnections: int = 0
     connection_failures: int = 0
     sent_snapshots: int = 0
@@ -32,19 +32,19 @@ class Traffic:
     snapshot_receive_failures: int = 0
     round_trips: Latencies = field(default_factory=lambda: Latencies(ROUND_TRIP_BUCKETS_SECONDS))
     sending_snapshots: int = 0
-    """How many are being sent now."""
+    """The number of snapshots being sent now."""
     receiving_snapshots: int = 0
     snapshot_sends: Latencies = field(
         default_factory=lambda: Latencies(PEER_SNAPSHOT_BOUNDS_SECONDS)
     )
-    """How long they took, also those that failed."""
+    """The durations of outgoing transfers, including failed ones."""
     snapshot_receipts: Latencies = field(
         default_factory=lambda: Latencies(PEER_SNAPSHOT_BOUNDS_SECONDS)
     )
 
     @contextmanager
     def sending_snapshot(self) -> Iterator[None]:
-        """Count a snapshot that is sent within the block, and how long it takes."""
+        """Count and time the snapshot that the block sends."""
         self.sending_snapshots += 1
         try:
             with self.snapshot_sends.timed():
@@ -55,7 +55,7 @@ class Traffic:
 
     @contextmanager
     def receiving_snapshot(self) -> Iterator[None]:
-        """Count a snapshot that is received within the block, and how long it takes."""
+        """Count and time the snapshot that the block receives."""
         self.receiving_snapshots += 1
         try:
             with self.snapshot_receipts.timed():

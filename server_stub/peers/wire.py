@@ -1,7 +1,7 @@
-"""Encodes Raft messages as ``raftpb.Message``, and decodes them.
+"""Conversion of Raft messages to and from serialized ``raftpb.Message``.
 
-The same entries go to every follower, and are most of the bytes, so they are serialized only once.
-This works because protobuf merges two serialized messages that follow each other.
+Entries make up most of the bytes and go to every follower, so they are serialized only once. This
+works because protobuf merges concatenated messages.
 """
 
 from __future__ import annotations
@@ -13,25 +13,28 @@ from google.protobuf.message import DecodeError
 from ...protos import raftpb
 from ..raft.messages import Message
 
-_OF_READS: Final = frozenset({raftpb.MsgReadIndex, raftpb.MsgReadIndexResp})
-"""Their context travels as the data of one entry; etcd's leader dies of a request without one."""
+_READ_INDEX_TYPES: Final = frozenset({raftpb.MsgReadIndex, raftpb.MsgReadIndexResp})
+"""Types whose context is sent as a single entry. An etcd leader crashes on a request without it."""
 _FORWARDED: Final = frozenset({raftpb.MsgProp, raftpb.MsgReadIndex, raftpb.MsgTransferLeader})
-"""A follower of etcd may pass them on in the name of another member."""
+"""Types that an etcd follower may forward with another member as the sender."""
 
 
 class BadMessage(Exception):
-    """Bytes that are not a Raft message, or a message that is not allowed there."""
+    """Invalid Raft message data, or a message that is not allowed on its connection.
+
+    The text is a noun phrase that completes "the peer sent ...".
+    """
 
 
 class Encoder:
-    """Serializes messages; caches the entries of the last one."""
+    """A message serializer that caches the last message's entries."""
 
     def __init__(self) -> None:
         self._entries: tuple[raftpb.Entry, ...] = ()
         self._encoded = b""
 
     def encode(self, message: Message) -> tuple[bytes, bytes]:
-        """Serialize a message, in two parts to be sent one after the other."""
+        """Serialize a message as two buffers, to be sent in order."""
         fields: dict[str, Any] = {
             "type": message.type,
             "to": message.to,
@@ -45,7 +48,7 @@ class Encoder:
             "rejectHint": message.reject_hint,
             "snapshot": message.snapshot,
         }
-        if message.type in _OF_READS:
+        if message.type in _READ_INDEX_TYPES:
             fields["entries"] = [raftpb.Entry(Data=message.context)]
         elif message.context:
             fields["context"] = message.context
@@ -61,13 +64,13 @@ class Encoder:
 
 
 def decode(data: bytes) -> Message:
-    """Decode a message; raises ``BadMessage``."""
+    """Decode a message, or raise ``BadMessage``."""
     try:
         read = raftpb.Message.FromString(data)
     except DecodeError:
-        raise BadMessage("not a raft message") from None
+        raise BadMessage("data that is not a raft message") from None
     kind, entries, context = read.type, list(read.entries), read.context
-    if entries and kind in _OF_READS:
+    if entries and kind in _READ_INDEX_TYPES:
         entries, context = [], entries[0].Data
     return Message(
         type=kind,
@@ -92,11 +95,11 @@ def check_ends(message: Message, sender: int, target: int) -> None:
     if message.to != target:
         raise BadMessage(f"a message to member {message.to:x}")
     if message.sender != sender and message.type not in _FORWARDED:
-        raise BadMessage(f"a message in the name of member {message.sender:x}")
+        raise BadMessage(f"a message on behalf of member {message.sender:x}")
 
 
 def check_plain(message: Message, sender: int, target: int) -> None:
-    """Raise as :func:`check_ends` does, and for a snapshot, which has to come with its file."""
+    """Check a message like :func:`check_ends`, and reject a MsgSnap, which needs its database."""
     check_ends(message, sender, target)
     if message.type == raftpb.MsgSnap:
         raise BadMessage("a snapshot without its database")

@@ -1,4 +1,4 @@
-"""From a proposal to every copy: the driver of Raft, the replica, snapshots and state transfer.
+"""Replication: the Raft driver, the replica, periodic snapshots and snapshot transfer.
 
-Begin with consensus.py.
+Start at consensus.py.
 """

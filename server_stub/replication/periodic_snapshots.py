@@ -1,4 +1,4 @@
-"""Snapshots after every ``--snapshot-count`` entries; they keep the log and the start short."""
+"""A snapshot every ``--snapshot-count`` entries, which bounds the log size and startup time."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ log = logging.getLogger(__name__)
 
 
 class PeriodicSnapshots:
-    """Commits the backend when a snapshot is due, records it, and deletes the log before it."""
+    """The task that commits the backend, records a snapshot and purges the older log files."""
 
     def __init__(
         self,
@@ -32,7 +32,7 @@ class PeriodicSnapshots:
         max_snapshots: int,
         max_wals: int,
     ) -> None:
-        """``max_snapshots`` and ``max_wals``: how many files of each to keep; 0: all."""
+        """Keep ``max_snapshots`` snapshot files and ``max_wals`` WAL files. 0 keeps all."""
         self._replica = replica
         self._backend = backend
         self._wal = wal
@@ -44,7 +44,7 @@ class PeriodicSnapshots:
         self.durations = Latencies(DISK_BOUNDS_SECONDS)
 
     def applied(self) -> None:
-        """Look whether a snapshot is due; call it after each batch of applied entries."""
+        """Check whether a snapshot is due. Call this after each batch of applied entries."""
         if self._replica.is_snapshot_due:
             self._is_due.set()
 
@@ -61,7 +61,7 @@ class PeriodicSnapshots:
                 self._replica.snapshot_saved(snapshot)
 
     def _record(self, snapshot: raftpb.Snapshot) -> None:
-        """Record a snapshot and delete the files that it replaces; in the thread of the log."""
+        """Record a snapshot and purge the files that it replaces. Runs on the WAL thread."""
         wal, metadata = self._wal, snapshot.metadata
         with self.durations.timed():
             self._files.save(snapshot)
@@ -70,5 +70,5 @@ class PeriodicSnapshots:
         if self._max_wals:
             wal.release_to(metadata.index, self._max_wals)
         self._files.release(self._max_snapshots)
-        said = {"snapshot-index": metadata.index, "term": metadata.term}
-        log.info("saved snapshot to disk", extra=said)
+        fields = {"snapshot-index": metadata.index, "term": metadata.term}
+        log.info("saved snapshot to disk", extra=fields)

@@ -62,7 +62,7 @@ class RaftEvents:
 
     def state_changed(self) -> None:
         """Follow a change of the term, the role or the leader; called before the answers below."""
-        self._leadership.look()
+        self._leadership.refresh()
 
     def applied(self, done: list[AppliedEntry]) -> None:
         """Answer what waits for applied entries; they are in the order of the log."""

@@ -1,18 +1,17 @@
-"""Sending the whole state to a member that needs more than the log still has, and receiving it.
+"""Snapshot transfer to and from members that need compacted entries.
 
-It travels in etcd's format. Sending converts the backend as it is now; the copy itself says up to
-which entry it goes. Both conversions run in threads, while requests are served.
+Snapshots are sent in etcd's format. The sender exports the current backend, and the export records
+its own applied index. Export and import run in threads while the member keeps serving requests.
 
-Receiving is safe against a crash at every step:
+Receiving is crash-safe at every step:
 
-1. what the transport has received is converted to ``member/snap/<index>.snap.db``, durably;
-2. Raft accepts the snapshot and asks to have it installed;
-3. the log starts over with the snapshot, in one atomic step: from then on this member has that
-   state;
-4. the file replaces the backend's.
+1. The received file is durably converted to ``member/snap/<index>.snap.db``.
+2. Raft accepts the snapshot and asks for it to be installed.
+3. The WAL is atomically restarted from the snapshot. This is the commit point.
+4. The converted file replaces the backend's file.
 
-After a crash before step 3 a restart finds the old log and the old state; after a crash behind it,
-:mod:`.member.boot` does step 4.
+After a crash before step 3, the member restarts with its old log and state. After a later crash,
+:mod:`.member.boot` completes step 4.
 """
 
 from __future__ import annotations
@@ -53,17 +52,17 @@ T = TypeVar("T")
 
 RECEIVED_SUFFIX: Final = ".snap.db"
 CATCH_UP_SECONDS: Final = 30.0
-"""How long the log is kept at most for a member that has got the state, as in etcd."""
-_LOOK_SECONDS: Final = 0.1
+"""The longest that the log is retained for a member catching up after a snapshot, as in etcd."""
+_POLL_SECONDS: Final = 0.1
 
 
 def received_path(directory: Path, index: int) -> Path:
-    """Return where a received state is kept until it is installed."""
+    """Return the path at which a received snapshot is kept until it is installed."""
     return directory / f"{index:016x}{RECEIVED_SUFFIX}"
 
 
 class StateTransfer:
-    """Sends, receives and installs states, and copies this member's for clients."""
+    """The service that sends, receives and installs snapshots, and makes copies for clients."""
 
     def __init__(
         self,
@@ -75,9 +74,10 @@ class StateTransfer:
         peers: Peers,
         directory: Path,
     ) -> None:
-        """``backend_file`` is held while the backend's file is copied or replaced.
+        """Create the service.
 
-        ``log_thread`` is a single thread, for all work on ``wal``.
+        ``backend_file`` is held while the backend's file is copied or replaced. ``log_thread`` is
+        the single thread that does all work on ``wal``.
         """
         self._replica = replica
         self._backend = backend
@@ -86,26 +86,26 @@ class StateTransfer:
         self._directory = directory
         self.copy_durations = Latencies(COPY_BOUNDS_SECONDS)
         self.hash_durations = Latencies(HASH_BOUNDS_SECONDS)
-        """Of reading a whole copy, which only Hash does."""
+        """The durations of reading a whole copy, which only the Hash RPC does."""
         self._log_thread = log_thread
         self._peers = peers
         self._sending: set[asyncio.Task[None]] = set()
         self.installed = asyncio.Event()
-        """Set for a moment when a state was installed."""
+        """Pulsed after a snapshot is installed."""
 
     # Sending
 
     def send(self, message: Message) -> None:
-        """Begin to send the state to a member, instead of the snapshot that `message` names.
+        """Start sending the current state, in place of the snapshot that `message` describes.
 
-        The transport reports to Raft how that ends.
+        The transport reports the outcome to Raft.
         """
         task = asyncio.create_task(self._send(message))
         self._sending.add(task)
         task.add_done_callback(self._sending.discard)
 
     async def stop(self) -> None:
-        """Cancel what is being sent."""
+        """Cancel the outgoing transfers."""
         for task in self._sending:
             task.cancel()
         if self._sending:
@@ -116,8 +116,8 @@ class StateTransfer:
         try:
             if await self._send_copy(message):
                 await self._until_caught_up(message.to)
-        except Exception as error:  # above all a full disk: Raft must know of it
-            log.error("cannot send the state to a member: %s", error)
+        except Exception as error:  # typically a full disk; Raft must learn of any failure
+            log.error("cannot send a snapshot to a member: %s", error)
             self._replica.raft.report_snapshot(message.to, ok=False)
         finally:
             self._replica.end_transfer()
@@ -130,33 +130,33 @@ class StateTransfer:
 
         copy = await self._copied(partial(self._backend.write_to, write=write))
         try:
-            said = {"to": f"{message.to:x}", "index": snapshot.metadata.index}
-            log.info("sending the state to a member", extra=said)
+            fields = {"to": f"{message.to:x}", "index": snapshot.metadata.index}
+            log.info("sending a snapshot to a member", extra=fields)
             return await self._peers.send_snapshot(replace(message, snapshot=snapshot), copy)
         finally:
             copy.unlink(missing_ok=True)
 
     async def _until_caught_up(self, member_id: int) -> None:
-        """Wait until a member has what was written during the transfer, but not for long."""
+        """Wait up to ``CATCH_UP_SECONDS`` for the member to get the writes since the snapshot."""
         raft = self._replica.raft
         wanted = raft.log.last_index
-        for _ in range(round(CATCH_UP_SECONDS / _LOOK_SECONDS)):
+        for _ in range(round(CATCH_UP_SECONDS / _POLL_SECONDS)):
             progress = raft.progress.get(member_id) if raft.is_leader else None
             if progress is None or progress.match >= wanted:
                 return
-            await asyncio.sleep(_LOOK_SECONDS)
+            await asyncio.sleep(_POLL_SECONDS)
 
     # Copies
 
     async def copy(self) -> Path:
-        """Copy everything that is applied by now to a file, which the caller deletes.
+        """Copy the applied state to a file, which the caller must delete.
 
-        Raises ``Refused`` with the reason if there is no space for it.
+        Raises ``Refused`` with the reason if the copy fails, for example on a full disk.
         """
         return await self._copied(self._backend.snapshot)
 
     async def export(self) -> Path:
-        """Copy everything to a file in etcd's format; else as :meth:`copy`."""
+        """Copy the applied state like :meth:`copy`, but in etcd's format."""
         return await self._copied(partial(self._backend.write_to, write=export))
 
     async def _copied(self, copy: Callable[[Path], Path]) -> Path:
@@ -173,15 +173,16 @@ class StateTransfer:
                 raise Refused(Refusal(Code.INTERNAL, f"etcdserver: {error}")) from error
             except asyncio.CancelledError:
                 copying.add_done_callback(_delete_copy)
-                while not copying.done():  # until then the file is in use, however often this ends
+                # The file is still in use, so ignore further cancellations.
+                while not copying.done():
                     with suppress(asyncio.CancelledError):
                         await asyncio.wait([copying])
                 raise
 
     async def read_copy(self, read: Callable[[Rows], T]) -> T:
-        """Return what `read` returns for a copy of everything applied by now; it runs in a thread.
+        """Run `read` in a thread on a copy of the applied state, and return its result.
 
-        Raises as :meth:`copy` does.
+        Raises the same errors as :meth:`copy`.
         """
         path = await self.copy()
         try:
@@ -193,20 +194,21 @@ class StateTransfer:
     # Receiving
 
     def needs(self, message: Message) -> bool:
-        """Return whether Raft may need a state.
+        """Return whether Raft may need this snapshot.
 
-        It does not need one that is being installed, which counts as committed already. The leader
-        sends that again if it does not know that it has arrived.
+        A snapshot that is being installed already counts as committed, so it is not needed again.
+        The leader resends a snapshot if it does not know that it arrived.
         """
         assert message.snapshot is not None
         index: int = message.snapshot.metadata.index
         return index > self._replica.raft.commit_index
 
     async def arrived(self, message: Message, path: Path, step: Callable[[Message], None]) -> None:
-        """Convert a state that is on the disk, and offer it to Raft; delete it if that declines.
+        """Convert a received snapshot and offer it to Raft. Delete it if Raft declines.
 
-        ``step`` gives Raft a message. Only for a state that was needed when it began to arrive.
-        Raises ``UnusableSnapshot`` if the file is not that state, ``OSError``.
+        Call this only if :meth:`needs` was true when the transfer started. ``step`` passes a
+        message to Raft. Raises ``UnusableSnapshot`` if the file is invalid or does not match the
+        message, or ``OSError``.
         """
         assert message.snapshot is not None
         metadata, stop = message.snapshot.metadata, threading.Event()
@@ -215,7 +217,7 @@ class StateTransfer:
             await in_thread(partial(_convert, path, received, metadata, stop), cancelled=stop)
             step(message)
         except (BackendError, BboltDamaged, ValueError) as error:
-            raise UnusableSnapshot(f"its database cannot be used: {error}") from error
+            raise UnusableSnapshot(f"the snapshot's database is unusable: {error}") from error
         except NameTooLong as error:
             raise UnusableSnapshot(f"it has {error}: delete that user or role") from error
         finally:
@@ -223,12 +225,12 @@ class StateTransfer:
                 await in_thread(partial(received.unlink, missing_ok=True))
 
     async def install(self, ready: Ready) -> None:
-        """Replace this member's state by a received one: log, backend, and what is read from it.
+        """Replace the log, the backend and the in-memory state with a received snapshot.
 
-        Reading a large state takes a while. That happens in a thread, from the received file, while
-        requests are still answered from the old state. The log starts over only with a state that
-        could be read, as there is no way back. Raises ``WalFailed``, ``BackendError``, ``OSError``;
-        the member cannot go on then.
+        Loading a large snapshot takes a while, so a thread reads the received file while requests
+        are still served from the old state. The WAL is restarted only after the snapshot has
+        loaded, because that step cannot be undone. Raises ``WalFailed``, ``BackendError`` or
+        ``OSError``, all of which are fatal to the member.
         """
         assert ready.snapshot is not None
         index = ready.snapshot.metadata.index
@@ -240,12 +242,12 @@ class StateTransfer:
             self._backend.replace_by(received)
             self._replica.installed(restored)
         remove_received(self._directory, index)
-        log.info("installed the state of another member", extra={"index": index})
+        log.info("installed a snapshot from another member", extra={"index": index})
         self.installed.set()
         self.installed.clear()
 
     def _begin_log(self, ready: Ready) -> None:
-        """Start the log over with the snapshot; in the thread of the log."""
+        """Restart the WAL from the snapshot. Runs on the WAL thread."""
         assert ready.snapshot is not None
         metadata = ready.snapshot.metadata
         SnapshotFiles(self._directory).save(raftpb.Snapshot(metadata=metadata))
@@ -256,7 +258,7 @@ class StateTransfer:
 
 
 def _delete_copy(copying: asyncio.Future[Path]) -> None:
-    """Delete a copy that nobody waits for, unless it has failed."""
+    """Delete the file of a canceled copy, unless the copy failed."""
     if not copying.cancelled() and copying.exception() is None:
         copying.result().unlink(missing_ok=True)
 
@@ -273,15 +275,15 @@ def _read(path: Path, read: Callable[[Rows], T]) -> T:
 def _convert(
     source: Path, target: Path, metadata: raftpb.SnapshotMetadata, stop: threading.Event
 ) -> None:
-    """Make the store ``target`` of a bbolt file, which is in a directory of its own."""
-    beside = source.with_name(target.name)
-    import_state(source, beside, metadata, lambda: not stop.is_set())
-    beside.replace(target)
+    """Convert a bbolt file to the store ``target``, using the file's directory for scratch."""
+    staged = source.with_name(target.name)
+    import_state(source, staged, metadata, lambda: not stop.is_set())
+    staged.replace(target)
     sync_directory(target.parent)
 
 
 def remove_received(directory: Path, up_to: int) -> None:
-    """Delete received states that are not needed, because the backend is at `up_to` or later."""
+    """Delete the received snapshots up to index `up_to`, which the backend has reached."""
     for path in directory.glob(f"*{RECEIVED_SUFFIX}"):
         try:
             index = int(path.name.removesuffix(RECEIVED_SUFFIX), 16)

@@ -1,5 +1,5 @@
-"""What a member does for its callers: proposals, reads, leases, membership changes, learners.
+"""A member's services: proposals, reads, leases, membership changes and learner promotion.
 
-Begin with proposals.py, which every write goes through. Learners are promoted in
-learner_promotion.py; automatic_promotion.py does it unasked.
+Start at proposals.py, which every write goes through. learner_promotion.py promotes learners,
+either on request or when automatic_promotion.py decides to.
 """

@@ -1,9 +1,8 @@
-"""Whether a change of the membership may be proposed now, given which members are up.
+"""Health checks before a membership change is proposed (etcd's ``--strict-reconfig-check``).
 
-These are etcd's checks before a proposal (``--strict-reconfig-check``): after a change the members
-that are up must still be a quorum. The checks use what this member sees, so they are advice, not
-proof. What all members must agree on is checked where the change is applied
-(:class:`.apply.membership.Membership`).
+The members that are up must still form a quorum after the change. These checks use the local
+member's view, so they are best effort. The checks that all members must agree on run when the
+change is applied (:class:`.apply.membership.Membership`).
 """
 
 from __future__ import annotations
@@ -16,34 +15,34 @@ from ...protos.errors import LEARNER_NOT_READY, NOT_ENOUGH_STARTED, UNHEALTHY, R
 from ..cluster.membership import ClusterMember
 
 HEALTHY_SECONDS: Final = 5.0
-"""How long two members must have been connected to count each other as healthy."""
-READY_SHARE: Final = 0.9
-"""How much of the leader's log a learner must have to be promoted."""
+"""How long a peer must have been connected to count as healthy."""
+READY_FRACTION: Final = 0.9
+"""The fraction of the leader's log that a learner needs before it can be promoted."""
 
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """The cluster as one member sees it at one moment."""
+    """One member's view of the cluster at one point in time."""
 
     own_id: int
     members: Sequence[ClusterMember]
     connected_since: Callable[[int], float | None]
-    """When the connection to another member was made, in seconds; None: there is none."""
+    """Returns the time in seconds at which a peer connected, or None if it is disconnected."""
     now: float
-    """In seconds, of the same clock."""
+    """The current time in seconds, on the same clock."""
 
     @property
     def voters(self) -> list[ClusterMember]:
-        """The members whose votes count."""
+        """The voting members."""
         return [member for member in self.members if not member.is_learner]
 
     @property
     def healthy_voters(self) -> int:
-        """How many voters this member has been connected to for long enough, itself included."""
+        """The number of healthy voters, including this member if it is a voter."""
         return sum(self._is_healthy(voter.id) for voter in self.voters)
 
     def is_down(self, member_id: int) -> bool:
-        """Whether there is no connection to this member."""
+        """Return whether the member is a disconnected peer."""
         return member_id != self.own_id and self.connected_since(member_id) is None
 
     def _is_healthy(self, member_id: int) -> bool:
@@ -54,14 +53,14 @@ class View:
 
 
 def quorum(voters: int) -> int:
-    """Return how many of these voters are a majority."""
+    """Return the quorum size for this number of voters."""
     return voters // 2 + 1
 
 
 def check_addition(view: View, *, is_learner: bool) -> None:
     """Raise ``Refused`` (NOT_ENOUGH_STARTED, UNHEALTHY) unless a member may be added now.
 
-    The new member counts as down. A single voter may always add another.
+    The new member counts as down. A sole voter may always add a second one.
     """
     voters = view.voters
     if not is_learner and not (len(voters) == 1 and _started(voters) == 1):
@@ -73,8 +72,8 @@ def check_addition(view: View, *, is_learner: bool) -> None:
 def check_removal(view: View, removed: int) -> None:
     """Raise ``Refused`` (NOT_ENOUGH_STARTED, UNHEALTHY) unless a member may be removed now.
 
-    A learner may always be removed; a voter that is down, if the started ones of the rest are a
-    quorum.
+    A learner can always be removed. A voter that is down can be removed if a quorum of the
+    remaining voters has started.
     """
     voters = view.voters
     if any(member.id == removed and member.is_learner for member in view.members):
@@ -86,22 +85,23 @@ def check_removal(view: View, removed: int) -> None:
 
 
 def check_promotion(view: View) -> None:
-    """Raise ``Refused(NOT_ENOUGH_STARTED)`` unless one more voter, a started one, may be added."""
+    """Raise ``Refused(NOT_ENOUGH_STARTED)`` unless a started learner may become a voter."""
     voters = view.voters
     _require_started(_started(voters) + 1, len(voters) + 1)
 
 
 def check_readiness(learner_match: int | None, leader_match: int) -> None:
-    """Raise ``Refused(LEARNER_NOT_READY)`` for a learner whose log is far behind the leader's.
+    """Raise ``Refused(LEARNER_NOT_READY)`` if a learner's log is far behind the leader's.
 
-    ``learner_match`` is None for one that the leader does not know; that is refused later.
+    ``learner_match`` is None if the leader does not know the learner. That promotion is rejected
+    later.
     """
-    if learner_match is not None and learner_match < READY_SHARE * leader_match:
+    if learner_match is not None and learner_match < READY_FRACTION * leader_match:
         raise Refused(LEARNER_NOT_READY)
 
 
 def _started(members: Sequence[ClusterMember]) -> int:
-    """Return how many have published their name, which a member does first."""
+    """Count the members that have published their name, which a member does on startup."""
     return sum(bool(member.name) for member in members)
 
 

@@ -1,4 +1,4 @@
-"""The leader watches its members, and promotes or demotes what :class:`.LearnerMonitor` says."""
+"""The leader's task that executes the decisions of :class:`.LearnerMonitor`."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from ..apply.membership import Membership
 from ..config import Settings
 from ..raft.core import Raft
 from .learner_monitor import (
-    LOOK_SECONDS,
+    POLL_SECONDS,
     Demotion,
     LearnerMonitor,
-    MemberStatus,
+    MemberProgress,
     Promotion,
     PromotionPolicy,
 )
@@ -24,11 +24,11 @@ from .learner_promotion import LearnerPromotion
 log = logging.getLogger(__name__)
 
 _RETRY_SECONDS: Final = 1.0
-_OFF: Final = "off: a member is an etcd, or has not started yet"
+_OFF: Final = "disabled: a member is an etcd or has not started yet"
 
 
 def policy_of(settings: Settings) -> PromotionPolicy:
-    """Return the policy that the flags ask for."""
+    """Return the promotion policy that the flags configure."""
     return PromotionPolicy(
         auto_promote=settings.learner_auto_promote,
         max_lag=settings.learner_promote_max_lag,
@@ -38,7 +38,7 @@ def policy_of(settings: Settings) -> PromotionPolicy:
 
 
 class AutomaticPromotion:
-    """Promotes learners and replaces dead voters while this member leads, if the flags say so."""
+    """Automatic learner promotion and standby failover, which run on the leader if enabled."""
 
     def __init__(
         self,
@@ -57,41 +57,41 @@ class AutomaticPromotion:
         self._monitor = LearnerMonitor(self._policy, settings.election_timeout_ms / 1000)
 
     async def run(self) -> None:
-        """Watch the members forever; return at once if the policy asks for nothing."""
+        """Poll the members forever, or return immediately if both features are disabled."""
         while not self._policy.is_idle:
-            await asyncio.sleep(LOOK_SECONDS)
-            step = self.look()
+            await asyncio.sleep(POLL_SECONDS)
+            step = self.poll()
             if step is not None:
-                await self._carry_out(step)
+                await self._execute(step)
 
-    def look(self) -> Promotion | Demotion | None:
-        """Record how the members are; return what to do now, if anything."""
+    def poll(self) -> Promotion | Demotion | None:
+        """Record the members' progress, and return the next step, if any."""
         raft = self._raft
         if raft.leader != raft.id:
             self._monitor.forget()
             return None
         learners = {each.id for each in self._membership.cluster.members if each.is_learner}
         members = [
-            MemberStatus(member, member in learners, progress.match, raft.has_heard_from(member))
+            MemberProgress(member, member in learners, progress.match, raft.has_heard_from(member))
             for member, progress in raft.progress.items()
         ]
         may_demote = self._promotion.may_demote
         if self._policy.standby_seconds and may_demote != self._had_standby:
             self._had_standby = may_demote
-            log.warning("--standby-failover is %s", "on again" if may_demote else _OFF)
+            log.warning("--standby-failover is %s", "enabled again" if may_demote else _OFF)
         last_index, now = raft.log.last_index, self._clock()
-        return self._monitor.look(raft.id, members, last_index, now, may_demote=may_demote)
+        return self._monitor.observe(raft.id, members, last_index, now, may_demote=may_demote)
 
-    async def _carry_out(self, step: Promotion | Demotion) -> None:
-        what = {"member": f"{step.id:x}", "reason": step.why}
+    async def _execute(self, step: Promotion | Demotion) -> None:
+        fields = {"member": f"{step.id:x}", "reason": step.reason}
         try:
             if isinstance(step, Promotion):
                 await self._promotion.promote_as_leader(step.id)
             else:
                 await self._promotion.demote_as_leader(step.id)
         except Refused as refused:
-            log.warning("could not %s", step.verb, extra={**what, "refused": str(refused)})
+            log.warning("could not %s", step.verb, extra={**fields, "refused": str(refused)})
             self._monitor.refused(step.id, self._clock())
             await asyncio.sleep(_RETRY_SECONDS)
         else:
-            log.warning("%sd automatically", step.verb, extra=what)
+            log.warning("%sd automatically", step.verb, extra=fields)

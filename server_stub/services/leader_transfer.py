@@ -1,4 +1,4 @@
-"""Making another voter the leader: a client asks for it (``MoveLeader``), or this member stops."""
+"""Leadership transfer, for ``MoveLeader`` requests and for graceful shutdown."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from .leadership import Leadership
 
 log = logging.getLogger(__name__)
 
-LINGERING_SECONDS: Final = 0.03
-"""How long a former leader still forwards proposals of members that do not know the new one."""
+LINGER_SECONDS: Final = 0.03
+"""How long a stopping ex-leader keeps forwarding proposals, until the others know the new one."""
 
 
 class LeaderTransfer:
-    """Transfers the leadership of this member."""
+    """The service that transfers this member's leadership to another voter."""
 
     def __init__(
         self,
@@ -38,7 +38,7 @@ class LeaderTransfer:
         wake: Callable[[], None],
         election_timeout_seconds: float,
     ) -> None:
-        """``wake`` is :meth:`.replication.consensus.Consensus.wake`."""
+        """Create the service. ``wake`` is :meth:`.replication.consensus.Consensus.wake`."""
         self._raft = raft
         self._membership = membership
         self._leadership = leadership
@@ -47,7 +47,7 @@ class LeaderTransfer:
         self._election_timeout_seconds = election_timeout_seconds
 
     async def transfer(self, target: int, timeout_seconds: float) -> None:
-        """Make another voter the leader; return when this member knows that it leads.
+        """Transfer leadership to ``target``, and wait until this member sees it as the leader.
 
         Raises ``Refused``: BAD_LEADER_TRANSFEREE, NOT_LEADER, LEADER_TRANSFER_TIMEOUT.
         """
@@ -66,9 +66,10 @@ class LeaderTransfer:
             raise Refused(LEADER_TRANSFER_TIMEOUT) from None
 
     async def transfer_before_stop(self) -> None:
-        """Spare the others an election: transfer to the voter connected longest, as etcd does.
+        """Transfer leadership to the longest-connected voter before shutdown, as etcd does.
 
-        Takes an election timeout at most, and no time where no other voter is connected.
+        This spares the cluster an election timeout. It takes at most one election timeout, and
+        returns immediately if no other voter is connected.
         """
         if not self._raft.is_leader:
             return
@@ -84,7 +85,7 @@ class LeaderTransfer:
         except Refused:
             is_done = False
         if is_done:
-            log.info("transferred the leadership", extra={"to": f"{target:x}"})
-            await asyncio.sleep(LINGERING_SECONDS)
-        else:  # perhaps the target is stopping, too
-            log.warning("could not transfer the leadership", extra={"to": f"{target:x}"})
+            log.info("transferred leadership", extra={"to": f"{target:x}"})
+            await asyncio.sleep(LINGER_SECONDS)
+        else:  # the target may be stopping too
+            log.warning("could not transfer leadership", extra={"to": f"{target:x}"})

@@ -1,8 +1,8 @@
-"""Who leads, how sure that is, and what depends on it.
+"""Leader tracking, and confirmation that this member is still the leader.
 
-:class:`LeaderState` decides: when this member's lessor is primary, how often the leader changed.
-:class:`Leadership` connects it to the rest of a member: it proves leadership by a read index, and
-waits for leaders.
+:class:`LeaderState` is the sans-I/O part. It decides when the lessor is primary, and counts leader
+changes. :class:`Leadership` connects it to the rest of the member, confirms leadership with a read
+index, and lets callers wait for a leader.
 """
 
 from __future__ import annotations
@@ -21,36 +21,36 @@ from .reads import Reads
 from .stream_cutoff import StreamCutoff
 
 STALL_HEARTBEATS: Final = 3
-"""After how many heartbeats without a tick a leader's heartbeats count as late."""
+"""A leader's heartbeats count as late after this many heartbeat intervals without a tick."""
 
 log = logging.getLogger(__name__)
 
 
 class Proof:
-    """For how long a leader may renew leases without asking whether it still leads.
+    """The window in which a leader may renew leases without confirming its leadership again.
 
-    An answer to a read index proves one thing: a quorum still followed this member after it had
-    asked. The next leader is elected by a later vote of one of them, so its term begins after the
-    question; and then it gives every lease an election timeout more than its TTL. So whatever this
-    member renews within an election timeout after the question holds.
+    A read index response proves that a quorum still followed this member after it sent the request.
+    The next leader needs a later vote from a member of that quorum, so its leadership starts after
+    the request. A new leader extends every lease to its TTL plus an election timeout. A renewal
+    within one election timeout of the request is therefore safe.
 
-    This assumes only that a second is as long here as there. (It is not while a machine is
-    suspended: its clock stands still.) Nothing less would do:
+    This assumes only that the members' clocks run at the same rate, which is not true while a
+    machine is suspended. No weaker check is sufficient:
 
-    - a leader that loses its followers steps down (check quorum), but by its ticks, which are late
-      if its event loop is, and by answers, which may have been long on their way;
-    - one that transfers its leadership may not hear of its successor's election;
-    - one that was stopped (SIGSTOP, a disk that blocks everything) goes on as if nothing had
-      happened: etcd issues 12528 and 15247. etcd asks only if the last tick was long ago.
+    - With check-quorum, a leader that loses its followers steps down. But that relies on ticks,
+      which a stalled event loop delays, and on responses, which may have been delayed in transit.
+    - A leader that transfers leadership may never hear that its successor was elected.
+    - A leader that was paused (by SIGSTOP or a blocked disk) resumes as if nothing had happened.
+      See etcd issues 12528 and 15247. etcd confirms leadership only if its last tick is old.
     """
 
     def __init__(self, holds_seconds: float, now: float) -> None:
-        """``now``: this member does not lead yet, so any successor comes later."""
+        """Start the window at ``now``. This member is not leader yet, so any successor is later."""
         self._holds_seconds = holds_seconds
         self._asked_at = now
 
     def holds(self, now: float) -> bool:
-        """Whether what is renewed now holds, even if another member leads by now."""
+        """Return whether a renewal at ``now`` is safe, even if there is already a new leader."""
         return now - self._asked_at <= self._holds_seconds
 
     def given(self, asked_at: float) -> None:
@@ -59,11 +59,11 @@ class Proof:
 
 
 class LeaderState:
-    """Who leads, and whether this member may act as the leader.
+    """The current leader, and whether this member may act as the leader.
 
-    Invariant: the lessor is primary only while this member leads, and only once it has applied an
-    entry of its own term. Before that, it may lack leases that the leader before it granted, and
-    have others that are revoked.
+    Invariant: the lessor is primary only while this member is the leader and has applied an entry
+    from its own term. Before that, it may be missing grants and revocations that the previous
+    leader committed.
     """
 
     def __init__(
@@ -77,32 +77,32 @@ class LeaderState:
     ) -> None:
         self.leader = NO_MEMBER
         self.changes = 0
-        """How often a leader was found, after another or after none."""
+        """The number of leader changes seen, including from no leader to a leader."""
         self.proof = Proof(election_timeout_seconds, now)
         self._own_id = own_id
         self._lessor = lessor
         self._election_timeout_seconds = election_timeout_seconds
-        self._patience_seconds = STALL_HEARTBEATS * heartbeat_seconds
+        self._stall_seconds = STALL_HEARTBEATS * heartbeat_seconds
         self._ticked_at = now
 
     @property
     def leads(self) -> bool:
-        """Whether this member is the leader, as far as it knows."""
+        """Whether this member considers itself the leader."""
         return self.leader == self._own_id
 
     @property
     def is_primary(self) -> bool:
-        """Whether this member leads, and knows all leases that its predecessors granted."""
+        """Whether this member is the leader and has applied all leases from earlier terms."""
         return self._lessor.is_primary
 
     def ticked(self, now: float) -> bool:
-        """Record a tick; return whether it makes a leader's heartbeats late."""
-        is_late = self.leads and now - self._ticked_at > self._patience_seconds
+        """Record a tick, and return whether this member is a leader whose heartbeats are late."""
+        is_late = self.leads and now - self._ticked_at > self._stall_seconds
         self._ticked_at = now
         return is_late
 
     def led_by(self, leader: int) -> None:
-        """Record who leads. The lessor of a member that no longer does is demoted at once."""
+        """Record the leader, and demote the lessor immediately if this member lost leadership."""
         if leader not in (NO_MEMBER, self.leader):
             self.changes += 1
         self.leader = leader
@@ -110,18 +110,17 @@ class LeaderState:
             self._lessor.demote()
 
     def applied(self, entry_term: int, current_term: int, now: float) -> None:
-        """Record the term of the last applied entry; `now` is on the clock of leases.
+        """Record the term of the last applied entry. `now` is on the lease clock.
 
-        The first entry of a leader's own term makes its lessor primary: everything that earlier
-        leaders granted is known then. Every lease gets its TTL again, and an election timeout on
-        top.
+        Applying the first entry of its own term makes the leader's lessor primary, because all
+        earlier grants are then known. Every lease is extended to its TTL plus an election timeout.
         """
         if self.leads and entry_term == current_term and not self._lessor.is_primary:
             self._lessor.promote(now, self._election_timeout_seconds)
 
 
 class Leadership:
-    """Leadership as the rest of a member sees it; belongs to one event loop."""
+    """The member's interface to the leadership state. It belongs to one event loop."""
 
     def __init__(
         self,
@@ -136,7 +135,7 @@ class Leadership:
         election_timeout_seconds: float,
         heartbeat_seconds: float,
     ) -> None:
-        """``lease_clock`` is the clock of leases; see :mod:`.lease.clock`."""
+        """Create the service. For ``lease_clock``, see :mod:`.lease.clock`."""
         self.state = LeaderState(
             raft.id,
             lessor,
@@ -145,9 +144,9 @@ class Leadership:
             now=clock(),
         )
         self.leader_since = 0.0
-        """When this member learned of the leader it has, or had last."""
+        """The time at which this member learned of its current or most recent leader."""
         self.late_heartbeats = 0
-        """Ticks at which this leader should have sent heartbeats long ago, for metrics."""
+        """The number of ticks at which this leader's heartbeats were overdue, for metrics."""
         self._raft = raft
         self._applier = applier
         self._reads = reads
@@ -157,31 +156,31 @@ class Leadership:
         self._term = raft.term
         self._applied_term = applier.term
         self._changed = asyncio.Event()
-        """Set for a moment when another member leads, or none."""
+        """Pulsed whenever the leader changes or is lost."""
 
-    # What happens in Raft
+    # Raft events
 
     def ticked(self) -> None:
         """Record a tick."""
         self.late_heartbeats += self.state.ticked(self._clock())
 
-    def look(self) -> None:
-        """Look whether the leader changed, and pass it on.
+    def refresh(self) -> None:
+        """Check Raft for a leader change, and notify the dependent services.
 
-        Call it when Raft's state has changed, before its answers to read indexes are passed on; and
-        before acting as the leader, for Raft may know more than was passed on.
+        Call this after Raft's state changes, before delivering its read states. Also call it before
+        acting as the leader, because Raft may have changed since the last call.
         """
         leader, term = self._raft.leader, self._raft.term
         if leader == self.state.leader and term == self._term:
             return
         if leader not in (NO_MEMBER, self.state.leader):
             self.leader_since = self._clock()
-        if leader == self.state.leader:  # it lost a term and won another, unseen
-            self._now_led_by(NO_MEMBER)
+        if leader == self.state.leader:  # the same leader was reelected since the last call
+            self._set_leader(NO_MEMBER)
         self._term = term
-        self._now_led_by(leader)
+        self._set_leader(leader)
 
-    def _now_led_by(self, leader: int) -> None:
+    def _set_leader(self, leader: int) -> None:
         if leader != NO_MEMBER:
             text = "raft.node: %x elected leader %x at term %d"
             log.info(text, self._raft.id, leader, self._raft.term)
@@ -192,7 +191,7 @@ class Leadership:
         self._changed.clear()
 
     def applied(self) -> None:
-        """Look whether a term has begun; call it after each batch of applied entries."""
+        """Check whether a new term was applied. Call this after each batch of applied entries."""
         term = self._applier.term
         if term != self._applied_term:
             self._applied_term = term
@@ -200,31 +199,32 @@ class Leadership:
         if not self.state.is_primary:
             self.state.applied(term, self._raft.term, self._lease_clock())
 
-    # What others ask
+    # Queries
 
     async def prove(self) -> None:
-        """Return when this member may act as the leader. Raises ``Refused(LEADER_CHANGED)``.
+        """Confirm that this member may act as the leader, or raise ``Refused(LEADER_CHANGED)``.
 
-        At once, as long as its last proof holds; else by a read index, which concurrent callers
-        share. If the answer took longer than it holds, it asks again. It waits for the answer only,
-        not for the applier: leases must be renewed even while the log is applied late.
+        This returns immediately while the last proof holds. Otherwise it requests a read index,
+        which concurrent callers share, and repeats the request if the response came too late to be
+        a proof. It does not wait for the applier, because leases must be renewed even when applying
+        lags.
         """
-        self.look()
+        self.refresh()
         term, proof = self._raft.term, self.state.proof
         while self.state.is_primary and not proof.holds(asked_at := self._clock()):
             try:
                 await self._reads.confirmation()
             except Refused:
                 raise Refused(LEADER_CHANGED) from None
-            self.look()
+            self.refresh()
             if self._raft.term != term:
                 raise Refused(LEADER_CHANGED)
             proof.given(asked_at)
         if not self.state.is_primary:
             raise Refused(LEADER_CHANGED)
 
-    async def some_leader(self, deadline: float) -> int:
-        """Return the leader, once there is one. Raises ``Refused(NO_LEADER)`` at the deadline."""
+    async def wait_for_leader(self, deadline: float) -> int:
+        """Wait for a leader and return its ID. Raises ``Refused(NO_LEADER)`` at the deadline."""
         try:
             async with asyncio.timeout(deadline - self._clock()):
                 while self.state.leader == NO_MEMBER:

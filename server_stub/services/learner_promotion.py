@@ -1,7 +1,7 @@
-"""Promoting a learner to a voter, as a client asks (``MemberPromote``) or the leader decides.
+"""Learner promotion, for ``MemberPromote`` requests and for automatic promotion.
 
-Only the leader knows how much of the log a learner has, so other members forward the request to it.
-When the leader promotes learners unasked is decided in :mod:`.learner_monitor`.
+Only the leader knows a learner's progress, so other members forward the request to the leader.
+:mod:`.learner_monitor` decides when to promote automatically.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from .admission import check_promotion, check_readiness
 from .member_kinds import MemberKinds
 from .reconfiguration import Reconfiguration
 
-_ASK_AGAIN_SECONDS: Final = 0.05
+_RETRY_SECONDS: Final = 0.05
 
 
 class LearnerPromotion:
-    """Makes learners voters, and voters learners."""
+    """The service that promotes learners and demotes voters."""
 
     def __init__(
         self,
@@ -45,15 +45,16 @@ class LearnerPromotion:
         self._clock = clock
         self._timeout_seconds = timeout_seconds
         self.promoted = 0
-        """Learners that this member promoted as the leader, for metrics."""
+        """The number of learners that this member promoted as the leader, for metrics."""
         self.refused: Counter[str] = Counter()
-        """Promotions that it refused as the leader, by the text of the refusal."""
+        """The promotions that this member rejected as the leader, counted by error message."""
 
     async def promote(self, learner: int, token: str = "") -> Sequence[ClusterMember]:
-        """Make a learner a voter, here or at the leader; return the members after that.
+        """Promote a learner, forwarding to the leader if necessary. Return the resulting members.
 
-        ``token`` is the client's, which an etcd that leads checks again. Raises ``Refused``:
-        LEARNER_NOT_READY, NOT_ENOUGH_STARTED, NO_LEADER, TIMEOUT, and what applying raises.
+        ``token`` is the client's auth token, which an etcd leader checks again. Raises ``Refused``:
+        LEARNER_NOT_READY, NOT_ENOUGH_STARTED, NO_LEADER, TIMEOUT, or an error from applying the
+        change.
         """
         deadline = self._clock() + self._timeout_seconds
         while (left_seconds := deadline - self._clock()) > 0:
@@ -68,11 +69,11 @@ class LearnerPromotion:
             except Refused as refused:
                 if refused.refusal.text != NOT_LEADER.text:
                     raise
-            await asyncio.sleep(_ASK_AGAIN_SECONDS)
+            await asyncio.sleep(_RETRY_SECONDS)
         raise Refused(TIMEOUT if self._raft.leader else NO_LEADER)
 
     async def promote_as_leader(self, learner: int) -> Sequence[ClusterMember]:
-        """Make a learner a voter if this member leads. Raises ``Refused``, NOT_LEADER too."""
+        """Promote a learner. Raises ``Refused``, with NOT_LEADER unless this is the leader."""
         if not self._leads:
             raise Refused(NOT_LEADER)
         try:
@@ -85,7 +86,7 @@ class LearnerPromotion:
         return self._membership.cluster.members
 
     async def demote_as_leader(self, voter: int) -> None:
-        """Make a voter a learner if this member leads. Raises ``Refused``, NOT_LEADER too."""
+        """Demote a voter. Raises ``Refused``, with NOT_LEADER unless this is the leader."""
         member = self._membership.cluster.member(voter)
         if not self._leads:
             raise Refused(NOT_LEADER)
@@ -95,11 +96,11 @@ class LearnerPromotion:
 
     @property
     def may_demote(self) -> bool:
-        """Whether all members are known to be bundled ones: etcd has no demotion."""
+        """Whether all members are known to be bundled members. etcd does not support demotion."""
         return self._kinds.are_all_bundled
 
     def _check_log_of(self, learner: int) -> None:
-        """Raise ``Refused(LEARNER_NOT_READY)`` if its log is far behind the leader's."""
+        """Raise ``Refused(LEARNER_NOT_READY)`` if the learner's log is far behind the leader's."""
         progress = self._raft.progress
         known = progress.get(learner)
         own_match = progress[self._raft.id].match

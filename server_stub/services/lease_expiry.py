@@ -1,11 +1,10 @@
-"""Lease expiry: the leader revokes what has run out, and checkpoints what has long to go.
+"""Lease expiry and checkpoints, which the leader drives.
 
-Why a change of leader cannot lose a lease. A member that was the leader, and does not know yet that
-it no longer is, may see a lease expire that its successor has renewed. It appends the revocation to
-its own log, in the turn of the event loop in which it was still the leader
-(:meth:`LeaseExpiry._revoke`), and never forwards it: so the revocation carries the old term. Either
-the successor was elected with it, and applies it before it renews anything; or without it, and then
-it is overwritten.
+A leader change cannot lose a lease. A deposed leader that has not noticed yet may see a lease
+expire that its successor has renewed. It appends the revocation to its own log in the same event
+loop iteration in which it checks its leadership (:meth:`LeaseExpiry._revoke`), and never forwards
+it. The revocation therefore carries the old term. If the successor was elected with that entry, it
+applies the entry before renewing anything. Otherwise the entry is overwritten.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ CONCURRENT_REVOKES: Final = 16
 
 
 class LeaseExpiry:
-    """Revokes expired leases while this member leads."""
+    """The task that revokes expired leases while this member is the leader."""
 
     def __init__(
         self,
@@ -48,17 +47,17 @@ class LeaseExpiry:
         self._lease_clock = lease_clock
 
     async def run(self) -> None:
-        """Look for expired leases and due checkpoints, forever."""
+        """Scan for expired leases and due checkpoints, forever."""
         while True:
             await asyncio.sleep(EXPIRY_SCAN_SECONDS)
-            self._renewal.applied()  # a lost leadership ends waits, too
+            self._renewal.applied()  # losing leadership must also wake waiting renewals
             is_primary = self._leadership.state.is_primary
             if not (is_primary and self._lessor.has_due(self._lease_clock())):
                 continue
             try:
                 await self._leadership.prove()
             except Refused as refused:
-                log.warning("did not look for expired leases", extra={"reason": str(refused)})
+                log.warning("skipped the scan for expired leases", extra={"reason": str(refused)})
                 continue
             await self.revoke_expired()
             checkpoints = self._lessor.due_checkpoints(self._lease_clock())
@@ -73,17 +72,17 @@ class LeaseExpiry:
             await asyncio.gather(*(self._revoke(lease_id, slots) for lease_id in expired))
 
     async def _revoke(self, lease_id: int, slots: asyncio.Semaphore) -> None:
-        """Revoke a lease, unless leadership or the lease ended while this waited."""
+        """Revoke a lease, unless leadership or the lease ended during the wait for a slot."""
         async with slots:
             lessor = self._lessor
-            self._leadership.look()
+            self._leadership.refresh()
             if not (lessor.exists(lease_id) and lessor.has_expired(lease_id, self._lease_clock())):
                 return
             revoke = LeaseRevokeRequest(ID=lease_id)
             request = MEMBER.signed(InternalRaftRequest(lease_revoke=revoke))
             try:
                 await self._proposals.propose_as_leader(request)
-            except Refused as refused:  # the lessor returns it again if it still exists
+            except Refused as refused:  # the lessor reports the lease again if it still exists
                 if refused.refusal is not LEASE_NOT_FOUND:
                     log.warning(
                         "failed to revoke an expired lease",
@@ -91,10 +90,10 @@ class LeaseExpiry:
                     )
 
     async def checkpoint(self, checkpoints: list[tuple[int, int]]) -> None:
-        """Record in the log how much is left of leases, in case another member leads next."""
+        """Replicate the remaining TTLs, so that the next leader continues from them."""
         try:
             await self._proposals.propose_as_leader(checkpoint_request(checkpoints))
-        except Refused as refused:  # until it is done, a new leader would let these last longer
+        except Refused as refused:  # until a retry succeeds, a new leader would extend these
             log.warning("failed to checkpoint leases", extra={"reason": str(refused)})
             lease_ids = [lease_id for lease_id, _ in checkpoints]
             self._lessor.checkpoints_failed(lease_ids, self._lease_clock())

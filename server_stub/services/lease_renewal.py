@@ -1,10 +1,10 @@
-"""Renewing leases and reading their time to live: any member can be asked, the leader answers.
+"""Lease renewal and time-to-live requests, which any member forwards to the leader.
 
-Why every renewal that a client gets an answer for holds. A new leader gives every lease an
-election timeout on top of its TTL. A leader renews only within an election timeout after it asked
-the question whose answer proved that it leads, and no other member becomes leader before that
-question (:class:`.leadership.Proof`). Where a new leader would go on from a checkpoint, the log
-clears that checkpoint before the client gets the answer.
+An acknowledged renewal survives a leader change. A new leader extends every lease to its TTL plus
+an election timeout. A leader renews only within an election timeout of a read index request that
+confirmed its leadership, and no successor can predate that request (:class:`.leadership.Proof`). If
+a new leader would resume from a checkpoint, that checkpoint is cleared through the log before the
+client gets the response.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from ...protos.etcdserverpb import (
 )
 from ..apply.applier import Applier
 from ..lease.lessor import Lessor
-from ..peers import Peers, PeerUnreachable, Questions
+from ..peers import PeerClient, Peers, PeerUnreachable
 from .leadership import Leadership
 from .proposals import Proposals
 from .reads import Reads
@@ -39,14 +39,14 @@ log = logging.getLogger(__name__)
 T = TypeVar("T")
 
 CATCH_UP_SECONDS: Final = 1.0
-"""How long a leader waits for its applier before it says that a lease does not exist."""
-_ASK_AGAIN_SECONDS: Final = 0.05
+"""How long the leader waits for its applier before it responds about a lease."""
+_RETRY_SECONDS: Final = 0.05
 EXPIRED_OR_REVOKED: Final = -1
-"""The time to live of a lease that does not exist."""
+"""The TTL reported for a lease that does not exist."""
 
 
 class LeaseRenewal:
-    """Renews leases and returns their time to live, here or at the leader."""
+    """The service for lease renewals and TTL lookups, which forwards to the leader if needed."""
 
     def __init__(
         self,
@@ -61,9 +61,9 @@ class LeaseRenewal:
         lease_clock: Callable[[], float],
         timeout_seconds: float,
     ) -> None:
-        """``lease_clock`` is the clock of leases; see :mod:`.lease.clock`.
+        """Create the service. For ``lease_clock``, see :mod:`.lease.clock`.
 
-        ``timeout_seconds``: how long a request looks for a leader that answers it.
+        ``timeout_seconds`` limits how long a request keeps trying to reach a leader.
         """
         self._lessor = lessor
         self._leadership = leadership
@@ -76,12 +76,12 @@ class LeaseRenewal:
         self._lease_clock = lease_clock
         self._timeout_seconds = timeout_seconds
         self._until_gone: dict[int, asyncio.Future[None]] = {}
-        """Renewals that wait until an expired lease is revoked, by its id."""
+        """Futures by lease ID, for renewals that wait until an expired lease is revoked."""
         self._applied = asyncio.Event()
-        """Set for a moment after each batch of entries."""
+        """Pulsed after each batch of applied entries."""
 
     def applied(self) -> None:
-        """Wake what waits for the applier; call it after each batch of entries."""
+        """Wake the requests that wait for the applier. Call this after each batch of entries."""
         self._applied.set()
         self._applied.clear()
         if self._until_gone:
@@ -90,14 +90,14 @@ class LeaseRenewal:
                 if not (lessor.exists(lease_id) and lessor.has_expired(lease_id, now)):
                     self._until_gone.pop(lease_id).set_result(None)
 
-    # What clients ask of any member
+    # On any member
 
     async def renew(self, lease_id: int) -> int:
-        """Renew a lease, here or at the leader; return its TTL in seconds.
+        """Renew a lease on the leader, and return its TTL in seconds.
 
         Raises ``Refused``: LEASE_NOT_FOUND, LEADER_CHANGED, NO_LEADER, TIMEOUT,
-        TIMEOUT_APPLIED_INDEX; for a lease with a checkpoint also what
-        :meth:`.proposals.Proposals.propose_as_leader` raises.
+        TIMEOUT_APPLIED_INDEX. A lease with a checkpoint can also fail with the errors of
+        :meth:`.proposals.Proposals.propose_as_leader`.
         """
         return await self._at_leader(
             lambda: self.renew_here(lease_id),
@@ -105,9 +105,9 @@ class LeaseRenewal:
         )
 
     async def time_to_live(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
-        """Return how long a lease has left, as the leader sees it; -1 if it does not exist.
+        """Return a lease's remaining TTL according to the leader, or -1 if it does not exist.
 
-        The header of the reply has only the revision at which it was read. Raises ``Refused``:
+        The response header contains only the revision of the read. Raises ``Refused``:
         LEADER_CHANGED, NO_LEADER, TIMEOUT, TIMEOUT_APPLIED_INDEX.
         """
         try:
@@ -123,33 +123,35 @@ class LeaseRenewal:
         return reply
 
     async def _at_leader(
-        self, here: Callable[[], Awaitable[T]], ask: Callable[[Questions, float], Awaitable[T]]
+        self,
+        local: Callable[[], Awaitable[T]],
+        forward: Callable[[PeerClient, float], Awaitable[T]],
     ) -> T:
-        """Return the leader's answer; ``ask`` gets the seconds that are left for it."""
+        """Run ``local`` on the leader, or else ``forward`` with the remaining seconds."""
         deadline = self._clock() + self._timeout_seconds
         while not self._leader_state.is_primary:
-            leader = await self._leadership.some_leader(deadline)
+            leader = await self._leadership.wait_for_leader(deadline)
             left_seconds = deadline - self._clock()
             if left_seconds <= 0:
                 raise Refused(TIMEOUT)
             if not self._leader_state.leads:
                 try:
-                    return await ask(self._peers.ask(leader), left_seconds)
+                    return await forward(self._peers.ask(leader), left_seconds)
                 except (PeerUnreachable, Refused) as error:  # retried until the deadline
                     if isinstance(error, Refused) and error.refusal is LEASE_NOT_FOUND:
                         raise
-                    log.debug("the leader did not answer", extra={"reason": str(error)})
-            await asyncio.sleep(_ASK_AGAIN_SECONDS)
-        return await here()
+                    log.debug("forwarding to the leader failed", extra={"reason": str(error)})
+            await asyncio.sleep(_RETRY_SECONDS)
+        return await local()
 
-    # What the leader answers
+    # On the leader
 
     async def renew_here(self, lease_id: int) -> int:
-        """Renew a lease, also for another member. Raises ``Refused``.
+        """Renew a lease for a client or a peer. Raises ``Refused``.
 
-        The answer for an expired lease waits until the lease is revoked, so that a client that
-        learns of its end finds its keys deleted. A lease with a checkpoint is renewed once the log
-        has cleared the checkpoint, so that the next leader knows of the renewal.
+        For an expired lease, the response waits until the lease is revoked, so that the client then
+        finds its keys deleted. A lease with a checkpoint is renewed only after the checkpoint is
+        cleared through the log, so that the next leader honors the renewal.
         """
         lessor = self._lessor
         await self._leadership.prove()
@@ -164,11 +166,11 @@ class LeaseRenewal:
                 await self._proposals.propose_as_leader(checkpoint_request([(lease_id, 0)]))
             else:
                 break
-            await self._leadership.prove()  # much may have happened meanwhile
+            await self._leadership.prove()  # leadership may have been lost during the wait
         return lessor.renew(lease_id, self._lease_clock())
 
     async def renew_at_once(self, lease_ids: Sequence[int]) -> Sequence[int]:
-        """Renew the leases for which :meth:`renew_here` would not wait; 0 for the others."""
+        """Renew the leases that need no wait in :meth:`renew_here`. Return 0 for the others."""
         await self._leadership.prove()
         lessor, now = self._lessor, self._lease_clock()
         return [
@@ -180,7 +182,7 @@ class LeaseRenewal:
         ]
 
     async def time_to_live_here(self, request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse:
-        """Return how long a lease has left. Raises ``Refused``, also LEASE_NOT_FOUND."""
+        """Return a lease's remaining TTL. Raises ``Refused``, including LEASE_NOT_FOUND."""
         await self._leadership.prove()
         await self._catch_up(wants_keys=request.keys)
         lessor, reply = self._lessor, LeaseTimeToLiveResponse(ID=request.ID)
@@ -195,9 +197,9 @@ class LeaseRenewal:
         return reply
 
     async def _catch_up(self, *, wants_keys: bool = False) -> None:
-        """Wait until everything is applied that a client may know of, such as a lease just granted.
+        """Wait until every entry that a client could have seen is applied, such as a new grant.
 
-        The keys of a lease can be read only between two entries.
+        With ``wants_keys``, also wait for the applier to be between entries.
         """
         wanted = self._reads.needed_index
         try:
@@ -209,7 +211,7 @@ class LeaseRenewal:
 
 
 def checkpoint_request(checkpoints: list[tuple[int, int]]) -> InternalRaftRequest:
-    """Return the request that records how many seconds are left of leases; 0: the whole TTL."""
+    """Build a checkpoint request from (lease ID, remaining seconds). 0 means the full TTL."""
     request = LeaseCheckpointRequest(
         checkpoints=[
             LeaseCheckpoint(ID=lease_id, remaining_TTL=remaining_seconds)

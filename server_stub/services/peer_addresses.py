@@ -1,4 +1,4 @@
-"""Which members this one connects to, and at which URLs."""
+"""The set of peers that the transport connects to."""
 
 from __future__ import annotations
 
@@ -10,17 +10,17 @@ from ..peers import Peers
 
 
 class PeerAddresses:
-    """Keeps the transport up to date with the membership."""
+    """The link that keeps the transport's peer URLs in sync with the membership."""
 
     def __init__(self, own_id: int, membership: Membership, peers: Peers) -> None:
         self._own_id = own_id
         self._membership = membership
         self._peers = peers
         self.known: tuple[ClusterMember, ...] = ()
-        """Members to connect to until this one has applied its own addition."""
+        """The members to connect to until this member has applied its own addition."""
 
     def update(self) -> None:
-        """Connect to the members that there are now, and to no others."""
+        """Connect to the current members, and disconnect from all others."""
         self._peers.set_members({each.id: each.peer_urls for each in self._members()})
 
     def _members(self) -> Iterable[ClusterMember]:

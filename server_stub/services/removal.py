@@ -1,4 +1,4 @@
-"""The end of a member that was removed from its cluster."""
+"""Shutdown of a member that was removed from its cluster."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from typing import Final
 log = logging.getLogger(__name__)
 
 REMOVED_STOP_SECONDS: Final = 1.0
-"""How long a removed member stays, so that it can still pass its removal on, as in etcd."""
+"""How long a removed member keeps running, to finish replicating its removal. As in etcd."""
 
 
 class Removal:
-    """Stops this member a while after it was removed."""
+    """The timer that stops this member shortly after its removal."""
 
     def __init__(self, own_id: int) -> None:
         self._own_id = own_id
@@ -28,6 +28,6 @@ class Removal:
             self._timer = loop.call_later(REMOVED_STOP_SECONDS, self.must_stop.set_result, None)
 
     def cancel(self) -> None:
-        """Do nothing more: the member stops anyway."""
+        """Cancel the timer, because the member is already stopping."""
         if self._timer is not None:
             self._timer.cancel()

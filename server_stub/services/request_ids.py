@@ -1,4 +1,4 @@
-"""Ids of requests and leases, unique across members and restarts."""
+"""Request and lease IDs that are unique across members and restarts."""
 
 from __future__ import annotations
 
@@ -9,22 +9,21 @@ _INT63_MASK: Final = (1 << 63) - 1
 
 
 class RequestIds:
-    """etcd's ids: 16 bits of the member's id, 40 bits of its start time, 8 bits of a counter.
+    """An ID generator with etcd's layout: 16 bits of member ID, 40 of start time, 8 of counter.
 
-    The counter overflows into the time. That is safe as long as there are fewer than 256 requests
-    in each millisecond.
+    The counter overflows into the time field, which is safe below 256 requests per millisecond.
     """
 
     def __init__(self, member_id: int, now_ms: int) -> None:
-        """``now_ms``: milliseconds since the epoch."""
+        """Seed the generator with ``now_ms``, in milliseconds since the epoch."""
         self._prefix = (member_id & 0xFFFF) << 48
         self._suffix = (now_ms & _TIME_MASK) << 8
 
     def next(self) -> int:
-        """Return a new id of 64 bits."""
+        """Return a new 64-bit ID."""
         self._suffix += 1
         return self._prefix | (self._suffix & (1 << 48) - 1)
 
     def next_lease(self) -> int:
-        """Return a new id for a lease: 63 bits, so that it is positive on the wire."""
+        """Return a new lease ID, which has 63 bits so that it is positive on the wire."""
         return self.next() & _INT63_MASK

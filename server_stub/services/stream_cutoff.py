@@ -1,4 +1,4 @@
-"""Ends the streams of clients that require a leader, when there has been none for too long."""
+"""Termination of require-leader streams after the member has had no leader for too long."""
 
 from __future__ import annotations
 
@@ -11,14 +11,13 @@ from ...protos.errors import NO_LEADER, Refused
 from ..raft.messages import NO_MEMBER
 
 CUTOFF_ELECTIONS: Final = 3
-"""After how many election timeouts without a leader streams end."""
+"""The number of election timeouts without a leader after which streams are terminated."""
 
 
 class StreamCutoff:
-    """Ends such streams with NO_LEADER.
+    """The timer that fails require-leader streams with NO_LEADER.
 
-    Not at the first moment without a leader: opening a stream again costs more than waiting for an
-    election.
+    It allows a grace period, because reopening streams costs more than waiting for an election.
     """
 
     def __init__(self, election_timeout_seconds: float) -> None:
@@ -28,7 +27,7 @@ class StreamCutoff:
         self._loop = asyncio.get_running_loop()
 
     def led_by(self, leader: int) -> None:
-        """Record who leads; 0: no member."""
+        """Record the current leader, or 0 if there is none."""
         if leader == NO_MEMBER:
             if self._timer is None:
                 self._timer = self._loop.call_later(self._after_seconds, self.end_all)
@@ -36,19 +35,19 @@ class StreamCutoff:
             self.stop()
 
     def stop(self) -> None:
-        """End no stream any more, unless the leader is lost again."""
+        """Cancel the timer until the leader is lost again."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
 
     def end_all(self) -> None:
-        """End all streams now."""
+        """Terminate all streams now."""
         self._timer = None
         for cutoff in self._streams:
             cutoff.cut()
 
     async def while_led(self, replies: AsyncGenerator[Any, None]) -> AsyncGenerator[Any, None]:
-        """Yield `replies` until the stream is ended."""
+        """Yield from `replies`, and raise ``Refused(NO_LEADER)`` if the stream is terminated."""
         cutoff = _Cutoff()
         self._streams.add(cutoff)
         try:
@@ -64,10 +63,10 @@ class StreamCutoff:
 
 
 class _Cutoff:
-    """Ends one task's wait from outside, as ``asyncio.timeout`` does.
+    """A cancel scope for one task's wait, similar to ``asyncio.timeout``.
 
-    The task is cancelled only while it is in the guarded wait; if it is elsewhere, its next wait
-    does not begin.
+    The task is canceled only while it is inside :meth:`guard`. Otherwise, its next call to
+    :meth:`guard` fails immediately.
     """
 
     def __init__(self) -> None:
@@ -75,13 +74,13 @@ class _Cutoff:
         self._waiting: asyncio.Task[Any] | None = None
 
     def cut(self) -> None:
-        """End the wait, or the next one."""
+        """Interrupt the current wait, or fail the next one."""
         if not self._is_cut and self._waiting is not None:
             self._waiting.cancel()
         self._is_cut = True
 
     async def guard(self, wait: Any) -> Any:
-        """Return the result of `wait`. Raises ``Refused(NO_LEADER)`` once cut."""
+        """Return the result of `wait`, or raise ``Refused(NO_LEADER)`` after :meth:`cut`."""
         if self._is_cut:
             wait.close()
             raise Refused(NO_LEADER)

@@ -1,4 +1,4 @@
-"""Why a request took too long: the refusal that its caller gets."""
+"""Selection of the error for a request that timed out."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from ..raft.messages import NO_MEMBER
 from .leadership import Leadership
 
 NOT_PROPOSED: Final = Refusal(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
-"""For a request that no leader could be given in time, in Go's words. It has no effect."""
+"""Go's error for a request that could not be handed to a leader in time. It had no effect."""
 
 
 class Timeouts:
-    """Knows which leaders and connections there were while a request waited."""
+    """A classifier for timeouts, based on leader changes and lost connections during the wait."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class Timeouts:
         self._election_timeout_seconds = election_timeout_seconds
 
     def reason(self, began: float) -> Refusal:
-        """Return the refusal for a request that began at this time and has no answer yet.
+        """Return the error for a request that started at ``began`` and has timed out.
 
         Source: ``parseProposeCtxErr`` in etcd's server.
         """
@@ -49,7 +49,7 @@ class Timeouts:
         return TIMEOUT if self._was_connected_since(began) else TIMEOUT_CONNECTION_LOST
 
     def _was_connected_since(self, since: float) -> bool:
-        """Whether the leader, or for a leader its quorum, was within reach all the time."""
+        """Return whether the leader (on the leader: a quorum) has stayed connected."""
         raft = self._raft
         if raft.leader == NO_MEMBER:
             return True

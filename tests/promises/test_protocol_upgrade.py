@@ -18,7 +18,7 @@ PEER_URLS = {name: f"http://127.0.0.1:{port}" for port, name in enumerate("abc",
 HASH = 957376437
 """At revision 105, as acd6e9b has answered."""
 LAST_WITH_FORMER_PROTOCOL = "ec77035"
-ADVICE = "stop all members, install this version for all, and start them"
+ADVICE = "stop all members, upgrade all of them to this version, and start them again"
 
 
 def test_a_cluster_of_three_goes_on(tmp_path):
@@ -50,8 +50,10 @@ def test_a_member_that_is_upgraded_alone_says_what_to_do(tmp_path):
         first.stop()
         first._command = today
         first.launch()
-        assert has_logged(first, f"{second.peer_url}: it runs an earlier version"), "when called"
-        assert has_logged(first, '"error":"it runs an earlier version'), "when it calls"
+        assert has_logged(first, f"{second.peer_url}: the peer runs an earlier version"), (
+            "when called"
+        )
+        assert has_logged(first, '"error":"the peer runs an earlier version'), "when it calls"
         assert has_logged(second, "it uses version 2 of the protocol")
         for member in cluster:
             member.kill()

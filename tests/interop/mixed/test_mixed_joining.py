@@ -64,7 +64,7 @@ def test_a_bundled_member_joins_etcd(etcd, by):
         assert wait_until(lambda: cluster_version(cluster[0])[:3] == etcd.parent.name[:3], SECONDS)
         stir(cluster, 150 if by == "snapshot" else 60)  # etcd drops the first after 100
         ours = cluster.add_learner(binary=None)
-        assert ("installed the state of another member" in ours.output) == (by == "snapshot")
+        assert ("installed a snapshot from another member" in ours.output) == (by == "snapshot")
         assert ours.status(SECONDS).is_learner
         cluster.promote(ours)
         stir(cluster, 100)
@@ -86,7 +86,7 @@ def test_an_etcd_joins_under_a_bundled_leader(etcd):
         let_lead(cluster, ours)
         stir(cluster, 100)
         second = cluster.add_learner(*short_log(etcd), binary=etcd)
-        assert has_logged(ours, "sending the state to a member")
+        assert has_logged(ours, "sending a snapshot to a member")
         cluster.promote(second)
         cluster.remove(first)
         second.kill()
@@ -94,7 +94,7 @@ def test_an_etcd_joins_under_a_bundled_leader(etcd):
         let_lead(cluster, second)
         stir(cluster, 100)
         third = cluster.add_learner(binary=None)
-        assert "installed the state of another member" in third.output
+        assert "installed a snapshot from another member" in third.output
         cluster.promote(third)
         assert_alike(cluster)
 

@@ -242,7 +242,7 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
         let_lead(cluster, leader)
         dead_id = dead.status(SECONDS).member_id
         dead.kill()
-        assert has_logged(leader, "--standby-failover is off: a member is an etcd")
+        assert has_logged(leader, "--standby-failover is disabled: a member is an etcd")
         with client_of(leader) as client:
 
             def learners():

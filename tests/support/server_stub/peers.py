@@ -139,7 +139,7 @@ class Member:
         self.id = own_id
         self.receiver = FakeReceiver()
         self.directory = directory
-        options.setdefault("limits", PeerLimits(connect_seconds=10, refusal_seconds=0))
+        options.setdefault("limits", PeerLimits(connect_seconds=10, rejection_delay_seconds=0))
         self.peers = Peers(
             own_id,
             options.pop("cluster_id", CLUSTER),

@@ -47,7 +47,7 @@ async def test_one_write_per_turn_of_the_loop(pair):
     for _ in range(20):
         a.peers.send([heartbeat(A, B), heartbeat(A, B)])
     await arrived(b, 40)
-    assert len([each for each in writes if each != MessageFormat.SIGN_OF_LIFE]) == 1
+    assert len([each for each in writes if each != MessageFormat.LINK_HEARTBEAT]) == 1
 
 
 @pytest.mark.parametrize("kind", [raftpb.MsgApp, raftpb.MsgProp])
@@ -140,7 +140,7 @@ async def test_no_queue_for_a_member_that_is_down(pair):
     await b.peers.close()
     await a.disconnected(B)
     assert a.peers.release(B) is None, "it may return as an older one"
-    await soon(lambda: a.peers._peers[B]._readers[MESSAGES].is_refused and not a.writers(B))
+    await soon(lambda: a.peers._peers[B]._readers[MESSAGES].is_failing and not a.writers(B))
     a.peers.send([heartbeat(A, B), heartbeat(A, 0xDEAD)])
     assert a.peers.traffic[B].dropped_messages == a.peers.traffic[B].disconnections == 1
     await a.receiver.until(lambda: 0xDEAD in a.receiver.lost)
@@ -222,7 +222,7 @@ async def test_a_member_that_leaves_the_cluster_is_told_so(pair):
 
 async def test_members_that_start_one_by_one_connect_at_once(make):
     """The last to start calls the others, and they call it without a pause."""
-    limits = PeerLimits(first_pause_seconds=1000, longest_pause_seconds=1000)
+    limits = PeerLimits(min_backoff_seconds=1000, max_backoff_seconds=1000)
     a, b = await make(A, limits=limits), await make(B, limits=limits)
     b.peers._listener.close()  # not yet up
     a.know(b)

@@ -121,7 +121,7 @@ async def test_a_question_that_times_out_ends_on_the_other_side(pair):
     hanging = b.receiver.answering = Hanging()
     asking = asyncio.create_task(a.peers.ask(B).renew_lease(1, SECONDS))
     await soon(lambda: hanging.open)
-    with pytest.raises(PeerUnreachable, match=r"no answer within 0\.05 s"):
+    with pytest.raises(PeerUnreachable, match=r"no response within 0\.05 s"):
         await a.peers.ask(B).renew_lease(2, 0.05)
     b.receiver.answering = None
     assert await a.peers.ask(B).renew_lease(3, SECONDS) == 4, "one that hangs holds up no other"

@@ -8,7 +8,7 @@ from contextlib import AsyncExitStack, suppress
 
 import pytest
 
-from etcd_pinwheel.server_stub.peers import FormerProtocol, PeerLimits, fetch_cluster
+from etcd_pinwheel.server_stub.peers import LegacyProtocol, PeerLimits, fetch_cluster
 from etcd_pinwheel.server_stub.peers.wire import Encoder
 from tests.support.server_stub.peers import (
     A,
@@ -44,12 +44,15 @@ async def still_works(a, make):
 @pytest.mark.parametrize(
     ("garbage", "text"),
     [
-        (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "HTTP/2, or gRPC"),
-        (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS on a port without TLS"),
+        (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "HTTP/2 or gRPC"),
+        (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS handshake on a plaintext port"),
         (random.Random(7).randbytes(1 << 20), "not HTTP/1.1"),
         (b"GET /" + b"x" * 100_000, "not HTTP/1.1"),
-        (request("POST /leases", body=bytes(70_000)), "a body of more than 65536 bytes"),
-        (FORMER_GREETING, "stop all members, install this version for all, and start them"),
+        (request("POST /leases", body=bytes(70_000)), "the body exceeds 65536 bytes"),
+        (
+            FORMER_GREETING,
+            "stop all members, upgrade all of them to this version, and start them again",
+        ),
     ],
     ids=["gRPC", "TLS", "random", "long head", "long body", "earlier version"],
 )
@@ -79,10 +82,14 @@ async def test_other_protocols_are_refused_at_once(make, garbage, text, caplog):
         (posted(heartbeat(B, A), X_Etcd_Cluster_ID="bad"), 412, "cluster ID mismatch"),
         (posted(heartbeat(0xDEAD, A), sender=0xDEAD), 410, "removed member"),
         (posted(heartbeat(B, C)), 400, "member b sent a message to member c"),
-        (posted(heartbeat(C, A)), 400, "member b sent a message in the name of member c"),
+        (posted(heartbeat(C, A)), 400, "member b sent a message on behalf of member c"),
         (posted(snapshot(B, A)), 400, "member b sent a snapshot without its database"),
-        (request("POST /raft", of_etcd(), b"\xff"), 400, "member b sent not a raft message"),
-        (request("GET /raft", of_etcd()), 405, "/raft takes only POST"),
+        (
+            request("POST /raft", of_etcd(), b"\xff"),
+            400,
+            "member b sent data that is not a raft message",
+        ),
+        (request("GET /raft", of_etcd()), 405, "/raft requires POST"),
         (request("GET /members/hashkv", {"X-Etcd-Cluster-ID": "1"}), 412, "cluster ID mismatch"),
         (request("GET /members/hashkv", body=b"[]"), 400, "error unmarshalling request"),
         (request("POST /leases", body=b"\xff"), 400, "error unmarshalling request"),
@@ -159,7 +166,7 @@ async def test_the_limit_of_unknown_members(make):
 
 @pytest.mark.parametrize("seed", range(3))
 async def test_a_member_survives_damaged_requests(make, seed, caplog):
-    a, rng = await make(A, limits=PeerLimits(refusal_seconds=0)), random.Random(seed)
+    a, rng = await make(A, limits=PeerLimits(rejection_delay_seconds=0)), random.Random(seed)
     whole = b"".join(Encoder().encode(snapshot(B, A)))
     good = [
         posted(heartbeat(B, A)),
@@ -191,12 +198,12 @@ def http(status, cluster="c1", text=""):
 @pytest.mark.parametrize(
     ("answer", "text"),
     [
-        (b"", "no answer: closed by the other side"),
+        (b"", "no response: closed by the peer"),
         (bytes(100), "not HTTP/1.1"),
-        (b"HTTP/1.1 200 OK\r\n\r\n<html>", "it is no member: 200"),
-        (http(200, "bad"), "it is in cluster bad"),
-        (http(410, "bad"), "it is in cluster bad"),
-        (http(412, text="to field mismatch\n"), "it answers 412 to field mismatch"),
+        (b"HTTP/1.1 200 OK\r\n\r\n<html>", "the response is not from an etcd member: 200"),
+        (http(200, "bad"), "the peer is in cluster bad"),
+        (http(410, "bad"), "the peer is in cluster bad"),
+        (http(412, text="to field mismatch\n"), "unexpected response: 412 to field mismatch"),
     ],
 )
 async def test_another_server_at_a_members_port(make, answer, text, caplog):
@@ -214,13 +221,13 @@ async def test_a_member_of_an_earlier_version_that_is_called_is_named(make, capl
     a = await make(A)
     async with answering(lambda data: FORMER_GREETING * data.startswith(b"PINWHEEL")) as url:
         a.peers.set_members({B: [url]})
-        await soon(lambda: "stop all members, install this version for all" in caplog.text)
-        with pytest.raises(FormerProtocol, match=f"{url}: it runs an earlier version"):
+        await soon(lambda: "stop all members, upgrade all of them to this version" in caplog.text)
+        with pytest.raises(LegacyProtocol, match=f"{url}: the peer runs an earlier version"):
             await fetch_cluster([url], None, 20)
 
 
 async def test_a_member_of_this_version_is_not_taken_for_an_earlier_one(make, caplog):
     """As when a proxy has closed the first connection, just before the member started."""
     a, b = await make(A), await make(B)
-    assert not await a.peers._context.dialer._speaks_former_protocol(b.url)
+    assert not await a.peers._context.dialer._speaks_legacy_protocol(b.url)
     assert warnings(caplog) == []

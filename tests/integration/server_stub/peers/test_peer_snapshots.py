@@ -25,7 +25,9 @@ from tests.support.server_stub.peers import (
     soon,
 )
 
-QUICK = PeerLimits(connect_seconds=10, stalled_seconds=0.5, refusal_seconds=0, chunk_bytes=16 << 10)
+QUICK = PeerLimits(
+    connect_seconds=10, stalled_seconds=0.5, rejection_delay_seconds=0, chunk_bytes=16 << 10
+)
 
 
 @pytest.fixture
@@ -97,7 +99,9 @@ async def test_a_receiver_that_falls_silent_is_given_up(make, proxy, small_datab
 
 
 async def test_a_refusal_is_held_back_and_says_why(make, small_database, caplog):
-    a, b = await joined(await make(A), await make(B, limits=PeerLimits(refusal_seconds=1000)))
+    a, b = await joined(
+        await make(A), await make(B, limits=PeerLimits(rejection_delay_seconds=1000))
+    )
 
     async def fail(*_):
         raise UnusableSnapshot("no room")
@@ -110,7 +114,7 @@ async def test_a_refusal_is_held_back_and_says_why(make, small_database, caplog)
     sending.cancel()
     b.peers._context.limits = QUICK
     assert not await a.peers.send_snapshot(snapshot(A, B), small_database)
-    assert "it answers 500 failed to save KV snapshot (no room)" in caplog.text
+    assert "unexpected response: 500 failed to save KV snapshot (no room)" in caplog.text
     assert a.receiver.statuses == [(B, False)], "none for the one that was cancelled"
 
 
@@ -166,9 +170,9 @@ def upload(message, data=b"data"):
     [
         (upload(None, b"abc"), "a snapshot without a message"),
         (upload(None, b"\xff" * 8), "a snapshot with a message of 18446744073709551615 bytes"),
-        (upload(snapshot(C, A)), "a message in the name of member c"),
-        (upload(replace(snapshot(B, A), type=raftpb.MsgApp)), "a message of another type"),
-        (upload(replace(snapshot(B, A), snapshot=None)), "a message of another type"),
+        (upload(snapshot(C, A)), "a message on behalf of member c"),
+        (upload(replace(snapshot(B, A), type=raftpb.MsgApp)), "message is not a MsgSnap"),
+        (upload(replace(snapshot(B, A), snapshot=None)), "message is not a MsgSnap"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
@@ -182,7 +186,7 @@ async def test_snapshots_of_etcd(make, asked, reason):
 
 
 async def test_concurrent_transfers_are_limited(make, database):
-    limits = PeerLimits(max_snapshots=2, refusal_seconds=0)
+    limits = PeerLimits(max_snapshots=2, rejection_delay_seconds=0)
     a, b, c = await make(A, limits=limits), await make(B, limits=limits), await make(C)
     a.know(b, c)
     c.know(b)

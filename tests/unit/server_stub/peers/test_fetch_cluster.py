@@ -54,8 +54,8 @@ async def test_no_url_answers(quiet: str) -> None:
     with pytest.raises(PeerUnreachable) as caught:
         await fetch_cluster(urls, None, 60, PeerLimits(connect_seconds=600))
     assert "http://127.0.0.1:1: [Errno 111]" in str(caught.value)
-    assert "ftp://x: not the URL of a member" in str(caught.value)
-    assert "no answer within 60 s" in str(caught.value)
+    assert "ftp://x: not a valid peer URL" in str(caught.value)
+    assert "no response within 60 s" in str(caught.value)
     with pytest.raises(PeerUnreachable, match="no URL"):
         await fetch_cluster([], None, 1)
 
@@ -101,5 +101,7 @@ async def test_an_etcd_says_its_versions(said: bytes, version: str) -> None:
 )
 async def test_what_is_no_member_is_named(answers: tuple[bytes, ...]) -> None:
     async with of_etcd(*answers) as url:
-        with pytest.raises(PeerUnreachable, match=f"{url}: it does not answer as a member does"):
+        with pytest.raises(
+            PeerUnreachable, match=f"{url}: the response is not from an etcd member"
+        ):
             await fetch_cluster([url], None, 20)

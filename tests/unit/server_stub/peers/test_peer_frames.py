@@ -40,7 +40,7 @@ appends = st.builds(
 @given(sent=st.lists(appends | st.none(), max_size=12), cuts=st.lists(st.integers(0, 900)))
 def test_messages_are_read_wherever_the_bytes_are_split(kind, sent, cuts):
     writer, reader = format_of(kind), format_of(kind)
-    data = b"".join(b"".join(writer.write(each)) if each else kind.SIGN_OF_LIFE for each in sent)
+    data = b"".join(b"".join(writer.write(each)) if each else kind.LINK_HEARTBEAT for each in sent)
     pieces = (data[i:j] for i, j in pairwise([0, *sorted(cuts), None]))
     assert [each for piece in pieces for each in reader.read(piece)] == list(filter(None, sent))
 
@@ -67,15 +67,19 @@ def framed(message):
 @pytest.mark.parametrize(
     ("kind", "data", "text"),
     [
-        (MessageFormat, framed(heartbeat(C, B)), "in the name of member c"),
+        (MessageFormat, framed(heartbeat(C, B)), "on behalf of member c"),
         (AppendFormat, b"\2" + framed(heartbeat(A, C)), "a message to member c"),
         (MessageFormat, framed(snapshot(A, B)), "a snapshot without its database"),
         (MessageFormat, NUMBER.pack(1) + b"\xff", "not a raft message"),
-        (MessageFormat, NUMBER.pack(1 << 20), "above 1048576: .* same --max-request-bytes"),
-        (AppendFormat, b"\1" + NUMBER.pack(1 << 60), "above 1048576"),
-        (AppendFormat, b"\1" + NUMBER.pack(1) + NUMBER.pack(1 << 30), "above 1048576"),
-        (AppendFormat, b"\1" + NUMBER.pack(1) * 2 + b"\xff" + bytes(8), "what is no entry"),
-        (AppendFormat, b"\3", "unknown kind 3"),
+        (
+            MessageFormat,
+            NUMBER.pack(1 << 20),
+            "over the limit of 1048576: .* same --max-request-bytes",
+        ),
+        (AppendFormat, b"\1" + NUMBER.pack(1 << 60), "over the limit of 1048576"),
+        (AppendFormat, b"\1" + NUMBER.pack(1) + NUMBER.pack(1 << 30), "over the limit of 1048576"),
+        (AppendFormat, b"\1" + NUMBER.pack(1) * 2 + b"\xff" + bytes(8), "an invalid entry"),
+        (AppendFormat, b"\3", "unknown type 3"),
     ],
 )
 def test_wrong_frames_are_refused(kind, data, text):

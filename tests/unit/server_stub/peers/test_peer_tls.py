@@ -109,7 +109,7 @@ async def test_the_name_on_the_certificate(
     a.know(b)
     b.know(a)
     await a.connected(B)
-    await soon(lambda: "it answers 401 the certificate is not accepted" in caplog.text)
+    await soon(lambda: "unexpected response: 401 the certificate is not accepted" in caplog.text)
     assert "the certificate is for a name that is not allowed" in reasons(caplog)
     assert a.writers(B) == {}
     with pytest.raises(PeerUnreachable, match="401"):
@@ -138,10 +138,10 @@ async def test_plain_and_tls_do_not_mix(
     b.peers.set_members({A: [a.url.replace("https", "http")]})
     await soon(lambda: "rejected connection on peer endpoint" in caplog.text)
     a.peers.set_members({B: [b.url.replace("http", "https")]})
-    await soon(lambda: "TLS on a port without TLS" in reasons(caplog))
+    await soon(lambda: "TLS handshake on a plaintext port" in reasons(caplog))
     c = await make(C, limits=limits)
     c.peers.set_members({A: [a.url]})
-    await soon(lambda: "the URL needs TLS, which is not configured" in caplog.text)
+    await soon(lambda: "the URL requires TLS, but TLS is not configured" in caplog.text)
     with pytest.raises(ValueError, match="TLS is not configured"):
         await c.peers.listen(["https://127.0.0.1:0"])
 

@@ -111,7 +111,7 @@ def test_only_forwarded_messages_may_be_of_another_sender() -> None:
     heartbeat = Message(raftpb.MsgHeartbeat, to=2, sender=1)
     check_ends(heartbeat, sender=1, target=2)
     check_ends(Message(raftpb.MsgReadIndex, to=2, sender=1), sender=3, target=2)
-    with pytest.raises(BadMessage, match="in the name of member 1"):
+    with pytest.raises(BadMessage, match="on behalf of member 1"):
         check_ends(heartbeat, sender=3, target=2)
     with pytest.raises(BadMessage, match="to member 2"):
         check_ends(heartbeat, sender=1, target=3)

@@ -14,7 +14,7 @@ from etcd_pinwheel.server_stub.cluster.membership import ClusterMember, save_mem
 from etcd_pinwheel.server_stub.config import Settings
 from etcd_pinwheel.server_stub.services import automatic_promotion
 from etcd_pinwheel.server_stub.services.automatic_promotion import AutomaticPromotion
-from etcd_pinwheel.server_stub.services.learner_monitor import LOOK_SECONDS, Promotion
+from etcd_pinwheel.server_stub.services.learner_monitor import POLL_SECONDS, Promotion
 from tests.support.server_stub.memory_backend import MemoryBackend
 
 
@@ -74,7 +74,7 @@ class Site:
 
     def clock(self) -> float:
         """Each call is one look later."""
-        self.now += LOOK_SECONDS
+        self.now += POLL_SECONDS
         return self.now
 
 
@@ -83,7 +83,7 @@ ON: dict[str, Any] = {"learner_auto_promote": True, "learner_promote_healthy_sec
 
 def test_a_leader_sees_who_keeps_up() -> None:
     site = Site(**ON)
-    steps = [site.promotion.look() for _ in range(6)]
+    steps = [site.promotion.poll() for _ in range(6)]
     assert [isinstance(step, Promotion) for step in steps] == [False] * 4 + [True] * 2
     assert steps[-1] is not None
     assert steps[-1].id == 3
@@ -95,13 +95,13 @@ def test_a_leader_sees_who_keeps_up() -> None:
 def test_a_leader_sees_who_does_not(known: Known) -> None:
     site = Site(**ON)
     site.core.progress = {**site.core.progress, 3: known}
-    assert not any(site.promotion.look() for _ in range(40))
+    assert not any(site.promotion.poll() for _ in range(40))
 
 
 def test_only_the_leader_looks() -> None:
     site = Site(**ON)
     site.core.leader = 2
-    assert not any(site.promotion.look() for _ in range(40))
+    assert not any(site.promotion.poll() for _ in range(40))
 
 
 async def test_without_the_flags_nothing_is_done() -> None:
@@ -110,7 +110,7 @@ async def test_without_the_flags_nothing_is_done() -> None:
 
 
 async def test_a_refused_promotion_is_retried(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(automatic_promotion, "LOOK_SECONDS", 0.0)
+    monkeypatch.setattr(automatic_promotion, "POLL_SECONDS", 0.0)
     monkeypatch.setattr(automatic_promotion, "_RETRY_SECONDS", 0.0)
     site = Site(refusals=2, **ON)
     running = asyncio.create_task(site.promotion.run())

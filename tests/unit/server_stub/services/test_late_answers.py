@@ -19,12 +19,12 @@ from etcd_pinwheel.server_stub.raft.core import Raft, Role
 from etcd_pinwheel.server_stub.raft.log import Log
 from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.services.automatic_promotion import AutomaticPromotion
-from etcd_pinwheel.server_stub.services.learner_monitor import LOOK_SECONDS, Demotion, Promotion
+from etcd_pinwheel.server_stub.services.learner_monitor import POLL_SECONDS, Demotion, Promotion
 from tests.support.server_stub.memory_backend import MemoryBackend
 
 ELECTION_MS = 250  # as long as the time between two looks, so that each sees the same part of it
 HEARTBEAT_MS = 50
-LOOK_MS = round(LOOK_SECONDS * 1000)
+LOOK_MS = round(POLL_SECONDS * 1000)
 MINUTE_MS = 60_000
 LOOK_PHASES = range(0, HEARTBEAT_MS, 10)
 """How long after a tick a look is, in milliseconds."""
@@ -87,7 +87,7 @@ class Late:
             for message in self.under_way.pop(self.now, ()):
                 self.core.step(message)
             self.exchange()
-            if self.now % LOOK_MS == look_phase and (step := self.promotion.look()):
+            if self.now % LOOK_MS == look_phase and (step := self.promotion.poll()):
                 yield self.now, step
 
     def exchange(self) -> None:

@@ -206,7 +206,7 @@ class Bench:
     def led_by(self, leader: int) -> None:
         self.consensus.leader = leader
         self.consensus.term += 1
-        self.leadership.look()
+        self.leadership.refresh()
 
     def apply_term(self) -> None:
         self.consensus.applied_term = self.consensus.term
@@ -235,7 +235,7 @@ async def refusal_of(wait: Any) -> Refusal | None:
 
 async def test_changes_are_passed_on_once(bench: Bench) -> None:
     bench.led_by(OTHER)
-    bench.leadership.look()
+    bench.leadership.refresh()
     bench.leadership.applied()
     bench.apply_term()
     bench.leadership.applied()
@@ -323,13 +323,13 @@ async def test_a_change_during_the_proof(bench: Bench, successors: list[int]) ->
 
 
 async def test_waiting_for_a_leader(bench: Bench) -> None:
-    waiting = asyncio.create_task(bench.leadership.some_leader(deadline=7.0))
+    waiting = asyncio.create_task(bench.leadership.wait_for_leader(deadline=7.0))
     await asyncio.sleep(0)
     bench.led_by(OTHER)
     assert await waiting == OTHER
     bench.led_by(0)
     bench.now = 7.0
-    assert await refusal_of(bench.leadership.some_leader(deadline=7.0)) is NO_LEADER
+    assert await refusal_of(bench.leadership.wait_for_leader(deadline=7.0)) is NO_LEADER
 
 
 # Streams that require a leader

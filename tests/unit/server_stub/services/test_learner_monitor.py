@@ -10,11 +10,11 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel.server_stub.services.admission import quorum
 from etcd_pinwheel.server_stub.services.learner_monitor import (
-    LOOK_SECONDS,
+    POLL_SECONDS,
     SILENCE_ELECTIONS,
     Demotion,
     LearnerMonitor,
-    MemberStatus,
+    MemberProgress,
     Promotion,
     PromotionPolicy,
 )
@@ -48,20 +48,20 @@ class Watched:
     def run(self, seconds: float) -> list[Promotion | Demotion]:
         """Let time pass; return the steps taken."""
         before = len(self.done)
-        for _ in range(round(seconds / LOOK_SECONDS)):
-            self.now += LOOK_SECONDS
+        for _ in range(round(seconds / POLL_SECONDS)):
+            self.now += POLL_SECONDS
             self.look()
         return self.done[before:]
 
     def look(self) -> None:
         members = [
-            MemberStatus(
+            MemberProgress(
                 each, each in self.learners, LAST_INDEX - self.lag.get(each, 0), self.hears(each)
             )
             for each in sorted(self.voters | self.learners)
         ]
         self.alive_at |= {each.id: self.now for each in members if each.is_heard}
-        step = self.monitor.look(1, members, LAST_INDEX, self.now, may_demote=self.may_demote)
+        step = self.monitor.observe(1, members, LAST_INDEX, self.now, may_demote=self.may_demote)
         if self.spare < 0 and step is not None:
             lately = [v for v in self.voters if self.now - self.alive_at[v] <= SILENCE_SECONDS]
             assert len(lately) >= quorum(len(self.voters)), "decided without a quorum, knowingly"
@@ -109,7 +109,7 @@ def test_falling_behind_restarts_the_time() -> None:
     watched = Watched(AUTO, voters=3)
     watched.run(9)
     watched.lag[4] = 101
-    watched.run(LOOK_SECONDS)
+    watched.run(POLL_SECONDS)
     watched.lag[4] = 0
     assert watched.run(10) == []
     assert watched.run(1)
@@ -237,7 +237,7 @@ def test_no_replacement_without_a_quorum() -> None:
     watched.dead |= {2, 3}
     assert watched.run(120) == []
     watched.dead.remove(2)
-    assert ids(watched.run(LOOK_SECONDS)) == [(Promotion, 4)], "3 has been dead for long enough"
+    assert ids(watched.run(POLL_SECONDS)) == [(Promotion, 4)], "3 has been dead for long enough"
 
 
 def test_a_dead_voter_does_not_count_for_the_quorum() -> None:

@@ -84,7 +84,7 @@ class Member:
 
     def turn(self) -> list[Message]:
         """Do one turn; return the messages to send."""
-        self.leadership.look()
+        self.leadership.refresh()
         self.reads.ask_leader()
         messages = self.core.messages()
         if ready := self.core.ready():

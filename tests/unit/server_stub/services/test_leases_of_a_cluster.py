@@ -147,7 +147,7 @@ class Cluster:
         for member in self.members.values():
             member.leader = leader
             member.term += 1
-            member.leadership.look()
+            member.leadership.refresh()
         if applied:
             self.apply_term()
 
@@ -381,7 +381,7 @@ async def test_a_change_in_raft_counts_before_it_is_passed_on(cluster: Cluster) 
     assert leader.proposed == []
     assert not leader.lessor.is_primary
     leader.leader, leader.term = 1, leader.term + 1
-    leader.leadership.look()
+    leader.leadership.refresh()
     leader.applied_term = leader.term
     leader.leadership.applied()
     leader.leader, leader.term = 0, leader.term + 1

@@ -1,4 +1,4 @@
-"""Requests to one member, over connections that are used again."""
+"""A pool of keep-alive connections for HTTP requests to one peer."""
 
 from __future__ import annotations
 
@@ -6,47 +6,47 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 
-from .connection import Connection, Request, Response
+from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .receiver import PeerUnreachable
 
 
 @asynccontextmanager
 async def within(seconds: float) -> AsyncIterator[None]:
-    """Raise ``PeerUnreachable`` if the block takes longer."""
+    """Raise ``PeerUnreachable`` if the block takes longer than ``seconds``."""
     try:
         async with asyncio.timeout(seconds):
             yield
     except TimeoutError:
-        raise PeerUnreachable(f"no answer within {seconds:g} s") from None
+        raise PeerUnreachable(f"no response within {seconds:g} s") from None
 
 
-class Calls:
-    """Knows at which URLs a member is, and keeps the connections for requests to it."""
+class ConnectionPool:
+    """A peer's URLs, and the pooled connections for requests to that peer."""
 
     def __init__(self, context: TransportContext, peer_id: int, urls: Sequence[str]) -> None:
         self._context = context
         self._traffic = context.traffic[peer_id]
-        self._idle: dict[Connection, asyncio.TimerHandle] = {}
-        """Connections without a request, the newest last, and what closes them."""
-        self._busy: set[Connection] = set()
-        self.losses = 0
-        """How often :meth:`abort` was called."""
+        self._idle: dict[PeerConnection, asyncio.TimerHandle] = {}
+        """Idle connections, newest last, with the timers that close them."""
+        self._busy: set[PeerConnection] = set()
+        self.aborts = 0
+        """The number of calls to :meth:`abort`."""
         self.urls = tuple(urls)
         self.good_url = ""
-        """Where the member has answered last."""
+        """The URL at which the peer last responded."""
 
     def urls_in_order(self) -> Sequence[str]:
-        """Return the URLs to try. A member with new ones may still listen only where it did."""
+        """Return the URLs to try, including the last good one, where the peer may still listen."""
         good = self.good_url
         if good in self.urls:
             return (good, *(url for url in self.urls if url != good))
         return (*self.urls, good) if good else self.urls
 
     async def call(self, request: Request, body: bytes) -> Response:
-        """Send a request once, and return the answer; :func:`within` limits the time.
+        """Send a request without retries, and return the response.
 
-        Raises ``PeerUnreachable``.
+        Use :func:`within` to set a timeout. Raises ``PeerUnreachable``.
         """
         context = self._context
         headers = {**context.identity.of_request(), **request.headers}
@@ -54,8 +54,8 @@ class Calls:
         self._busy.add(connection)
         self._traffic.sent_bytes += len(body)
         try:
-            whole = Request(request.method, request.path, headers)
-            response = await connection.call(whole, body, context.limits.max_answer_bytes)
+            outgoing = Request(request.method, request.path, headers)
+            response = await connection.call(outgoing, body, context.limits.max_response_bytes)
         except OSError as error:
             raise PeerUnreachable(str(error)) from None
         finally:
@@ -64,7 +64,7 @@ class Calls:
         self._traffic.received_bytes += len(response.body)
         return response
 
-    async def dial(self) -> Connection:
+    async def dial(self) -> PeerConnection:
         """Connect to the first URL that accepts a connection. Raises ``PeerUnreachable``."""
         failures = []
         for url in self.urls_in_order():
@@ -72,18 +72,18 @@ class Calls:
                 return await self._context.dialer.dial(url)
             except PeerUnreachable as error:
                 failures.append(str(error))
-        raise PeerUnreachable("; ".join(failures) or "it has no URL")
+        raise PeerUnreachable("; ".join(failures) or "the member has no peer URL")
 
     def abort(self, reason: str) -> None:
-        """Close all connections; requests that wait for an answer fail."""
-        self.losses += 1
+        """Close all connections, which fails the in-flight requests."""
+        self.aborts += 1
         for connection in (*self._busy, *self._idle):
             connection.abort(reason)
         for timer in self._idle.values():
             timer.cancel()
         self._idle.clear()
 
-    def _take_idle(self) -> Connection | None:
+    def _take_idle(self) -> PeerConnection | None:
         while self._idle:
             connection, timer = self._idle.popitem()
             timer.cancel()
@@ -91,13 +91,13 @@ class Calls:
                 return connection
         return None
 
-    def _put_back(self, connection: Connection) -> None:
+    def _put_back(self, connection: PeerConnection) -> None:
         if connection.reuse():
             loop, seconds = asyncio.get_running_loop(), self._context.limits.reuse_seconds
             self._idle[connection] = loop.call_later(seconds, self._drop, connection)
         else:
             connection.abort()
 
-    def _drop(self, connection: Connection) -> None:
+    def _drop(self, connection: PeerConnection) -> None:
         del self._idle[connection]
         connection.close()
