@@ -7,6 +7,7 @@ import logging
 import os
 import ssl
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final, Self
 
 from .acceptor import bind, bind_path, close_listener
@@ -47,7 +48,8 @@ class Server:
         """Set once the server has started."""
         self.client_addresses: list[tuple[str, int]] = []
         """The addresses bound for ``--listen-client-urls``, in that order."""
-        self._fronts: list[Listener] = []
+        self._listeners: list[Listener] = []
+        self._is_ready = False
 
     async def __aenter__(self) -> Self:
         await self.start()
@@ -57,22 +59,30 @@ class Server:
         await self.stop()
 
     async def start(self) -> None:
-        """Open the data directory, join the cluster, open the client ports.
+        """Open the data directory and the ports, and join the cluster.
 
-        Returns when requests are served, which takes a quorum; to give up waiting for one, cancel
-        the call. Raises ``StartError`` and what :func:`.lifecycle.start` raises; nothing stays
-        open then.
+        This returns when the server accepts client requests. It waits for a quorum without a
+        timeout, so cancel the call to give up. Probes and metrics are served during that wait.
+
+        It raises ``StartError`` and the errors of :func:`.lifecycle.open_member` and
+        :func:`.lifecycle.join`. Nothing stays open after an error.
         """
-        # First of all, because a certificate that is made here goes into this directory
+        # This comes first because a self-signed certificate is written to the data directory.
         check_contents(self.settings.data_dir)
+        self._is_ready = False
         tls, callers = self._tls()
         await _check_ports(self.settings)
-        self.member = await lifecycle.start(self.settings)
+        opened = await lifecycle.open_member(self.settings)
+        self.member = opened.member
         try:
-            await self._listen(tls, callers)
+            client = await self._listen(tls, callers)
+            self._set_alpn(tls)
+            await lifecycle.join(opened)
         except BaseException:
-            await lifecycle.stop(self.member)
+            await self.stop()
             raise
+        self._is_ready = client.accepts_http2 = True
+        self._set_alpn(tls)
 
     async def stop(self, grace_seconds: float = 0.0) -> None:
         """End all connections, calls in flight within `grace_seconds`; then stop the member.
@@ -86,9 +96,9 @@ class Server:
 
     async def abandon(self) -> None:
         """End as a killed process ends: nothing more is sent or committed."""
-        for front in self._fronts:
-            await front.abort()
-        self._fronts.clear()
+        for listener in self._listeners:
+            await listener.abort()
+        self._listeners.clear()
         await lifecycle.abandon(self.member)
 
     async def failed(self) -> None:
@@ -109,33 +119,53 @@ class Server:
         except TlsError as error:
             raise StartError(str(error)) from error
 
-    async def _listen(self, loaded: Loaded | None, callers: CallerRules) -> None:
-        """Open all ports. Raises ``StartError`` with the one that cannot be opened."""
+    def _set_alpn(self, loaded: Loaded | None) -> None:
+        if loaded is not None:
+            self._with_alpn(loaded.context)
+            self._with_alpn(loaded.context.successor or loaded.context)
+
+    def _with_alpn(self, context: ssl.SSLContext) -> ssl.SSLContext:
+        """Prefer HTTP/1.1 until the server is ready, because probes offer both protocols."""
+        context.set_alpn_protocols(["h2", "http/1.1"] if self._is_ready else ["http/1.1", "h2"])
+        return context
+
+    async def _listen(self, loaded: Loaded | None, callers: CallerRules) -> Listener:
+        """Open the client, HTTP and metrics ports, and return the client port's listener.
+
+        That listener drops HTTP/2 connections before the handshake until the server is ready. A
+        gRPC client then knows that its request was not sent, and safely uses another member.
+
+        Raises:
+            StartError: A port cannot be opened.
+        """
         settings, methods, traffic = self.settings, services(self.member), ClientBytes()
         if settings.measures_calls:
             for method in methods.values():
                 method.counts.durations = Latencies(CALL_BOUNDS_SECONDS)
-        routes = http_routes(self.member, methods, traffic)
+        routes = http_routes(self.member, methods, traffic, lambda: self._is_ready)
         limits, origins = limits_of(settings), Origins(settings.host_whitelist, settings.cors)
         web = {**routes, **debug_routes(self.member)}
         if settings.json_gateway:
-            web |= gateway_routes(self.member, methods)
+            web |= gateway_routes(self.member, methods, lambda: self._is_ready)
         is_shared = not settings.listen_client_http_urls
         served = web if is_shared else {}
         slow_seconds = settings.slow_request_seconds
         client = Listener(methods, served, limits, origins, callers, traffic, slow_seconds)
+        client.accepts_http2 = False
         http = Listener({}, web, limits, origins, callers)
         metrics = Listener({}, routes, limits, origins, callers)
         tls = None if loaded is None else loaded.context
         if loaded is not None:
-            self.member.background.start(keep_fresh([loaded]))
-        self._fronts = [client, http, metrics]
+            reloaded = replace(loaded, make=lambda: self._with_alpn(loaded.make()))
+            self.member.background.start(keep_fresh([reloaded]))
+        self._listeners = [client, http, metrics]
         self.client_addresses = await self._open(client, settings.listen_client_urls, tls)
         await self._open(http, settings.listen_client_http_urls, tls)
         await self._open(metrics, settings.listen_metrics_urls, tls)
+        return client
 
     async def _open(
-        self, front: Listener, urls: Sequence[Url], tls: ssl.SSLContext | None
+        self, listener: Listener, urls: Sequence[Url], tls: ssl.SSLContext | None
     ) -> list[tuple[str, int]]:
         """Open the address of each URL; one with TLS and one without may have the same."""
         bound: dict[tuple[str, int], tuple[str, int]] = {}
@@ -143,27 +173,26 @@ class Server:
             if url.address not in bound:
                 secure = {each.is_secure for each in urls if each.address == url.address}
                 context, also_plain = tls if True in secure else None, len(secure) == 2
-                bound[url.address] = await self._open_one(front, url, context, also_plain)
+                bound[url.address] = await self._open_one(listener, url, context, also_plain)
         return [bound[url.address] for url in urls]
 
     async def _open_one(
-        self, front: Listener, url: Url, tls: ssl.SSLContext | None, also_plain: bool
+        self, listener: Listener, url: Url, tls: ssl.SSLContext | None, also_plain: bool
     ) -> tuple[str, int]:
         try:
             if url.is_socket:
-                return front.listen_at(url.host, tls, also_plain=also_plain)
-            return await front.listen(url.host, url.port, tls, also_plain=also_plain)
+                return listener.listen_at(url.host, tls, also_plain=also_plain)
+            return await listener.listen(url.host, url.port, tls, also_plain=also_plain)
         except OSError as error:
-            await self._close(0.0)
             raise StartError(_cannot_listen(url, error)) from error
 
     async def _close(self, grace_seconds: float) -> None:
         """End all connections; an error there must not keep the member from stopping."""
-        ends = (front.close(grace_seconds) for front in self._fronts)
+        ends = (listener.close(grace_seconds) for listener in self._listeners)
         for error in await asyncio.gather(*ends, return_exceptions=True):
             if isinstance(error, BaseException):
                 log.warning("a connection ended badly", exc_info=error)
-        self._fronts.clear()
+        self._listeners.clear()
 
 
 async def _check_ports(settings: Settings) -> None:

@@ -5,7 +5,7 @@ Begin with call.py: what a service is, and what it is given.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -74,12 +74,18 @@ def services(member: Member) -> Mapping[str, Method]:
 
 
 def http_routes(
-    member: Member, methods: Mapping[str, Method], traffic: ClientBytes
+    member: Member,
+    methods: Mapping[str, Method],
+    traffic: ClientBytes,
+    is_ready: Callable[[], bool] = lambda: True,
 ) -> Mapping[str, HttpHandler]:
-    """Return the HTTP paths for whoever operates the member: health, version and metrics."""
+    """Return the handlers for probes, the version and metrics, by path.
+
+    ``is_ready`` reports whether the member has joined its cluster.
+    """
     from .http import Http
 
-    return Http(member, methods, traffic).routes()
+    return Http(member, methods, traffic, is_ready).routes()
 
 
 def debug_routes(member: Member) -> Mapping[str, HttpHandler]:
@@ -89,10 +95,12 @@ def debug_routes(member: Member) -> Mapping[str, HttpHandler]:
     return routes(member.raft)
 
 
-def gateway_routes(member: Member, methods: Mapping[str, Method]) -> Mapping[str, HttpHandler]:
-    """Return the HTTP paths of the RPCs, whose requests and replies are JSON."""
+def gateway_routes(
+    member: Member, methods: Mapping[str, Method], is_ready: Callable[[], bool] = lambda: True
+) -> Mapping[str, HttpHandler]:
+    """Return the JSON gateway's handlers, by path. They respond with 503 until ``is_ready()``."""
     from .gateway import Gateway
 
     tls = member.settings.tls
     by_certificate = tls is not None and tls.client_cert_auth
-    return Gateway(methods, lambda: by_certificate and member.access.is_on).routes()
+    return Gateway(methods, lambda: by_certificate and member.access.is_on, is_ready).routes()

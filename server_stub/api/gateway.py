@@ -31,6 +31,7 @@ from ...protos import rpcs
 from ...protos.errors import Code, Refusal, Refused
 from ...protos.rpc import Rpc
 from .call import Call, HttpHandler, HttpRequest, HttpResponse, Method, Pieces
+from .probes import STARTING
 
 _log = logging.getLogger(__name__)
 
@@ -149,10 +150,21 @@ class Gateway:
     """Serves the RPCs of a member as JSON."""
 
     def __init__(
-        self, methods: Mapping[str, Method], refuses_common_names: Callable[[], bool]
+        self,
+        methods: Mapping[str, Method],
+        refuses_common_names: Callable[[], bool],
+        is_ready: Callable[[], bool] = lambda: True,
     ) -> None:
-        """``refuses_common_names``: whether a certificate would name the caller in gRPC."""
+        """Create the gateway.
+
+        Args:
+            methods: The RPCs, by gRPC path.
+            refuses_common_names: Whether a client certificate would identify the user over gRPC.
+                The gateway rejects such requests, as etcd's does.
+            is_ready: Whether the member has joined its cluster.
+        """
         self._methods = methods
+        self._is_ready = is_ready
         self._refuses_common_names = refuses_common_names
 
     def routes(self) -> Mapping[str, HttpHandler]:
@@ -164,6 +176,8 @@ class Gateway:
         async def handle(request: HttpRequest) -> HttpResponse:
             if request.method != "POST":
                 return _refused(_NOT_ALLOWED)
+            if not self._is_ready():
+                return _refused(STARTING)
             if request.common_name and self._refuses_common_names():
                 return _refused(_CERTIFICATE_IGNORED)
             try:

@@ -24,8 +24,14 @@ _PLAIN_TEXT: Final = probes.PLAIN_TEXT
 class Http:
     """The routes and what they answer."""
 
-    def __init__(self, member: Member, methods: Mapping[str, Method], traffic: ClientBytes) -> None:
-        """The metrics need ``member`` itself: they read numbers of nearly every part of it."""
+    def __init__(
+        self,
+        member: Member,
+        methods: Mapping[str, Method],
+        traffic: ClientBytes,
+        is_ready: Callable[[], bool],
+    ) -> None:
+        """Keep the whole ``member``, because the metrics read from nearly all of its components."""
         self._methods = methods
         self._traffic = traffic
         self._member = member
@@ -33,7 +39,7 @@ class Http:
         self._applier = member.applier
         self._raft = member.raft
         self._checks = probes.Checks(
-            member.proposals, member.reads, member.store, member.applier, member.raft
+            member.proposals, member.reads, member.store, member.applier, member.raft, is_ready
         )
         self._results = probes.Results()
         self._syncs = Latencies(DISK_BOUNDS_SECONDS)

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Final
 
-from ...protos.errors import STOPPED, Refused
+from ...protos.errors import STOPPED, Code, Refusal, Refused
 from ...protos.etcdserverpb import CORRUPT, RangeRequest
 from ..apply.alarms import name_of
 from ..apply.applier import Applier
@@ -23,6 +23,7 @@ from .call import HttpHandler, HttpRequest, HttpResponse
 
 PLAIN_TEXT: Final = "text/plain; charset=utf-8"
 NOT_ALLOWED: Final = HttpResponse(405, b"Method Not Allowed\n", PLAIN_TEXT)
+STARTING: Final = Refusal(Code.UNAVAILABLE, "the member is starting and is waiting for a quorum")
 LIVEZ: Final = ("serializable_read",)
 READYZ: Final = ("data_corruption", "serializable_read", "linearizable_read", "non_learner")
 
@@ -34,8 +35,15 @@ class Checks:
     """The checks of a member, by name."""
 
     def __init__(
-        self, proposals: Proposals, reads: Reads, store: Store, applier: Applier, raft: Raft
+        self,
+        proposals: Proposals,
+        reads: Reads,
+        store: Store,
+        applier: Applier,
+        raft: Raft,
+        is_ready: Callable[[], bool],
     ) -> None:
+        self._is_ready = is_ready
         self._proposals = proposals
         self._reads = reads
         self._store = store
@@ -52,6 +60,8 @@ class Checks:
         """Read a key; return why that failed, or an empty text."""
         if not self._proposals.is_open:
             return STOPPED.text
+        if not serializable and not self._is_ready():
+            return STARTING.text
         try:
             if not serializable:
                 await self._reads.barrier()

@@ -68,6 +68,9 @@ class UnknownConnection(asyncio.Protocol):
         transport = self._transport
         assert transport is not None
         self._detach()
+        if isinstance(protocol, Http2Connection) and not self._context.accepts_http2:
+            transport.abort()
+            return
         transport.set_protocol(protocol)
         protocol.connection_made(transport)
         if self._seen:

@@ -53,6 +53,7 @@ class FrontContext:
         self.request_log = request_log
         self.deadlines = Deadlines(time.monotonic, _call_later)
         self.connections: set[Closable] = set()
+        self.accepts_http2 = True
 
 
 def peer_name(transport: asyncio.BaseTransport) -> str:

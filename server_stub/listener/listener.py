@@ -54,6 +54,15 @@ class Listener:
             lambda: UnknownConnection(self._context), descriptors_for_clients
         )
 
+    @property
+    def accepts_http2(self) -> bool:
+        """Whether new HTTP/2 connections are served, rather than dropped before the handshake."""
+        return self._context.accepts_http2
+
+    @accepts_http2.setter
+    def accepts_http2(self, value: bool) -> None:
+        self._context.accepts_http2 = value
+
     async def listen(
         self,
         host: str,

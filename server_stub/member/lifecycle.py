@@ -7,6 +7,7 @@ import random
 import time
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
+from dataclasses import dataclass
 from typing import Final
 
 from ..config import Settings
@@ -41,13 +42,36 @@ class CannotListen(Exception):
     """A peer URL cannot be listened on; the text says which and why."""
 
 
-async def start(settings: Settings) -> Member:
-    """Open the data directory, join the cluster, publish this member's name and URLs.
+@dataclass(frozen=True, slots=True)
+class OpenedMember:
+    """A member that has loaded its state but has not joined its cluster yet."""
 
-    Returns when requests can be served. That takes a quorum, however long it takes; to give up
-    waiting for it, cancel the call. Raises ``DataDirError``, ``BackendError``, ``WalCorrupt``,
-    ``WalFailed``, ``LogLost``, ``JoinRefused``, ``MemberRemoved``, ``CannotListen``,
-    ``TlsError``, ``DataInconsistent``, ``UnknownRequest``; nothing stays open then.
+    member: Member
+    first: FirstStart | None
+    """None for a restart."""
+    tls: PeerTls
+
+
+async def start(settings: Settings) -> Member:
+    """Run :func:`open_member` and :func:`join`. If either raises, nothing stays open."""
+    opened = await open_member(settings)
+    try:
+        await join(opened)
+    except BaseException:
+        await stop(opened.member)
+        raise
+    return opened.member
+
+
+async def open_member(settings: Settings) -> OpenedMember:
+    """Open the data directory and load the member's state. This needs no quorum.
+
+    The caller must :func:`stop` the member. If this function raises, nothing stays open.
+
+    Raises:
+        DataDirError, BackendError, WalCorrupt, WalFailed, LogLost: The data is unusable.
+        JoinRefused: This is the first start, and the flags do not match the cluster.
+        TlsError: A peer certificate or key is unusable.
     """
     tls = peer_tls(settings.peer_tls, [url.host for url in settings.listen_peer_urls])
     compactor = Compactor(settings.compaction_sleep_interval_seconds)
@@ -66,25 +90,33 @@ async def start(settings: Settings) -> Member:
     except BaseException:
         data_dir.close()
         raise
-    member = Member(settings, data_dir, booted, compactor, tls)
-    try:
-        await _join(member, first, fetch, tls)
-        if settings.initial_corrupt_check and first is None:
-            await member.corruption_checks.check_start()
-        if not await completes(_publish(member), before=member.failed()):
-            raise MemberRemoved
-    except BaseException:
-        await stop(member)
-        raise
-    return member
+    return OpenedMember(Member(settings, data_dir, booted, compactor, tls), first, tls)
 
 
-async def _join(member: Member, first: FirstStart | None, fetch: Fetch, tls: PeerTls) -> None:
-    """Connect to the other members, and take part in the consensus.
+async def join(opened: OpenedMember) -> None:
+    """Join the cluster and publish the member's name and client URLs.
 
-    Raises ``MemberRemoved``, and ``JoinRefused`` if the member has lost its data.
+    This returns when the member can serve requests. It waits for a quorum without a timeout, so
+    cancel the call to give up.
+
+    Raises:
+        MemberRemoved: The member was removed from the cluster.
+        JoinRefused: The member has run before and has lost its data.
+        CannotListen: A peer URL cannot be bound.
+        DataInconsistent: The store differs from another member's.
+        BackendError, WalFailed, LogLost, UnknownRequest: The member failed while catching up.
     """
-    cluster = member.membership.cluster
+    member = opened.member
+    await _start_consensus(member, opened.first, opened.tls)
+    if member.settings.initial_corrupt_check and opened.first is None:
+        await member.corruption_checks.check_start()
+    if not await completes(_publish(member), before=member.failed()):
+        raise MemberRemoved
+
+
+async def _start_consensus(member: Member, first: FirstStart | None, tls: PeerTls) -> None:
+    """Connect to the other members and start Raft."""
+    cluster, fetch = member.membership.cluster, _fetch_by(tls, member.settings)
     if member.id in member.membership.removed:
         raise MemberRemoved
     member.backend.start()
