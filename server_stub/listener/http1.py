@@ -14,7 +14,14 @@ import h11
 
 from ..api.call import HttpResponse
 from .context import FrontContext, common_name, peer_name
-from .http_dispatch import BODY_TOO_LARGE, Client, answer, origin_form, plain_text
+from .http_dispatch import (
+    BODY_TOO_LARGE,
+    HEADERS_TOO_LARGE,
+    Client,
+    answer,
+    origin_form,
+    plain_text,
+)
 from .linger import linger
 
 _log = logging.getLogger(__name__)
@@ -162,7 +169,7 @@ class Http1Connection(asyncio.Protocol):
         """Handle the received data, up to the end of one request."""
         try:
             while self._handler_task is None and not self._ended:
-                event = self._h11.next_event()
+                event = self._next_event()
                 if event is h11.NEED_DATA or event is h11.PAUSED:
                     return
                 self._take(event)
@@ -170,6 +177,22 @@ class Http1Connection(asyncio.Protocol):
             self._reject(plain_text(error.error_status_hint, str(error)))
         except _Rejected as rejected:
             self._reject(rejected.response)
+
+    def _next_event(self) -> object:
+        """Parse the next event and enforce the header limit.
+
+        h11 applies that limit only to incomplete headers, not to those that arrive in one read.
+        """
+        if self._h11.their_state is not h11.IDLE:
+            return self._h11.next_event()
+        buffered_bytes = len(self._h11.trailing_data[0])
+        event = self._h11.next_event()
+        head_bytes = buffered_bytes - len(self._h11.trailing_data[0])
+        limit_bytes = self._context.limits.max_header_list_bytes
+        if isinstance(event, h11.Request) and head_bytes > limit_bytes:
+            self._request = event  # the response to a HEAD request must have no body
+            raise _Rejected(HEADERS_TOO_LARGE)
+        return event
 
     def _take(self, event: object) -> None:
         assert self._transport is not None

@@ -13,7 +13,7 @@ from ...http2.server import ServerSide
 from ...http2.stream import Stream
 from ..api.call import HttpResponse
 from .context import FrontContext
-from .http_dispatch import BODY_TOO_LARGE, Client, answer
+from .http_dispatch import BODY_TOO_LARGE, HEADERS_TOO_LARGE, Client, answer
 from .request_head import RequestHead
 
 
@@ -55,7 +55,9 @@ class PlainRequest(Stream):
             return
         self._body += data
         self._connection.count_buffered(len(data))
-        if len(self._body) > self._connection.context.limits.max_body_bytes:
+        if self._head.is_oversized:
+            self._respond(HEADERS_TOO_LARGE)
+        elif len(self._body) > self._connection.context.limits.max_body_bytes:
             self._respond(BODY_TOO_LARGE)
         elif ended:
             self._task = asyncio.get_running_loop().create_task(self._serve())

@@ -19,6 +19,7 @@ _ABSOLUTE_FORM: Final = re.compile("https?://", re.IGNORECASE)
 _TEXT: Final = "text/plain; charset=utf-8"
 NOT_FOUND: Final = HttpResponse(404, b"404 page not found\n", _TEXT)
 BODY_TOO_LARGE: Final = HttpResponse(413, b"http: request body too large\n", _TEXT)
+HEADERS_TOO_LARGE: Final = HttpResponse(431, b"431 Request Header Fields Too Large\n", _TEXT)
 _OLD_PREFIX: Final = "/v3beta/"
 
 

@@ -40,6 +40,7 @@ class RequestHead:
     metadata: Mapping[str, str | bytes]
     refusal: Refusal | None
     """Why a gRPC call with these headers is refused, whatever its method."""
+    is_oversized: bool = False
 
 
 def parse(headers: Iterable[Header], oversized: bool = False) -> RequestHead:
@@ -71,6 +72,7 @@ def parse(headers: Iterable[Header], oversized: bool = False) -> RequestHead:
         timeout_seconds=timeout,
         metadata=MappingProxyType(metadata),
         refusal=refusal,
+        is_oversized=oversized,
     )
 
 

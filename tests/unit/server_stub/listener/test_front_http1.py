@@ -274,6 +274,23 @@ def get(client: Any, stream_id: int, path: str, method: str = "GET", end: bool =
     return client.headers(stream_id, fields=fields, end=end)
 
 
+@pytest.mark.parametrize("method", [b"GET", b"HEAD"])
+@pytest.mark.parametrize(("size", "status"), [(32_768, 200), (32_769, 431), (60_000, 431)])
+async def test_the_header_limit_is_exact(
+    serve: Any, http1: Any, method: bytes, size: int, status: int
+) -> None:
+    client = await http1(await serve())
+    head = (method + b" /hello HTTP/1.1\r\nhost: x\r\nx: ").ljust(size - 4, b"a") + b"\r\n\r\n"
+    client.writer.write(head * 2)
+    assert (await client.response(body=False))[0] == status
+
+
+async def test_the_header_limit_over_http2(serve: Any, raw: Any) -> None:
+    client = await raw(await serve(max_header_list_bytes=1000))
+    client.send(get(client, 1, "/hello?" + "a" * 1000))
+    assert (await client.until(HeadersFrame, 1)).fields[":status"] == "431"
+
+
 async def test_plain_requests_over_http2(serve: Any, raw: Any) -> None:
     client = await raw(await serve(max_message_bytes=20_000))
     client.send(get(client, 1, "/hello?a=b"))
