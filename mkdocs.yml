@@ -114,16 +114,14 @@ nav:
       - Differences from etcd: server/differences.md
   - Operating etcd:
       - operations/index.md
-      - Monitoring and alerting: operations/monitoring.md
-      - Request paths and member replacement: operations/inside.md
-      - Multi-site deployments: operations/two-sites.md
-      - Data migration: operations/migration.md
       - Setup and key parameters: operations/setup.md
+      - Monitoring and alerting: operations/monitoring.md
+      - Request paths and member replacement: operations/request-paths.md
+      - Multi-site deployments: operations/multi-site.md
+      - Data migration: operations/migration.md
       - Capacity planning: operations/capacity.md
-      - Service discovery internals: operations/registry.md
       - Clients in other languages: operations/languages.md
-      - etcd versus ZooKeeper: operations/zookeeper.md
-      - etcd versus Apollo and Nacos: operations/configuration-centre.md
+      - etcd versus ZooKeeper, Apollo and Nacos: operations/comparison.md
   - Tools:
       - Command line: tools/command-line.md
       - Web console: tools/console.md

@@ -1,9 +1,8 @@
-"""What a cluster over three sites costs: calls at each site, with etcd's own members far apart.
+"""Request latency in an etcd cluster across three sites, and the speed of a cross-site mirror.
 
-``python -m benchmarks.sites`` takes about a minute, and with ``--write-docs`` updates
-docs/operations/two-sites.md. Proxies between the members deliver everything later. Each
-client is at the site of the member that it asks. The members do not wait for their disks: the
-numbers are the network's share.
+``python -m benchmarks.sites`` takes about a minute. Proxies delay the traffic between members, and
+each client is at the same site as its member. Fsync is disabled, so the results show only the
+cost of the network.
 """
 
 from __future__ import annotations
@@ -18,27 +17,26 @@ from typing import Final
 
 from benchmarks.pages import replace_measured, section
 from benchmarks.real_etcd import etcd_binary
-from benchmarks.report import ROOT, console, show
+from benchmarks.report import ROOT, console, machine_with_etcd, show
 from etcd_pinwheel import Client
-from etcd_pinwheel.benchmarks.reporting.hardware import machine
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember
 from etcd_pinwheel.server_stub.local.loop_thread import LoopThread
 from etcd_pinwheel.server_stub.local.proxy import Connection, Proxy
 
-PAGE: Final = ROOT / "docs" / "operations" / "two-sites.md"
+PAGE: Final = ROOT / "docs" / "operations" / "multi-site.md"
 CALLS: Final = 60
 REVISIONS: Final = 300
 SCENARIOS: Final = (
-    ("nothing", (0, 0, 0)),
+    ("0 ms", (0, 0, 0)),
     ("2 ms", (2, 2, 2)),
     ("10 ms", (10, 10, 10)),
     ("40 ms", (40, 40, 40)),
-    ("2 ms, and 40 ms to the third", (2, 40, 40)),
+    ("2 ms; 40 ms to the third site", (2, 40, 40)),
 )
 """Round trips in milliseconds: from the leader to the second site, from it to the third, and from
 the second to the third."""
-SITES: Final = ("the leader's", "the second", "the third")
+SITES: Final = ("Leader's site", "Second site", "Third site")
 
 
 def median_ms(call: Callable[[], object], pause_seconds: float = 0.0) -> str:
@@ -72,8 +70,12 @@ def measure_sites() -> Table:
             while measured is None:
                 measured = measure_distance(cluster, round_trips)
             rows += [(distance, site, *calls) for site, calls in zip(SITES, measured, strict=True)]
-    header = ("between the sites", "client at", "put", "get", "serializable get")
-    return Table("Milliseconds for a call", header, rows)
+    return latency_table(rows)
+
+
+def latency_table(rows: Sequence[Sequence[str]]) -> Table:
+    header = ("Round trip between sites", "Client location", "put", "get", "Serializable get")
+    return Table("Median request latency (ms)", header, rows)
 
 
 def measure_distance(
@@ -111,11 +113,11 @@ def far_away(member: LocalMember, round_trip_ms: float) -> Iterator[str]:
 
 
 def measure_mirror(round_trip_ms: float) -> Table:
-    """Measure a mirror beside the destination, and one beside the source."""
+    """Measure a mirror at the destination's site, and one at the source's."""
     rows = []
     for place, to_source, to_destination in (
-        ("the second site", round_trip_ms, 0.0),
-        ("the first site", 0.0, round_trip_ms),
+        ("Standby site", round_trip_ms, 0.0),
+        ("Primary site", 0.0, round_trip_ms),
     ):
         with (
             LocalMember("--unsafe-no-fsync", binary=etcd_binary()) as first,
@@ -143,20 +145,24 @@ def measure_mirror(round_trip_ms: float) -> Table:
                     mirror.sync(timeout=120)
                 speeds.append(f"{REVISIONS / (time.perf_counter() - begun):.0f}")
             rows.append((place, arrival, *speeds))
+    return mirror_table(rows, round_trip_ms)
+
+
+def mirror_table(rows: Sequence[Sequence[str]], round_trip_ms: float) -> Table:
     header = (
-        "the mirror runs at",
-        "a put arrives after ms",
-        "revisions a second",
-        "with merge=True",
+        "Mirror location",
+        "Replication delay (ms)",
+        "Revisions per second",
+        "With `merge=True`",
     )
-    return Table(f"A mirror between sites, {round_trip_ms:g} ms apart", header, rows)
+    return Table(f"Mirror performance with a {round_trip_ms:g} ms round trip", header, rows)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--write-docs", action="store_true", help="put the numbers on their page")
+    parser.add_argument("--write-docs", action="store_true", help="update the page in the manual")
     options = parser.parse_args(arguments)
-    facts = machine()
+    facts = machine_with_etcd()
     tables = [measure_sites(), measure_mirror(40)]
     show(console(), tables)
     if options.write_docs:

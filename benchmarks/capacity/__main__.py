@@ -1,4 +1,4 @@
-"""What one member does a second: ``python -m benchmarks.capacity [--write-docs]``.
+"""Throughput of a single member: ``python -m benchmarks.capacity [--write-docs]``.
 
 Takes two minutes. It needs strace, which delays the disk.
 """
@@ -28,7 +28,6 @@ from benchmarks.throughput.wire import (
 )
 from benchmarks.throughput.worker import KEYS
 from etcd_pinwheel import Client
-from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.server_stub.local import LocalMember
 
 PAGE = "../operations/capacity"
@@ -70,13 +69,13 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser.add_argument(
         "--write-docs",
         action="store_true",
-        help="bring docs/operations/capacity.md up to date",
+        help="update docs/operations/capacity.md",
     )
     options = parser.parse_args(argv)
     strace()  # or end now, not after all other measurements
     console = report.console()
-    facts = hardware.machine()
-    with console.status("calling"):
+    facts = report.machine_with_etcd()
+    with console.status("measuring"):
         taken = list(measure(member, LOADS, options.rounds, options.seconds))
         for disk, start in DISKS.items():
             slowed = measure(start, DISK_LOADS, options.rounds, options.seconds)
@@ -84,8 +83,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     samples = Samples(taken)
     disks = [f"{disk}: {load}" for disk in DISKS for load in DISK_LOADS]
     sections = [
-        speed_table("One member", samples, list(map(str, LOADS))),
-        speed_table("The disk", samples, disks),
+        speed_table("Throughput by workload", samples, list(map(str, LOADS))),
+        speed_table("Write throughput by fsync latency", samples, disks),
     ]
     report.show(console, sections)
     if options.write_docs:

@@ -29,8 +29,8 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.health", description=__doc__)
     names = [fault.name for fault in FAULTS]
     parser.add_argument("--only", nargs="+", choices=names, help="some of the faults")
-    parser.add_argument("--etcd", action="store_true", help="on the real etcd instead of ours")
-    parser.add_argument("--write-docs", action="store_true", help="replace the guide's picture")
+    parser.add_argument("--etcd", action="store_true", help="use etcd, not the bundled server")
+    parser.add_argument("--write-docs", action="store_true", help="update the chart in the manual")
     parser.add_argument(
         "--for-rules",
         action="store_true",
@@ -64,11 +64,11 @@ def main(argv: Sequence[str] | None = None) -> int:
     folder = OPERATIONS if options.write_docs else report.RESULTS
     disk = "on a RAM disk" if gettempdir().startswith("/dev/shm") else "on one disk"
     when = (
-        f"Three members {disk}, a put every 50 ms; the slow disk takes {SLOW_SYNC_MS} ms longer"
-        f" for each fsync. {facts['cpu']}, {facts['date']}."
+        f"Three members {disk}, one put every 50 ms. The slow disk adds {SLOW_SYNC_MS} ms"
+        f" to each fsync. {facts['cpu']}, {facts['date']}."
     )
     drawn = draw(folder / f"monitoring-{name}.svg", f"Metrics of {server}", records, when)
-    console.print(f"picture: {drawn}")
+    console.print(f"chart: {drawn}")
     return 0
 
 

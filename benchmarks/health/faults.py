@@ -110,7 +110,7 @@ FAULTS: Final = (
     Fault("follower-hangs", "follower hangs", hang, resume, alerts=("EtcdMemberDown",)),
     Fault(
         "follower-cut-off",
-        "follower cut off",
+        "follower partitioned",
         cut_off,
         reconnect,
         partitions=True,
@@ -118,7 +118,7 @@ FAULTS: Final = (
     ),
     Fault(
         "slow-disk",
-        "leader's disk slow",
+        "slow leader disk",
         slow_disk,
         fast_disk,
         strikes_leader=True,
@@ -134,5 +134,5 @@ FAULTS: Final = (
         flags=(f"--quota-backend-bytes={QUOTA_BYTES}",),
         alerts=("EtcdDatabaseNearQuota",),
     ),
-    Fault("burst", "burst of writes", write_much, write_little, strikes_leader=True),
+    Fault("burst", "write burst", write_much, write_little, strikes_leader=True),
 )

@@ -105,27 +105,27 @@ def share_of_quota(scrapes: Sequence[Scrape]) -> Values:
 
 ROWS: Final = (
     Row(
-        "New leaders",
+        "Leader changes",
         "etcd_server_leader_changes_seen_total",
         increase("etcd_server_leader_changes_seen_total"),
         ((0, "0"), (1, "1"), (2, "2")),
     ),
     Row(
-        "Applied a second",
+        "Proposals applied per second",
         "etcd_server_proposals_applied_total",
         rate("etcd_server_proposals_applied_total"),
         ((1, "0"), (10, "10"), (100, "100"), (2000, "")),
         is_log=True,
     ),
     Row(
-        "Pending",
+        "Pending proposals",
         "etcd_server_proposals_pending",
         gauge("etcd_server_proposals_pending"),
         ((1, "0"), (10, "10"), (100, "100"), (400, "")),
         is_log=True,
     ),
     Row(
-        "Failed",
+        "Failed proposals",
         "etcd_server_proposals_failed_total",
         increase("etcd_server_proposals_failed_total"),
         ((0, "0"), (10, "10"), (20, "20")),
@@ -137,7 +137,7 @@ ROWS: Final = (
         ((0, "0"), (5, "5"), (10, "10")),
     ),
     Row(
-        "Sync of the log, p99",
+        "WAL fsync latency, p99",
         "etcd_disk_wal_fsync_duration_seconds",
         slowest("etcd_disk_wal_fsync_duration_seconds"),
         ((0.001, "1 ms"), (0.01, "10 ms"), (0.1, "0.1 s"), (1.1, "")),
@@ -145,10 +145,10 @@ ROWS: Final = (
         is_log=True,
     ),
     Row(
-        "Database, share of its quota",
+        "Quota usage",
         "etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes",
         share_of_quota,
-        ((0, "0"), (0.8, "80 %"), (1.1, "")),
+        ((0, "0"), (0.8, "80%"), (1.1, "")),
         limit=0.8,
     ),
 )
@@ -170,13 +170,13 @@ def draw(path: Path, title: str, records: Mapping[Fault, Recording], when: str) 
         for row, each in zip(ROWS, below, strict=True):
             _draw_row(each, row, record)
     states[0].set_yticks([])
-    states[0].set_title(f"{states[0].get_title('left')}Answers, and has a leader", size=9)
+    states[0].set_title(f"{states[0].get_title('left')}Up, and has a leader", size=9)
     _name_metric(states[-1], "up, etcd_server_has_leader")
     for row, (first, *_, last) in zip(ROWS, rows, strict=True):
         first.set_title(row.title, size=9)
         _name_metric(last, row.metric)
-    legend = {"struck, or the leader": ORANGE, "others": BLUE, "no leader; an alert": RED}
-    plots.head(figure, title, {**legend, "the fault lasts": FAULT})
+    legend = {"faulted or leader": ORANGE, "others": BLUE, "no leader, threshold": RED}
+    plots.head(figure, title, {**legend, "fault active": FAULT})
     figure.supxlabel(when, x=0.01, ha="left", size=9, color=PALE)
     return plots.save(figure, path)
 

@@ -1,4 +1,4 @@
-"""Follow calls through a cluster, and replace a member: ``python -m benchmarks.inside [...]``."""
+"""Request timelines and member replacement times: ``python -m benchmarks.inside [...]``."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ from benchmarks.inside.replacement import Replacement, replace_member
 from benchmarks.inside.run import Typical, measure
 from benchmarks.inside.steps import LEADER, VOTER
 from benchmarks.real_etcd import etcd_binary
-from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 OPERATIONS: Final = report.ROOT / "docs" / "operations"
@@ -22,9 +21,9 @@ MEGABYTES: Final = (0, 100)
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.inside", description=__doc__)
-    parser.add_argument("--calls", type=int, default=200, help="of each kind (%(default)s)")
+    parser.add_argument("--calls", type=int, default=200, help="requests per kind (%(default)s)")
     parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/operations/inside.md up to date"
+        "--write-docs", action="store_true", help="update docs/operations/request-paths.md"
     )
     return parser.parse_args(argv)
 
@@ -33,9 +32,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = arguments(argv)
     console = report.console()
     if shutil.which("tcpdump") is None:
-        console.print("tcpdump is needed to see the messages between the members")
+        console.print("tcpdump is required to capture the messages between members")
         return 1
-    facts = hardware.machine()
+    facts = report.machine_with_etcd()
     servers = {"etcd": etcd_binary(), "bundled": None}
     typical = {name: list(measure(binary, options.calls)) for name, binary in servers.items()}
     replaced = {
@@ -47,10 +46,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     folder = OPERATIONS if options.write_docs else report.RESULTS
     for name, found in typical.items():
         server = "etcd" if name == "etcd" else "the bundled server"
-        drawn = draw(folder / f"inside-{name}.svg", f"A call through {server}", found)
-        console.print(f"picture: {drawn}")
+        drawn = draw(folder / f"request-paths-{name}.svg", f"Request paths in {server}", found)
+        console.print(f"chart: {drawn}")
     if options.write_docs:
-        page = OPERATIONS / "inside.md"
+        page = OPERATIONS / "request-paths.md"
         measured = pages.section(facts, tables)
         page.write_text(pages.replace_measured(page.read_text(), measured))
     return 0
@@ -64,13 +63,13 @@ def calls_table(typical: Mapping[str, Sequence[Typical]]) -> Table:
             parts = (f"{part:.1f}" if part is not None else "" for part in _parts(each))
             rows.append((name_of(each.path), name, *parts, f"{each.total:.1f}"))
     return Table(
-        "Milliseconds of a call",
-        ("", "server", "client", "before the followers", "a quorum", "until the answer", "in all"),
+        "Request latency by phase (ms)",
+        ("Request", "Server", "Client", "Dispatch", "Quorum", "Response", "Total"),
         rows,
-        "Client: in the program's own process. Before the followers: until the leader asks them. "
-        "A quorum: until one follower has saved the write, or confirmed the leader. Until the "
-        "answer: the leader counts the votes, and the member applies or reads. Medians of the "
-        "fastest quarter of the calls, one at a time.",
+        "Client is the time spent in the application's process. Dispatch ends when the leader "
+        "contacts the followers. Quorum ends when a follower has persisted the write or confirmed "
+        "the leader. Response covers committing and applying the write, or reading the key. "
+        "Requests are sequential, and the values are medians of the fastest 25%.",
     )
 
 
@@ -99,11 +98,12 @@ def replacement_table(replaced: Mapping[str, Sequence[Replacement]]) -> Table:
         for each in found
     ]
     return Table(
-        "Seconds to replace a dead member",
-        ("data", "server", "remove", "add a learner", "start it", "promote it"),
+        "Time to replace a dead member (s)",
+        ("Data", "Server", "Remove", "Add learner", "Start", "Promote"),
         rows,
-        "Add: the cluster waits until its members have been connected for 5 seconds. Start: until "
-        "it serves clients; by then it has the data. Three members, a follower was killed.",
+        "The dead member is a follower in a three-member cluster. Adding the learner waits until "
+        "the members have been connected for 5 seconds. Start ends when the learner has the data "
+        "and serves clients.",
     )
 
 

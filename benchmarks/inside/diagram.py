@@ -27,7 +27,7 @@ def draw(path: File, title: str, typical: Sequence[Typical]) -> File:
         _draw(plot, each)
     rows[-1][0].set_xlim(0, 1.08 * max(each.total for each in typical))
     rows[-1][0].xaxis.set_major_formatter("{x:g} ms")
-    plots.head(figure, title, {"a message": BLUE, "works on it, or waits for its disk": TEAL})
+    plots.head(figure, title, {"message": BLUE, "processing or disk wait": TEAL})
     return plots.save(figure, path)
 
 

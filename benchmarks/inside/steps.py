@@ -39,13 +39,13 @@ ANSWER: Final = Step(ASKED, CLIENT, "")
 
 def _put(*before: Step, after: Sequence[Step] = (), leader_then: str) -> tuple[Step, ...]:
     """Return the steps of a put: it is saved by a quorum in between."""
-    saved = Step(LEADER, VOTER, "saves it", VALUE_BYTES)
+    saved = Step(LEADER, VOTER, "persists", VALUE_BYTES)
     return (*before, saved, Step(VOTER, LEADER, leader_then), *after, ANSWER)
 
 
 def _get(*before: Step, after: Sequence[Step] = (), leader_then: str) -> tuple[Step, ...]:
     """Return the steps of a linearizable get: a quorum confirms the leader in between."""
-    confirmed = Step(LEADER, VOTER, "still follows it")
+    confirmed = Step(LEADER, VOTER, "confirms")
     return (*before, confirmed, Step(VOTER, LEADER, leader_then), *after, ANSWER)
 
 
@@ -54,36 +54,36 @@ PATHS: Final = (
         PUT,
         True,
         _put(
-            Step(CLIENT, ASKED, "checks, proposes", VALUE_BYTES),
-            leader_then="applies, answers",
+            Step(CLIENT, ASKED, "validates, proposes", VALUE_BYTES),
+            leader_then="applies, responds",
         ),
     ),
     Path(
         PUT,
         False,
         _put(
-            Step(CLIENT, ASKED, "checks", VALUE_BYTES),
+            Step(CLIENT, ASKED, "validates", VALUE_BYTES),
             Step(ASKED, LEADER, "proposes", VALUE_BYTES),
-            after=[Step(LEADER, ASKED, "applies, answers")],
+            after=[Step(LEADER, ASKED, "applies, responds")],
             leader_then="commits",
         ),
     ),
     Path(
         GET,
         True,
-        _get(Step(CLIENT, ASKED, "asks the followers"), leader_then="reads, answers"),
+        _get(Step(CLIENT, ASKED, "sends heartbeats"), leader_then="reads, responds"),
     ),
     Path(
         GET,
         False,
         _get(
-            Step(CLIENT, ASKED, "asks the leader"),
-            Step(ASKED, LEADER, "asks the followers"),
-            after=[Step(LEADER, ASKED, "reads, answers")],
-            leader_then="is the leader",
+            Step(CLIENT, ASKED, "sends ReadIndex"),
+            Step(ASKED, LEADER, "sends heartbeats"),
+            after=[Step(LEADER, ASKED, "reads, responds")],
+            leader_then="returns the index",
         ),
     ),
-    Path(SERIALIZABLE, False, (Step(CLIENT, ASKED, "reads, answers"), ANSWER)),
+    Path(SERIALIZABLE, False, (Step(CLIENT, ASKED, "reads, responds"), ANSWER)),
 )
 
 

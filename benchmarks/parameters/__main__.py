@@ -1,4 +1,4 @@
-"""What etcd's most important flags do: ``python -m benchmarks.parameters [--write-docs]``.
+"""Effects of etcd's key flags: ``python -m benchmarks.parameters [--write-docs]``.
 
 On etcd and on the bundled server, in about five minutes.
 """
@@ -10,22 +10,19 @@ from collections.abc import Sequence
 
 from benchmarks import pages, report
 from benchmarks.parameters import elections, history, quota, snapshots
-from etcd_pinwheel.benchmarks.reporting import hardware
 
 PAGE = "../operations/setup"
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.parameters", description=__doc__)
-    parser.add_argument("--kills", type=int, default=3, help="of a leader, with each timing")
-    parser.add_argument("--seconds", type=int, default=40, help="of updates to a store")
-    parser.add_argument("--entries", type=int, default=15_000, help="written between two starts")
-    parser.add_argument(
-        "--write-docs", action="store_true", help="bring docs/operations/setup.md up to date"
-    )
+    parser.add_argument("--kills", type=int, default=3, help="leader kills per election timeout")
+    parser.add_argument("--seconds", type=int, default=40, help="duration of the compaction test")
+    parser.add_argument("--entries", type=int, default=15_000, help="puts before each restart")
+    parser.add_argument("--write-docs", action="store_true", help="update docs/operations/setup.md")
     options = parser.parse_args(argv)
     console = report.console()
-    facts = hardware.machine()
+    facts = report.machine_with_etcd()
     with console.status("updating keys"):
         sizes = history.measure(options.seconds)
     with console.status("killing leaders"):
@@ -41,13 +38,13 @@ def main(argv: Sequence[str] | None = None) -> int:
         quota.table(steps),
     ]
     report.show(console, sections)
-    picture = report.RESULTS / "setup.svg"
+    chart = report.RESULTS / "setup.svg"
     if options.write_docs:
         path = pages.write(PAGE, pages.section(facts, sections))
-        picture = path.with_suffix(".svg")
+        chart = path.with_suffix(".svg")
         console.print(f"page: {path.resolve()}")
-    history.draw(picture, sizes)
-    console.print(f"picture: {picture.resolve()}")
+    history.draw(chart, sizes)
+    console.print(f"chart: {chart.resolve()}")
     return 0
 
 

@@ -71,7 +71,13 @@ def table(found: Outages) -> Table:
             seconds = found[server, timing]
             cells += [f"{median(seconds):.1f} s", f"{max(seconds):.1f} s"]
         rows.append((str(timing), *cells))
-    header = ("heartbeat, election timeout", ETCD, "longest", OURS, "longest")
+    header = (
+        "Heartbeat, election timeout",
+        "etcd median",
+        "etcd max",
+        "Bundled median",
+        "Bundled max",
+    )
     kills = len(next(iter(found.values())))
-    note = f"Time until a write works again; the median of {kills} kills, and the longest."
-    return Table("The leader is killed", header, rows, note)
+    note = f"Time from killing the leader until a write succeeds, over {kills} kills."
+    return Table("Write outage by election timeout", header, rows, note)

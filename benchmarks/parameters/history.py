@@ -9,7 +9,7 @@ from itertools import product
 from pathlib import Path
 from typing import Final
 
-from benchmarks.parameters.servers import ETCD, OURS, member
+from benchmarks.parameters.servers import ETCD, LABELS, OURS, member
 from etcd_pinwheel import Client, put
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, ORANGE
@@ -18,9 +18,9 @@ from etcd_pinwheel.server_stub.local import LocalMember
 
 KEYS: Final = 100
 VALUE: Final = b"v" * 1024
-UPDATES_A_SECOND: Final = 1000
+UPDATES_PER_SECOND: Final = 1000
 SECONDS: Final = 40
-COMPACTED, ALL = "the last 5 s", "all history"
+COMPACTED, ALL = "5 s retention", "full history"
 FLAGS: Final = {ALL: (), COMPACTED: ("--auto-compaction-retention=5s",)}
 MEGABYTE: Final = 1e6
 Sizes = Mapping[tuple[str, str], Sequence[float]]
@@ -48,7 +48,7 @@ def measure(seconds: int = SECONDS) -> Sizes:
 
 def _update_all(client: Client) -> None:
     """Update every key, one after another in transactions, since each may have a key only once."""
-    for _ in range(UPDATES_A_SECOND // KEYS):
+    for _ in range(UPDATES_PER_SECOND // KEYS):
         client.txn().then(*(put(f"parameters/{n}", VALUE) for n in range(KEYS))).commit()
 
 
@@ -60,31 +60,33 @@ def table(found: Sizes) -> Table:
     seconds = len(next(iter(found.values())))
     rows = [
         (
-            f"{server}, {kept}",
+            f"{LABELS[server]}, {kept}",
             *(f"{found[server, kept][at - 1]:.0f} MB" for at in (seconds // 4, seconds)),
         )
         for server, kept in product((ETCD, OURS), FLAGS)
     ]
-    header = ("", f"after {seconds // 4} s", f"after {seconds} s")
-    note = f"The store's size while {KEYS} keys of 1 KiB get {UPDATES_A_SECOND:,} updates a second."
-    return Table("Auto-compaction", header, rows, note)
+    header = ("Configuration", f"After {seconds // 4} s", f"After {seconds} s")
+    note = (
+        f"{KEYS} keys with 1 KiB values receive {UPDATES_PER_SECOND:,} updates per second in total."
+    )
+    return Table("Database size with and without auto-compaction", header, rows, note)
 
 
 LINES: Final = {ETCD: (BLUE, 5.0), OURS: (ORANGE, 2.0)}
-"""Colour and width of each server's lines, which may cover each other."""
+"""Color and width of each server's lines, which may cover each other."""
 
 
 def draw(path: Path, found: Sizes) -> Path:
     """Draw the sizes over time."""
     figure, ((plot,),) = plots.grid(1, 1, 260)
     for (server, kept), sizes in found.items():
-        colour, width = LINES[server]
-        plot.plot([0, *sizes], color=colour, linewidth=width)
+        color, width = LINES[server]
+        plot.plot([0, *sizes], color=color, linewidth=width)
         if server == OURS:
             end = len(sizes), sizes[-1]
             plot.annotate(kept, end, (6, 0), textcoords="offset points", va="center")
     plots.show_seconds(plot, len(next(iter(found.values()))))
     plot.yaxis.set_major_formatter("{x:g} MB")
-    title = f"The store under {UPDATES_A_SECOND:,} updates a second"
-    plots.head(figure, title, {server: colour for server, (colour, _) in LINES.items()})
+    title = f"Database size at {UPDATES_PER_SECOND:,} updates per second"
+    plots.head(figure, title, {LABELS[server]: color for server, (color, _) in LINES.items()})
     return plots.save(figure, path)

@@ -46,7 +46,7 @@ def _steps(server: str) -> Iterator[Step]:
 
         while not _answer(etcd):
             pass
-        yield step("the quota is reached")
+        yield step("Quota reached")
         etcd.compact(etcd.maintenance.status().header.revision, physical=True)
         yield step("`compact`")
         etcd.maintenance.defragment(one.endpoint)
@@ -69,8 +69,8 @@ def table(found: Mapping[str, Sequence[Step]]) -> Table:
     rows = []
     for steps in zip(*found.values(), strict=True):
         sizes = [f"{each.size_mb:.0f} MB" for each in steps]
-        answers = dict.fromkeys(each.answer or "works" for each in steps)
+        answers = dict.fromkeys(each.answer or "Succeeds" for each in steps)
         rows.append((steps[0].name, *sizes, " / ".join(answers)))
-    header = ("after", f"{ETCD}: the store", f"{OURS}: the store", "a put")
-    note = f"Ten keys of 100 kB are updated until a quota of {QUOTA_BYTES >> 20} MiB is reached."
-    return Table("The quota", header, rows, note)
+    header = ("Step", "etcd database", "Bundled database", "Result of a put")
+    note = f"Ten 100 kB values are rewritten until the {QUOTA_BYTES >> 20} MiB quota is reached."
+    return Table("Recovery from a full database", header, rows, note)

@@ -11,8 +11,9 @@ from benchmarks.real_etcd import etcd_binary
 from benchmarks.report import COMPILED
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 
-__all__ = ["ETCD", "OURS", "cluster", "member"]
+__all__ = ["ETCD", "LABELS", "OURS", "cluster", "member"]
 
+LABELS: Final = {ETCD: "etcd", OURS: "Bundled server"}
 PROGRAMS: Final[Mapping[str, Path | None]] = {ETCD: etcd_binary(), OURS: None}
 
 

@@ -66,9 +66,15 @@ def table(found: Mapping[tuple[str, int], Weight], entries: int) -> Table:
             (f"{each.memory_mb:.0f} MB", f"{each.start_cpu_seconds:.2f} s") for each in weights
         ]
         rows.append((f"{count:,}", *cells[0], *cells[1]))
-    header = ("`--snapshot-count`", f"{ETCD}: memory", "a start", f"{OURS}: memory", "a start")
-    note = (
-        f"Resident memory after {entries:,} puts of 1 KiB to 1,000 keys, and the processor time "
-        "that the member then needs to start after a kill."
+    header = (
+        "`--snapshot-count`",
+        "etcd memory",
+        "etcd startup",
+        "Bundled memory",
+        "Bundled startup",
     )
-    return Table("Snapshots", header, rows, note)
+    note = (
+        f"Memory is the RSS after {entries:,} puts of 1 KiB to 1,000 keys. Startup is the CPU time "
+        "to restart after SIGKILL."
+    )
+    return Table("Memory and startup time by snapshot count", header, rows, note)

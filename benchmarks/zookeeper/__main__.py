@@ -38,7 +38,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser.add_argument("--rounds", type=int, default=3, help="rounds of the single-server tests")
     parser.add_argument("--faults", type=int, default=2, help="runs per leader fault; 0 skips them")
     parser.add_argument(
-        "--write-docs", action="store_true", help="update docs/operations/zookeeper.md"
+        "--write-docs", action="store_true", help="update docs/operations/comparison.md"
     )
     options = parser.parse_args(argv)
     if options.write_docs and not options.faults:
@@ -73,7 +73,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     console.print(f"results: {report.save_json('zookeeper', results)}")
     if options.write_docs:
         texts = pages.blocks("zookeeper", facts, sections)
-        console.print(f"page: {pages.write_blocks('../operations/zookeeper', texts)}")
+        console.print(f"page: {pages.write_blocks('../operations/comparison', texts)}")
     return 0
 
 

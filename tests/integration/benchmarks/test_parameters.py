@@ -10,7 +10,7 @@ from typing import Self
 import pytest
 
 from benchmarks.parameters import elections, history, quota, snapshots
-from benchmarks.parameters.servers import ETCD, OURS
+from benchmarks.parameters.servers import ETCD, LABELS, OURS
 from benchmarks.steady import Call, first_good
 
 BOTH = (ETCD, OURS)
@@ -79,7 +79,7 @@ def test_the_tables_of_the_parameters() -> None:
     steps = [quota.Step("full", 18.1, "no space"), quota.Step("`defrag`", 1.0, "")]
     assert quota.table({ETCD: steps, OURS: steps}).rows == [
         ("full", "18 MB", "18 MB", "no space"),
-        ("`defrag`", "1 MB", "1 MB", "works"),
+        ("`defrag`", "1 MB", "1 MB", "Succeeds"),
     ]
 
 
@@ -91,4 +91,4 @@ def test_the_sizes_of_stores_are_drawn(tmp_path: Path) -> None:
     }
     assert history.table(sizes).rows[0] == (f"{ETCD}, {history.ALL}", "4 MB", "16 MB")
     drawn = history.draw(tmp_path / "sizes.svg", sizes).read_text()
-    assert all(f">{name}<" in drawn for which in sizes for name in which)
+    assert all(f">{name}<" in drawn for name in (*LABELS.values(), *history.FLAGS))

@@ -17,7 +17,7 @@ from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.process
 
-PAGE = ROOT / "docs" / "operations" / "configuration-centre.md"
+PAGE = ROOT / "docs" / "operations" / "comparison.md"
 
 SAID = """\
 starts with 10

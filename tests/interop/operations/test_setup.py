@@ -1,4 +1,4 @@
-"""The commands of setup.md and inside.md run as they are typed there, with both servers.
+"""Runs the commands of setup.md and request-paths.md verbatim against both servers.
 
 The machines of the pages are addresses that Linux has on its loopback device, so that even the
 ports are the same. Only the network and the folders are replaced.
@@ -31,7 +31,7 @@ pytestmark = [
 ]
 
 FOLDER = ROOT / "docs" / "operations"
-PAGES = "\n".join((FOLDER / name).read_text() for name in ("setup.md", "inside.md"))
+PAGES = "\n".join((FOLDER / name).read_text() for name in ("setup.md", "request-paths.md"))
 TOOLS = CURRENT.folder
 PROGRAMS = {
     "etcd": shlex.quote(str(TOOLS / "etcd")),
