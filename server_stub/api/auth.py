@@ -1,19 +1,30 @@
-"""The Auth service: logging in, and managing users and roles."""
+"""The Auth service: login, and the management of users and roles.
+
+Requests and responses may be raw messages; see :mod:`..auth.names`.
+"""
 
 from __future__ import annotations
 
+import asyncio
 import base64
 from collections.abc import Mapping
+from functools import partial
 from typing import Any, Final
 
 from ...protos import authpb, rpcs
+from ...protos.errors import PERMISSION_NOT_GRANTED, Code, Refusal, Refused
 from ...protos.etcdserverpb import (
     AuthenticateRequest,
     AuthenticateResponse,
+    AuthRoleAddRequest,
+    AuthRoleAddResponse,
     AuthRoleGetRequest,
     AuthRoleGetResponse,
+    AuthRoleGrantPermissionRequest,
+    AuthRoleGrantPermissionResponse,
     AuthRoleListRequest,
     AuthRoleListResponse,
+    AuthRoleRevokePermissionRequest,
     AuthStatusRequest,
     AuthStatusResponse,
     AuthUserAddRequest,
@@ -24,11 +35,11 @@ from ...protos.etcdserverpb import (
     AuthUserGetResponse,
     AuthUserListRequest,
     AuthUserListResponse,
-    InternalRaftRequest,
 )
 from ...protos.rpc import Rpc
-from ..auth.keys import FROM_KEY
-from ..auth.store import check_length
+from ..auth.keys import FROM_KEY, is_well_formed
+from ..auth.names import build, decode_name, encode_name, entry_for, parse_either, strings_of
+from ..auth.rules import ETCD_RULES, exceeds, has_same_range
 from ..auth.user import ROOT_NAME
 from ..services.authentication import Authenticator
 from ..services.passwords import Passwords
@@ -43,20 +54,25 @@ _CHANGES: Final[Mapping[Rpc[Any, Any], str]] = {
     rpcs.AUTH_USER_DELETE: "auth_user_delete",
     rpcs.AUTH_USER_GRANT_ROLE: "auth_user_grant_role",
     rpcs.AUTH_USER_REVOKE_ROLE: "auth_user_revoke_role",
-    rpcs.AUTH_ROLE_ADD: "auth_role_add",
     rpcs.AUTH_ROLE_DELETE: "auth_role_delete",
-    rpcs.AUTH_ROLE_GRANT_PERMISSION: "auth_role_grant_permission",
     rpcs.AUTH_ROLE_REVOKE_PERMISSION: "auth_role_revoke_permission",
 }
-"""The RPCs that only write their request to the log, with its field in an entry."""
+"""The RPCs that propose their request unchanged, and the log entry field for each."""
 _ALL_KEYS: Final = authpb.Permission(permType=authpb.Permission.READWRITE, range_end=FROM_KEY)
-"""What the role root may do, as etcd describes it."""
+"""The permission that etcd reports for the root role."""
+_END_OF_LISTED_ROLES: Final = b"\xff"
+"""etcd lists only the roles that sort before this name."""
+_GRANT_ATTEMPTS: Final = 3
+GRANT_CONFLICT: Final = Refusal(
+    Code.ABORTED,
+    "etcdserver: the permission was changed concurrently; check the role and grant it again",
+)
 
 
 class Auth:
-    """Logs users in; changes and lists users and roles.
+    """The Auth service.
 
-    Who may do that is checked where a change is applied, and here for what is only read.
+    Changes are authorized when their entries are applied. Reads are authorized here.
     """
 
     def __init__(
@@ -75,102 +91,163 @@ class Auth:
         self._headers = headers
 
     def methods(self) -> tuple[Method, ...]:
-        """The RPCs of the service."""
-        return (
-            *(Method(rpc, self._changing(field)) for rpc, field in _CHANGES.items()),
-            Method(rpcs.AUTH_AUTHENTICATE, self.Authenticate),
-            Method(rpcs.AUTH_AUTH_STATUS, self.AuthStatus),
-            Method(rpcs.AUTH_USER_ADD, self.UserAdd),
-            Method(rpcs.AUTH_USER_CHANGE_PASSWORD, self.UserChangePassword),
-            Method(rpcs.AUTH_USER_GET, self.UserGet),
-            Method(rpcs.AUTH_USER_LIST, self.UserList),
-            Method(rpcs.AUTH_ROLE_GET, self.RoleGet),
-            Method(rpcs.AUTH_ROLE_LIST, self.RoleList),
+        """Return the service's RPCs."""
+        handlers: dict[Rpc[Any, Any], Any] = {
+            **{rpc: partial(self._change, field) for rpc, field in _CHANGES.items()},
+            rpcs.AUTH_AUTHENTICATE: self.Authenticate,
+            rpcs.AUTH_AUTH_STATUS: self.AuthStatus,
+            rpcs.AUTH_USER_ADD: self.UserAdd,
+            rpcs.AUTH_USER_CHANGE_PASSWORD: self.UserChangePassword,
+            rpcs.AUTH_USER_GET: self.UserGet,
+            rpcs.AUTH_USER_LIST: self.UserList,
+            rpcs.AUTH_ROLE_ADD: self.RoleAdd,
+            rpcs.AUTH_ROLE_GET: self.RoleGet,
+            rpcs.AUTH_ROLE_GRANT_PERMISSION: self.RoleGrantPermission,
+            rpcs.AUTH_ROLE_LIST: self.RoleList,
+        }
+        return tuple(
+            Method(rpc, serve, parse=partial(parse_either, rpc.request))
+            for rpc, serve in handlers.items()
         )
 
-    def _changing(self, field: str) -> Any:
-        async def change(request: Any, call: Call) -> Any:
-            return await self._change(field, request, call)
-
-        return change
+    def _propose(self, field: str, request: Any, call: Call) -> asyncio.Future[Any]:
+        for text in strings_of(request):
+            self._access.check_proposable(text)
+        return self._proposals.propose(call.user.signed(entry_for(field, request)))
 
     async def _change(self, field: str, request: Any, call: Call) -> Any:
-        if field in ("auth_user_add", "auth_role_add"):
-            check_length(request.name)  # before it is in the log: an etcd would apply it
-        entry = call.user.signed(InternalRaftRequest(**{field: request}))
-        reply: Any = await self._proposals.propose(entry)
-        self._headers.fill(reply.header)
-        return reply
+        response = await self._propose(field, request, call)
+        self._headers.fill(response.header)
+        return response
 
     async def Authenticate(self, request: AuthenticateRequest, call: Call) -> AuthenticateResponse:
-        """Return a token for a user's name and password."""
-        reply = await self._access.log_in(request.name, request.password)
-        self._headers.fill(reply.header)
-        return reply
+        """Return a token for a user name and password."""
+        name, password = decode_name(request.name), decode_name(request.password)
+        response = await self._access.log_in(name, password)
+        self._headers.fill(response.header)
+        return response
 
     async def AuthStatus(self, request: AuthStatusRequest, call: Call) -> AuthStatusResponse:
-        """Answer whether users are asked for, and how often users and roles have changed."""
+        """Return whether authentication is enabled, and the auth revision."""
         await self._reads.barrier()
-        reply = AuthStatusResponse(enabled=self._access.is_on, authRevision=self._store.revision)
-        self._headers.fill(reply.header)
-        return reply
+        response = AuthStatusResponse(enabled=self._access.is_on, authRevision=self._store.revision)
+        self._headers.fill(response.header)
+        return response
 
     async def UserAdd(self, request: AuthUserAddRequest, call: Call) -> AuthUserAddResponse:
-        """Add a user; only a hash of the password reaches the log."""
-        hashed = AuthUserAddRequest(name=request.name, options=request.options)
-        if not request.options.no_password:
-            hashed.hashedPassword = await self._hashed(request.password)
-        reply: AuthUserAddResponse = await self._change("auth_user_add", hashed, call)
-        return reply
+        """Add a user. Only a hash of the password reaches the log."""
+        name = decode_name(request.name)
+        self._store.rules.check_name_length(name)
+        hashed = "" if request.options.no_password else await self._hashed(request.password)
+        add = build(AuthUserAddRequest, name=name, hashedPassword=hashed)
+        add.options.CopyFrom(request.options)
+        response: AuthUserAddResponse = await self._change("auth_user_add", add, call)
+        return response
 
     async def UserChangePassword(
         self, request: AuthUserChangePasswordRequest, call: Call
     ) -> AuthUserChangePasswordResponse:
-        """Change a password, which logs the user out everywhere."""
-        hashed = AuthUserChangePasswordRequest(
-            name=request.name, hashedPassword=request.hashedPassword
-        )
+        """Change a password, which invalidates the user's simple tokens."""
+        name, hashed = decode_name(request.name), decode_name(request.hashedPassword)
         if request.password:
-            hashed.hashedPassword = await self._hashed(request.password)
+            hashed = await self._hashed(request.password)
+        change = build(AuthUserChangePasswordRequest, name=name, hashedPassword=hashed)
         field = "auth_user_change_password"
-        reply: AuthUserChangePasswordResponse = await self._change(field, hashed, call)
-        return reply
+        response: AuthUserChangePasswordResponse = await self._change(field, change, call)
+        return response
 
-    async def _hashed(self, password: str) -> str:
-        return base64.b64encode(await self._passwords.hashed(password)).decode()
+    async def _hashed(self, password: str | bytes) -> str:
+        return base64.b64encode(await self._passwords.hashed(decode_name(password))).decode()
 
     async def UserGet(self, request: AuthUserGetRequest, call: Call) -> AuthUserGetResponse:
-        """Return the roles of a user: anyone's to root, one's own to everybody."""
+        """Return a user's roles. Only root may ask about another user."""
         await self._reads.barrier()
-        if request.name != call.user.name:
+        if decode_name(request.name) != call.user.name:
             self._access.authorizer.check_root(call.user)
-        reply = AuthUserGetResponse(roles=self._store.user(request.name).roles)
-        self._headers.fill(reply.header)
-        return reply
+        response = build(AuthUserGetResponse, roles=self._store.user(request.name).roles)
+        self._headers.fill(response.header)
+        return response
 
     async def UserList(self, request: AuthUserListRequest, call: Call) -> AuthUserListResponse:
         """Return the names of all users."""
         await self._reads.barrier()
         self._access.authorizer.check_root(call.user)
-        reply = AuthUserListResponse(users=self._store.user_names)
-        self._headers.fill(reply.header)
-        return reply
+        response = build(AuthUserListResponse, users=self._store.user_names)
+        self._headers.fill(response.header)
+        return response
+
+    async def RoleAdd(self, request: AuthRoleAddRequest, call: Call) -> AuthRoleAddResponse:
+        """Add a role."""
+        self._store.rules.check_name_length(decode_name(request.name))
+        response: AuthRoleAddResponse = await self._change("auth_role_add", request, call)
+        return response
 
     async def RoleGet(self, request: AuthRoleGetRequest, call: Call) -> AuthRoleGetResponse:
-        """Return the permissions of a role: any to root, those of one's own roles to everybody."""
+        """Return a role's permissions. Only root may ask about a role that it does not have."""
         await self._reads.barrier()
-        if not self._store.has_role(call.user.name, request.role):
+        name = decode_name(request.role)
+        if not self._store.has_role(call.user.name, name):
             self._access.authorizer.check_root(call.user)
-        role = self._store.role(request.role)
-        permissions = [_ALL_KEYS] if request.role == ROOT_NAME else role.keyPermission
-        reply = AuthRoleGetResponse(perm=permissions)
-        self._headers.fill(reply.header)
-        return reply
+        role = self._store.role(name)
+        permissions = [_ALL_KEYS] if name == ROOT_NAME else role.keyPermission
+        response = AuthRoleGetResponse(perm=permissions)
+        self._headers.fill(response.header)
+        return response
 
     async def RoleList(self, request: AuthRoleListRequest, call: Call) -> AuthRoleListResponse:
         """Return the names of all roles."""
         await self._reads.barrier()
         self._access.authorizer.check_root(call.user)
-        reply = AuthRoleListResponse(roles=self._store.role_names)
-        self._headers.fill(reply.header)
-        return reply
+        names = [
+            each for each in self._store.role_names if encode_name(each) < _END_OF_LISTED_ROLES
+        ]
+        response = build(AuthRoleListResponse, roles=names)
+        self._headers.fill(response.header)
+        return response
+
+    async def RoleGrantPermission(
+        self, request: AuthRoleGrantPermissionRequest, call: Call
+    ) -> AuthRoleGrantPermissionResponse:
+        """Grant a permission. On success, the role's permissions for that range allow no more.
+
+        Applying a grant can leave an earlier permission for the same range in effect; see
+        :meth:`.Rules.grant`. If that would defeat an attempt to lower the permission, the range is
+        revoked first. The result is verified, because this member's state may have been stale.
+        """
+        granted = request.perm
+        for _ in range(_GRANT_ATTEMPTS):
+            must_revoke = is_well_formed(granted.key, granted.range_end) and exceeds(
+                ETCD_RULES.grant(self._permissions(request.name), granted), granted
+            )
+            response: AuthRoleGrantPermissionResponse = await (
+                self._revoke_and_grant(request, call)
+                if must_revoke
+                else self._propose("auth_role_grant_permission", request, call)
+            )
+            result = self._permissions(request.name)
+            is_lost = must_revoke and not any(has_same_range(each, granted) for each in result)
+            if not is_lost and not exceeds(result, granted):
+                self._headers.fill(response.header)
+                return response
+        raise Refused(GRANT_CONFLICT)
+
+    def _permissions(self, role_name: str | bytes) -> list[authpb.Permission]:
+        role = self._store.find_role(role_name)
+        return [] if role is None else list(role.keyPermission)
+
+    async def _revoke_and_grant(self, request: AuthRoleGrantPermissionRequest, call: Call) -> Any:
+        """Propose both entries at once, so that canceling the call cannot separate them."""
+        revoke = build(AuthRoleRevokePermissionRequest, role=decode_name(request.name))
+        revoke.key, revoke.range_end = request.perm.key, request.perm.range_end
+        revoked, response = await asyncio.gather(
+            self._propose("auth_role_revoke_permission", revoke, call),
+            self._propose("auth_role_grant_permission", request, call),
+            return_exceptions=True,
+        )
+        if isinstance(response, BaseException):
+            raise response
+        if isinstance(revoked, Refused) and revoked.refusal is PERMISSION_NOT_GRANTED:
+            return response
+        if isinstance(revoked, BaseException):
+            raise revoked
+        return response

@@ -107,6 +107,8 @@ class Method:
     """Raises ``Refused`` for invalid arguments, and may be async. As in etcd, that error takes
     precedence over an authentication error."""
     counts: Counts = field(default_factory=Counts, compare=False)
+    parse: Callable[[bytes], Any] | None = None
+    """Replaces the request type's ``FromString``."""
 
 
 @dataclass(frozen=True, slots=True)

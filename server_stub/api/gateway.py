@@ -30,6 +30,7 @@ from ...http2 import grpc_wire
 from ...protos import rpcs
 from ...protos.errors import Code, Refusal, Refused
 from ...protos.rpc import Rpc
+from ..auth.names import as_text
 from .call import Call, HttpHandler, HttpRequest, HttpResponse, Method, Pieces
 from .probes import STARTING
 
@@ -341,7 +342,7 @@ async def _written(rpc: Rpc[Any, Any], reply: Any) -> bytes:
 
 
 def _json_of(message: Message) -> bytes:
-    fields = MessageToDict(message, preserving_proto_field_name=True)
+    fields = MessageToDict(as_text(message), preserving_proto_field_name=True)
     return json.dumps(fields, separators=(",", ":")).encode()
 
 

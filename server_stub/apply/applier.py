@@ -96,7 +96,12 @@ class Applier:
         self.writes = Writes(store, lessor)
         self.membership = membership
         self.quota = quota
-        self.auth = AuthStore(backend, token_ttl_seconds, is_legacy=lambda: rules.is_legacy)
+        self.auth = AuthStore(
+            backend,
+            token_ttl_seconds,
+            is_legacy=lambda: rules.is_legacy,
+            cluster_version=lambda: membership.version,
+        )
         self.authorizer = Authorizer(self.auth, lessor, is_legacy=lambda: rules.is_legacy)
         self.kind = ""
         """Of the request that was applied last: its field in the entry."""

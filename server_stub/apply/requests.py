@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from google.protobuf.message import DecodeError, Message
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from ...protos.etcdserverpb import EmptyResponse, InternalRaftRequest, RangeRequest, RequestHeader
+from ...protos.etcdserverpb import EmptyResponse, InternalRaftRequest, RangeRequest
 from ...protos.membershippb import (
     Attributes,
     ClusterMemberAttrSetRequest,
     ClusterVersionSetRequest,
 )
+from ..auth.names import is_raw, parse_either, raw_type
 from .lenient_parser import merge_leniently
 from .rules import RulesMarker
 
@@ -23,8 +24,6 @@ WITHOUT_EFFECT: Final = frozenset(
     | {"downgrade_version_test"}
 )
 """Reads that etcd sends through the log, and a request of its tests."""
-
-_HEADER: Final = 100
 
 _BUNDLED_FIELD: Final = 1000
 _BUNDLED: Final = b"\xc0\x3e\x01"
@@ -50,15 +49,6 @@ class UnknownRequest(Exception):
         )
 
 
-class UnreadableName(UnknownRequest):
-    """A request that adds a user or role whose name is not UTF-8, which etcd before 3.7 accepts."""
-
-    def __init__(self, nameless: InternalRaftRequest) -> None:
-        super().__init__("a new user or role whose name is not UTF-8")
-        self.nameless = nameless
-        """The request without the name: enough to refuse a caller who is not root."""
-
-
 def parse_request(data: bytes) -> InternalRaftRequest:
     """Return the request in the data of an entry. Raises ``UnknownRequest``."""
     try:
@@ -67,14 +57,10 @@ def parse_request(data: bytes) -> InternalRaftRequest:
             if fields.get(_V2_METHOD) in _V2_METHODS:
                 return _from_v2(fields)
         try:
-            return InternalRaftRequest.FromString(data)
+            request = parse_either(InternalRaftRequest, data)
         except DecodeError:
-            request = InternalRaftRequest()
-        try:
-            merge_leniently(request, data)
-        except DecodeError:
-            return _from_unreadable(_fields(EmptyResponse.FromString(data)))
-        return request
+            request = _parse_leniently(data)
+        return _from_raw(request) if is_raw(request) else request
     except (DecodeError, ValueError):
         raise UnknownRequest(f"an entry of {len(data)} bytes in an unknown format") from None
 
@@ -118,21 +104,27 @@ def _from_v2(fields: dict[int, bytes]) -> InternalRaftRequest:
     return InternalRaftRequest(range=RangeRequest())  # keys of that API are in another store
 
 
-def _from_unreadable(fields: dict[int, bytes]) -> InternalRaftRequest:
-    """Translate a request about a name that is not UTF-8. No user or role has one here.
+def _parse_leniently(data: bytes) -> InternalRaftRequest:
+    request = InternalRaftRequest()
+    try:
+        merge_leniently(request, data)
+    except (DecodeError, UnicodeDecodeError):
+        request = raw_type(InternalRaftRequest)()
+        merge_leniently(request, data)
+    return request
 
-    Raises ``UnreadableName`` if it adds one, and ValueError if it is about something else.
-    """
-    known = InternalRaftRequest.DESCRIPTOR.fields_by_number
-    header = RequestHeader.FromString(fields.pop(_HEADER, b""))
-    (name,) = (known[number].name for number in fields if number in known)
-    if name in ("auth_user_add", "auth_role_add"):
-        nameless = InternalRaftRequest(header=header)
-        getattr(nameless, name).SetInParent()
-        raise UnreadableName(nameless)
-    if not name.startswith("auth"):
-        raise ValueError(name)
-    return InternalRaftRequest(range=RangeRequest())
+
+def _from_raw(request: Any) -> InternalRaftRequest:
+    """Adapt a request with a name that is not UTF-8, which etcd 3.5 and 3.6 accept."""
+    if not request.HasField("cluster_member_attr_set"):
+        return cast("InternalRaftRequest", request)
+    # etcd stores a member's attributes as JSON, which replaces undecodable bytes.
+    published = request.cluster_member_attr_set.member_attributes
+    name, *urls = (
+        each.decode(errors="replace") for each in (published.name, *published.client_urls)
+    )
+    attributes = Attributes(name=name, client_urls=urls)
+    return _setting(request.cluster_member_attr_set.member_ID, attributes)
 
 
 def _setting(member_id: int, attributes: Attributes) -> InternalRaftRequest:

@@ -1,5 +1,5 @@
 """Users, roles, permissions and tokens, without I/O.
 
-:mod:`.store` has who may do what, as the log made it; :mod:`.authorizer` compares requests with it;
-:mod:`.tokens` has who is logged in.
+:mod:`.store` applies auth entries and holds the resulting state. :mod:`.authorizer` checks requests
+against that state. :mod:`.tokens` and :mod:`.jwt_tokens` map tokens to users.
 """

@@ -12,6 +12,7 @@ from typing import Any, Final, Protocol
 from ...protos import errors as refusals
 from ...protos import etcdserverpb as pb
 from ...protos.errors import Refused
+from .names import decode_name
 from .store import AuthStore
 from .user import ROOT_NAME, User
 
@@ -65,7 +66,7 @@ class Authorizer:
         ``name`` is the field of the entry that has the request.
         """
         if self._store.is_enabled:
-            user = User(entry.header.username, entry.header.auth_revision)
+            user = User(decode_name(entry.header.username), entry.header.auth_revision)
             self._rules[name](user, request)
 
     def check_root(self, user: User) -> None:

@@ -1,8 +1,9 @@
-"""JSON web tokens: whoever has the key can check them, so they outlive a restart."""
+"""JSON Web Tokens. Any member with the key can verify them, so they survive a restart."""
 
 from __future__ import annotations
 
 import logging
+import re
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -13,33 +14,35 @@ from .user import User
 
 log = logging.getLogger(__name__)
 
-_SECRET: Final = "HS"
-"""How the methods begin whose key is a secret, the same for signing and checking."""
+_HMAC: Final = "HS"
+"""The prefix of the methods that sign and verify with one shared secret."""
 
+_SURROGATE: Final = re.compile("[\ud800-\udfff]")
+"""etcd's JSON parser replaces these characters, so a JWT always names a user in UTF-8."""
 _CERTIFICATE: Final = b"-----BEGIN CERTIFICATE-----"
 _CURVE_BITS: Final = {"ES256": 256, "ES384": 384, "ES512": 521}
 
 
 class TokenKeyError(Exception):
-    """A key for tokens cannot be used; the text names the option and the file."""
+    """An unusable JWT key. The message names the option and the file."""
 
 
 class SignedTokens:
-    """Signs and checks tokens. Their users may use keys until users or roles change."""
+    """A JWT signer and verifier. A token grants key access until the auth revision changes."""
 
     def __init__(self, settings: JwtSettings, clock: Callable[[], float] = time.time) -> None:
-        """``clock`` is the time of day. Raises ``TokenKeyError``."""
+        """Load the keys. ``clock`` returns Unix time. Raises ``TokenKeyError``."""
         self._method = settings.sign_method
         self._ttl_seconds = settings.ttl_seconds
         self._clock = clock
-        self._signing, self._checking = _keys_of(settings)
+        self._signing, self._verifying = _load_keys(settings)
 
     def __repr__(self) -> str:
         return f"<tokens signed with {self._method}>"
 
     @property
     def can_sign(self) -> bool:
-        """Whether this member can log users in: it may have only the public key."""
+        """Whether this member can issue tokens. It cannot if it has only the public key."""
         return self._signing is not None
 
     def sign(self, user: User) -> str:
@@ -54,15 +57,15 @@ class SignedTokens:
         return jwt.encode(claims, self._signing, self._method)
 
     def user_of(self, token: str) -> User | None:
-        """Return whose token this is, or None if it is not valid."""
+        """Return a token's user, or None if the token is invalid or expired."""
         import jwt
 
         try:
             claims = jwt.decode(
-                token, self._checking, [self._method], options={"verify_exp": False}
+                token, self._verifying, [self._method], options={"verify_exp": False}
             )
         except jwt.InvalidTokenError as error:
-            log.debug("refused a token", extra={"reason": str(error)})
+            log.debug("rejected a token", extra={"reason": str(error)})
             return None
         name, revision = claims.get("username"), claims.get("revision")
         if not isinstance(name, str) or not isinstance(revision, int | float):
@@ -70,29 +73,31 @@ class SignedTokens:
         expires = claims.get("exp")
         if isinstance(expires, int | float) and expires <= self._clock():
             return None
-        return User(name, int(revision))
+        return User(_SURROGATE.sub("\ufffd", name), int(revision))
 
 
-def _keys_of(settings: JwtSettings) -> tuple[Any, Any]:
-    """Return the keys to sign and to check with; the first is None if there is only a public one.
+def _load_keys(settings: JwtSettings) -> tuple[Any, Any]:
+    """Return the signing key, or None if there is only a public key, and the verifying key.
 
     Raises ``TokenKeyError``.
     """
     private = _read("priv-key", settings.private_key_file)
     public = _read("pub-key", settings.public_key_file)
-    if settings.sign_method.startswith(_SECRET):
+    if settings.sign_method.startswith(_HMAC):
         if private is None:
-            raise TokenKeyError(f"--auth-token: {settings.sign_method} needs priv-key, a secret")
+            raise TokenKeyError(
+                f"--auth-token: {settings.sign_method} requires a shared secret in priv-key"
+            )
         return private, private
     if private is None and public is None:
-        raise TokenKeyError(f"--auth-token: {settings.sign_method} needs priv-key or pub-key")
-    signing = None if private is None else _parsed(settings, "priv-key", private)
-    checking = None if public is None else _parsed(settings, "pub-key", public)
+        raise TokenKeyError(f"--auth-token: {settings.sign_method} requires priv-key or pub-key")
+    signing = None if private is None else _parse_key(settings, "priv-key", private)
+    verifying = None if public is None else _parse_key(settings, "pub-key", public)
     if signing is None:
-        return None, checking
-    if checking is not None and _bytes_of(signing.public_key()) != _bytes_of(checking):
+        return None, verifying
+    if verifying is not None and _der_bytes(signing.public_key()) != _der_bytes(verifying):
         raise TokenKeyError(
-            f"--auth-token: pub-key {settings.public_key_file} does not belong to priv-key"
+            f"--auth-token: pub-key {settings.public_key_file} does not match priv-key"
             f" {settings.private_key_file}"
         )
     return signing, signing.public_key()
@@ -109,8 +114,8 @@ def _read(option: str, path: Path | None) -> bytes | None:
         ) from None
 
 
-def _parsed(settings: JwtSettings, option: str, pem: bytes) -> Any:
-    """Read a key, and check that it is one for the method. A public one may be in a certificate."""
+def _parse_key(settings: JwtSettings, option: str, pem: bytes) -> Any:
+    """Parse a key and check that it suits the method. A public key may be in a certificate."""
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
     from cryptography.x509 import load_pem_x509_certificate
@@ -132,17 +137,17 @@ def _parsed(settings: JwtSettings, option: str, pem: bytes) -> Any:
         "ES": (ec.EllipticCurvePrivateKey, ec.EllipticCurvePublicKey),
         "Ed": (ed25519.Ed25519PrivateKey, ed25519.Ed25519PublicKey),
     }
-    is_fit = isinstance(key, kinds[settings.sign_method[:2]])
-    if is_fit and settings.sign_method in _CURVE_BITS:
-        is_fit = key.curve.key_size == _CURVE_BITS[settings.sign_method]
-    if not is_fit:
+    is_suitable = isinstance(key, kinds[settings.sign_method[:2]])
+    if is_suitable and settings.sign_method in _CURVE_BITS:
+        is_suitable = key.curve.key_size == _CURVE_BITS[settings.sign_method]
+    if not is_suitable:
         raise TokenKeyError(
-            f"--auth-token: {option} {path} is no key for sign-method {settings.sign_method}"
+            f"--auth-token: {option} {path} is not a key for sign-method {settings.sign_method}"
         )
     return key
 
 
-def _bytes_of(public_key: Any) -> bytes:
+def _der_bytes(public_key: Any) -> bytes:
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
     encoded: bytes = public_key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)

@@ -1,25 +1,30 @@
-"""Sets of keys, as permissions describe them."""
+"""The keys that a user's permissions cover."""
 
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterable
-from typing import Final
+from collections.abc import Callable, Iterable
 
-FROM_KEY: Final = b"\0"
-"""As the end of a range: there is none."""
+from .permission_tree import FROM_KEY, PermissionTree
+
+__all__ = ["FROM_KEY", "KeySet", "PermittedKeys", "is_well_formed"]
+
+
+def is_well_formed(key: bytes, range_end: bytes) -> bool:
+    """Return whether a range has a key and is neither empty nor inverted."""
+    return bool(key) and (not range_end or key < range_end or range_end == FROM_KEY)
 
 
 class KeySet:
-    """The union of ranges of keys, given as on the wire: an empty end is the one key.
+    """A union of key ranges in wire format, where an empty ``range_end`` selects a single key.
 
-    Invariant: the ranges kept are in order, and there is a gap between any two.
+    Invariant: the stored ranges are sorted, and no two of them touch.
     """
 
     def __init__(self, ranges: Iterable[tuple[bytes, bytes]]) -> None:
         self._starts: list[bytes] = []
         self._ends: list[bytes | None] = []
-        """None: no end."""
+        """None for a range without an upper bound."""
         for key, range_end in sorted(ranges):
             end = _end_of(key, range_end)
             if end is not None and end <= key:
@@ -31,16 +36,43 @@ class KeySet:
                 self._ends.append(end)
 
     def covers(self, key: bytes, range_end: bytes) -> bool:
-        """Return whether the set has every key of a range."""
-        place = bisect_right(self._starts, key) - 1
-        if place < 0:
+        """Return whether the set contains every key of a range."""
+        position = bisect_right(self._starts, key) - 1
+        if position < 0:
             return False
-        known, end = self._ends[place], _end_of(key, range_end)
-        return known is None or (end is not None and key < known and end <= known)
+        limit, end = self._ends[position], _end_of(key, range_end)
+        return limit is None or (end is not None and key < limit and end <= limit)
+
+
+class PermittedKeys:
+    """The keys that one user may read, or may write, with etcd's result for every range.
+
+    Well-formed ranges take a binary search in :attr:`union`. The others need the model of etcd's
+    interval tree, which is built on first use.
+    """
+
+    def __init__(
+        self, ranges: Iterable[tuple[bytes, bytes]], orders_by_end: Callable[[], bool]
+    ) -> None:
+        """See :class:`.PermissionTree` for the arguments."""
+        self._ranges = list(ranges)
+        self._orders_by_end = orders_by_end
+        self._is_well_formed = all(is_well_formed(*each) for each in self._ranges)
+        self._trees: dict[bool, PermissionTree] = {}
+        self.union = KeySet(self._ranges)
+
+    def covers(self, key: bytes, range_end: bytes) -> bool:
+        """Return whether etcd permits access to a key or range."""
+        if self._is_well_formed and is_well_formed(key, range_end):
+            return self.union.covers(key, range_end)
+        by_end = self._orders_by_end()
+        if by_end not in self._trees:
+            self._trees[by_end] = PermissionTree(self._ranges, orders_by_end=by_end)
+        return self._trees[by_end].covers(key, range_end)
 
 
 def _end_of(key: bytes, range_end: bytes) -> bytes | None:
-    """Return the first key after a range; None: there is none."""
+    """Return the first key after a range, or None if the range has no upper bound."""
     if not range_end:
         return key + b"\0"
     return None if range_end == FROM_KEY else range_end

@@ -1,44 +1,78 @@
-"""Users and roles, and whether authentication is on, as the log made them."""
+"""The auth store: users, roles, tokens and the enabled flag, as of the last applied entry.
+
+An entry is applied exactly as etcd applies it. Otherwise the auth revisions would differ, and the
+members would disagree about which later requests are stale. So a check that etcd does not make at
+apply time belongs in :mod:`..api.auth`, before the entry is proposed.
+
+A request may be a raw message (see :mod:`.names`), so names are read with ``decode_name``.
+"""
 
 from __future__ import annotations
 
-import base64
 from bisect import insort
 from collections.abc import Callable, Mapping
-from operator import attrgetter
-from typing import Any, Final
+from copy import copy
+from dataclasses import dataclass, field
+from typing import Any, Final, Self
 
 from google.protobuf.message import Message
 
-from ...protos import authpb
-from ...protos import errors as refusals
+from ...protos import authpb, errors
 from ...protos import etcdserverpb as pb
-from ...protos.errors import Code, Refusal, Refused
+from ...protos.errors import Refused
 from ..mvcc.backend import Backend, Bucket
-from .keys import FROM_KEY, KeySet
+from ..storage.auth_rows import FIRST_REVISION, REVISION_KEY, key_for
+from .keys import PermittedKeys, is_well_formed
+from .names import decode_name, encode_name, raw_type
+from .rules import ETCD_RULES, LEGACY_RULES, READ_TYPES, WRITE_TYPES, Rules, has_same_range
 from .tokens import SimpleTokens
 from .user import ROOT_NAME
 
-FIRST_REVISION: Final = 1
-MAX_NAME_BYTES: Final = 511
-"""Of users and roles: what the backend takes as a key."""
-NAME_TOO_LONG: Final = Refusal(
-    Code.INVALID_ARGUMENT,
-    f"etcdserver: the name of a user or role is longer than {MAX_NAME_BYTES} bytes",
-)
 TOKEN_TTL_SECONDS: Final = 300.0
 ENABLED_KEY: Final = b"authEnabled"
-REVISION_KEY: Final = b"authRevision"
-_ON: Final = b"\1"
-_OFF: Final = b"\0"
-_READING: Final = (authpb.Permission.READ, authpb.Permission.READWRITE)
-_WRITING: Final = (authpb.Permission.WRITE, authpb.Permission.READWRITE)
+_ENABLED: Final = b"\1"
+_DISABLED: Final = b"\0"
+
+
+@dataclass(slots=True)
+class UserRecord:
+    """A stored user. Unlike ``authpb.User``, it can hold role names that are not UTF-8."""
+
+    name: str
+    options: authpb.UserAddOptions | None
+    """None for a user that etcd 3.3 or earlier added."""
+    password: bytes = field(default=b"", repr=False)
+    """The bcrypt hash."""
+    roles: list[str] = field(default_factory=list)
+    """Sorted by their bytes."""
+
+    @classmethod
+    def parse(cls, record: bytes) -> Self:
+        """Parse a serialized ``authpb.User``."""
+        raw = raw_type(authpb.User).FromString(record)
+        options = raw.options if raw.HasField("options") else None
+        return cls(decode_name(raw.name), options, raw.password, [*map(decode_name, raw.roles)])
+
+    def serialize(self) -> bytes:
+        """Return the user as a serialized ``authpb.User``."""
+        record: bytes = raw_type(authpb.User)(
+            name=encode_name(self.name),
+            password=self.password,
+            roles=map(encode_name, self.roles),
+            options=self.options,
+        ).SerializeToString()
+        return record
+
+    @property
+    def no_password(self) -> bool:
+        """Whether the user can authenticate only with a certificate."""
+        return self.options is not None and self.options.no_password
 
 
 class AuthStore:
-    """A copy in memory of the backend's buckets for authentication, and the tokens.
+    """An in-memory copy of the backend's auth buckets, plus the simple tokens.
 
-    Invariant: every change but switching on increases ``revision`` by one, in the same batch.
+    Invariant: every change except enabling auth increments ``revision``, in the same batch.
     """
 
     def __init__(
@@ -47,13 +81,25 @@ class AuthStore:
         token_ttl_seconds: float = TOKEN_TTL_SECONDS,
         *,
         is_legacy: Callable[[], bool] = lambda: False,
+        cluster_version: Callable[[], str] = lambda: "3.7.0",
     ) -> None:
+        """Load the store.
+
+        Both callables must change their results at the same log index on all members.
+
+        Args:
+            backend: The backend with the auth buckets.
+            token_ttl_seconds: How long an unused simple token stays valid.
+            is_legacy: Returns whether :class:`.LegacyRules` applies.
+            cluster_version: Returns the cluster version, or "" if it is not set yet.
+        """
         self._backend = backend
         self._is_legacy = is_legacy
-        self._users: dict[str, authpb.User] = {}
+        self._cluster_version = cluster_version
+        self._users: dict[str, UserRecord] = {}
         self._roles: dict[str, authpb.Role] = {}
-        self._key_sets: dict[str, tuple[KeySet, KeySet]] = {}
-        """What each user may read and write, as far as that was asked since the last change."""
+        self._permitted: dict[tuple[str, bool], PermittedKeys] = {}
+        """By user and whether the access is a write. Filled on demand, cleared by each change."""
         self.tokens = SimpleTokens(token_ttl_seconds)
         self.is_enabled = False
         self.revision = FIRST_REVISION
@@ -71,273 +117,260 @@ class AuthStore:
             "auth_role_grant_permission": self._grant_permission,
             "auth_role_revoke_permission": self._revoke_permission,
         }
-        """What applies the requests that change something, by their name in the log.
+        """The handlers of the requests that change the store, by their field in a log entry.
 
-        Each takes the request, and returns the reply or raises ``Refused``.
+        Each takes the request, and returns the response or raises ``Refused``.
         """
 
     def reload(self) -> None:
-        """Load everything from the backend, on start and after a snapshot was installed.
+        """Load the state from the backend, at startup and after installing a snapshot.
 
-        That logs everybody out: who was deleted meanwhile, or got another password, is not known.
+        This invalidates all simple tokens, because a snapshot does not show which users were
+        deleted or changed their passwords in the entries that it replaces.
         """
-        self._users = {}
-        for _, record in self._backend.range(Bucket.AUTH_USERS, b"", None):
-            user = authpb.User.FromString(record)
-            self._users[user.name.decode()] = user
-        roles = map(
-            authpb.Role.FromString,
-            (record for _, record in self._backend.range(Bucket.AUTH_ROLES, b"", None)),
-        )
-        self._roles = {role.name.decode(): role for role in roles}
-        self._key_sets.clear()
-        self.is_enabled = self._backend.get(Bucket.AUTH, ENABLED_KEY) == _ON
+        users = self._backend.range(Bucket.AUTH_USERS, b"", None)
+        roles = self._backend.range(Bucket.AUTH_ROLES, b"", None)
+        self._users = {each.name: each for each in (UserRecord.parse(row[1]) for row in users)}
+        self._roles = {
+            decode_name(each.name): each
+            for each in (authpb.Role.FromString(row[1]) for row in roles)
+        }
+        self._permitted.clear()
+        self.is_enabled = self._backend.get(Bucket.AUTH, ENABLED_KEY) == _ENABLED
         revision = self._backend.get(Bucket.AUTH, REVISION_KEY)
         self.revision = int.from_bytes(revision, "big") if revision else FIRST_REVISION
         self.tokens.clear()
 
-    # What is asked
+    # Queries
+
+    @property
+    def rules(self) -> Rules:
+        """The rules for the next entry."""
+        return LEGACY_RULES if self._is_legacy() else ETCD_RULES
 
     def has_role(self, user: str, role: str) -> bool:
         """Return whether a user exists and has a role."""
         return user in self._users and role in self._users[user].roles
 
-    def find_user(self, name: str) -> authpb.User | None:
-        """Return a user; None: there is none."""
-        return self._users.get(name)
+    def find_user(self, name: str | bytes) -> UserRecord | None:
+        """Return a user, or None if there is no such user."""
+        return self._users.get(decode_name(name))
 
-    def user(self, name: str) -> authpb.User:
-        """Return a user. Raises ``Refused(USER_NOT_FOUND)``."""
-        found = self._users.get(name)
+    def find_role(self, name: str | bytes) -> authpb.Role | None:
+        """Return a role, or None if there is no such role."""
+        return self._roles.get(decode_name(name))
+
+    def user(self, name: str | bytes) -> UserRecord:
+        """Return a user, or raise ``Refused(USER_NOT_FOUND)``."""
+        found = self.find_user(name)
         if found is None:
-            raise Refused(refusals.USER_NOT_FOUND)
+            raise Refused(errors.USER_NOT_FOUND)
         return found
 
-    def role(self, name: str) -> authpb.Role:
-        """Return a role. Raises ``Refused(ROLE_NOT_FOUND)``."""
-        if name not in self._roles:
-            raise Refused(refusals.ROLE_NOT_FOUND)
-        return self._roles[name]
+    def role(self, name: str | bytes) -> authpb.Role:
+        """Return a role, or raise ``Refused(ROLE_NOT_FOUND)``."""
+        found = self.find_role(name)
+        if found is None:
+            raise Refused(errors.ROLE_NOT_FOUND)
+        return found
 
     @property
     def user_names(self) -> list[str]:
-        """All users, in the order of their names."""
-        return sorted(self._users, key=str.encode)
+        """The names of all users, sorted by their bytes."""
+        return sorted(self._users, key=encode_name)
 
     @property
     def role_names(self) -> list[str]:
-        """All roles, in the order of their names."""
-        return sorted(self._roles, key=str.encode)
+        """The names of all roles, sorted by their bytes."""
+        return sorted(self._roles, key=encode_name)
 
     def may(self, user: str, key: bytes, range_end: bytes, *, write: bool) -> bool:
-        """Return whether a user may read or write all keys of a range."""
-        if user not in self._users:
+        """Return whether a user may read, or write, all keys of a range."""
+        record = self._users.get(user)
+        if record is None:
             return False
-        if ROOT_NAME in self._users[user].roles:
+        if ROOT_NAME in record.roles:
             return True
-        if user not in self._key_sets:
-            self._key_sets[user] = self._key_sets_of(self._users[user])
-        return self._key_sets[user][write].covers(key, range_end)
+        keys = self._permitted.get((user, write))
+        if keys is None:
+            keys = self._permitted[user, write] = self._permitted_keys(record, write=write)
+        return self.rules.permits(keys, key, range_end)
 
-    def _key_sets_of(self, user: authpb.User) -> tuple[KeySet, KeySet]:
-        granted = [
-            permission
+    def _permitted_keys(self, user: UserRecord, *, write: bool) -> PermittedKeys:
+        types = WRITE_TYPES if write else READ_TYPES
+        ranges = (
+            (permission.key, permission.range_end)
             for role in user.roles
             if role in self._roles
             for permission in self._roles[role].keyPermission
-        ]
-        return (
-            KeySet((p.key, p.range_end) for p in granted if p.permType in _READING),
-            KeySet((p.key, p.range_end) for p in granted if p.permType in _WRITING),
+            if permission.permType in types
         )
+        return PermittedKeys(ranges, self.is_at_least_3_7)
 
-    # What the log changes
+    def is_at_least_3_7(self) -> bool:
+        """Return whether the cluster version is 3.7 or later."""
+        release = self._cluster_version().split(".")[:2]
+        return [int(part) for part in release if part.isdecimal()] >= [3, 7]
+
+    # Log entries
 
     def _enable(self, request: pb.AuthEnableRequest) -> pb.AuthEnableResponse:
         if not self.is_enabled:
             if ROOT_NAME not in self._users:
-                raise Refused(refusals.ROOT_USER_MISSING)
+                raise Refused(errors.ROOT_USER_MISSING)
             if not self.has_role(ROOT_NAME, ROOT_NAME):
-                raise Refused(refusals.ROOT_ROLE_MISSING)
-            self._switch(on=True)
+                raise Refused(errors.ROOT_ROLE_MISSING)
+            self._save_enabled(enabled=True)
         return pb.AuthEnableResponse()
 
     def _disable(self, request: pb.AuthDisableRequest) -> pb.AuthDisableResponse:
         if self.is_enabled:
-            self._switch(on=False)
+            self._save_enabled(enabled=False)
             self.tokens.clear()
-            self._changed()
+            self._increment_revision()
         return pb.AuthDisableResponse()
-
-    def _switch(self, *, on: bool) -> None:
-        self.is_enabled = on
-        self._backend.put(Bucket.AUTH, ENABLED_KEY, _ON if on else _OFF)
 
     def authenticate(
         self, request: pb.InternalAuthenticateRequest, index: int, now: float
     ) -> pb.AuthenticateResponse:
-        """Log a user in, whose password was checked before this entry was proposed.
+        """Log in a user whose password was verified before the entry was proposed.
 
-        ``index`` is that of the entry before, as in etcd: a member that has applied no more knows
-        from the token that it has to wait. Without a simple token, the caller makes another kind.
+        Args:
+            request: The entry's request. If it has no simple token, the response has no token
+                either, and the proposing member signs a JWT.
+            index: The index of the previous entry. As in etcd it ends the token, which tells a
+                lagging member to catch up before it rejects the token.
+            now: The current time in seconds.
         """
         if not self.is_enabled:
-            raise Refused(refusals.AUTH_NOT_ENABLED)
-        user = self._users.get(request.name)
-        if user is None or user.options.no_password:
-            raise Refused(refusals.AUTH_FAILED)
+            raise Refused(errors.AUTH_NOT_ENABLED)
+        user = self.find_user(request.name)
+        if user is None or user.no_password:
+            raise Refused(errors.AUTH_FAILED)
         if not request.simple_token:
             return pb.AuthenticateResponse()
-        token = f"{request.simple_token}.{index}"
-        self.tokens.add(token, request.name, now)
+        token = f"{encode_name(request.simple_token).decode(errors='replace')}.{index}"
+        self.tokens.add(token, user.name, now)
         return pb.AuthenticateResponse(token=token)
 
     def _add_user(self, request: pb.AuthUserAddRequest) -> pb.AuthUserAddResponse:
-        _check_name(request.name, refusals.USER_EMPTY)
-        if request.name in self._users:
-            raise Refused(refusals.USER_EXISTS)
-        user = authpb.User(name=request.name.encode(), options=request.options)
-        if not request.options.no_password:
-            user.password = _hash_in(request.hashedPassword)
+        name = decode_name(request.name)
+        if not name:
+            raise Refused(errors.USER_EMPTY)
+        self.rules.check_name_length(name)
+        if name in self._users:
+            raise Refused(errors.USER_EXISTS)
+        user = UserRecord(name, copy(request.options))
+        if not user.no_password:
+            user.password = self.rules.password_hash(request, self.revision)
         self._save_user(user)
-        self._changed()
+        self._increment_revision()
         return pb.AuthUserAddResponse()
 
     def _delete_user(self, request: pb.AuthUserDeleteRequest) -> pb.AuthUserDeleteResponse:
-        if self.is_enabled and request.name == ROOT_NAME:
-            raise Refused(refusals.INVALID_AUTH_MANAGEMENT)
-        self.user(request.name)
-        del self._users[request.name]
-        self._backend.delete(Bucket.AUTH_USERS, request.name.encode())
-        self.tokens.forget(request.name)
-        self._changed()
+        if self.is_enabled and decode_name(request.name) == ROOT_NAME:
+            raise Refused(errors.INVALID_AUTH_MANAGEMENT)
+        name = self.user(request.name).name
+        del self._users[name]
+        self._backend.delete(Bucket.AUTH_USERS, key_for(encode_name(name)))
+        self.tokens.invalidate_user(name)
+        self._increment_revision()
         return pb.AuthUserDeleteResponse()
 
     def _change_password(
         self, request: pb.AuthUserChangePasswordRequest
     ) -> pb.AuthUserChangePasswordResponse:
         user = self.user(request.name)
-        if not user.options.no_password:
-            user.password = _hash_in(request.hashedPassword)
+        if self.rules.skips(request):
+            raise Refused(errors.NO_PASSWORD_USER)
+        if not user.no_password:
+            user.password = self.rules.password_hash(request, self.revision)
         self._save_user(user)
-        self.tokens.forget(request.name)
-        self._changed()
+        self.tokens.invalidate_user(user.name)
+        self._increment_revision()
         return pb.AuthUserChangePasswordResponse()
 
     def _grant_role(self, request: pb.AuthUserGrantRoleRequest) -> pb.AuthUserGrantRoleResponse:
-        user = self.user(request.user)
-        if request.role != ROOT_NAME:
-            self.role(request.role)
-        if request.role not in user.roles:
-            user.roles[:] = sorted([*user.roles, request.role], key=str.encode)
+        user, role = self.user(request.user), decode_name(request.role)
+        if role != ROOT_NAME:
+            self.role(role)
+        if role not in user.roles:
+            insort(user.roles, role, key=encode_name)
             self._save_user(user)
-            self._changed()
+            self._increment_revision()
         return pb.AuthUserGrantRoleResponse()
 
     def _revoke_role(self, request: pb.AuthUserRevokeRoleRequest) -> pb.AuthUserRevokeRoleResponse:
-        if self.is_enabled and request.name == request.role == ROOT_NAME:
-            raise Refused(refusals.INVALID_AUTH_MANAGEMENT)
-        user = self.user(request.name)
-        if request.role not in user.roles:
-            raise Refused(refusals.ROLE_NOT_GRANTED)
-        user.roles.remove(request.role)
+        name, role = decode_name(request.name), decode_name(request.role)
+        if self.is_enabled and name == role == ROOT_NAME:
+            raise Refused(errors.INVALID_AUTH_MANAGEMENT)
+        user = self.user(name)
+        if role not in user.roles:
+            raise Refused(errors.ROLE_NOT_GRANTED)
+        user.roles.remove(role)
         self._save_user(user)
-        self._changed()
+        self._increment_revision()
         return pb.AuthUserRevokeRoleResponse()
 
     def _add_role(self, request: pb.AuthRoleAddRequest) -> pb.AuthRoleAddResponse:
-        _check_name(request.name, refusals.ROLE_EMPTY)
-        if request.name in self._roles:
-            raise Refused(refusals.ROLE_EXISTS)
-        self._save_role(authpb.Role(name=request.name.encode()))
-        self._changed()
+        name = decode_name(request.name)
+        if not name:
+            raise Refused(errors.ROLE_EMPTY)
+        self.rules.check_name_length(name)
+        if name in self._roles:
+            raise Refused(errors.ROLE_EXISTS)
+        self._save_role(encode_name(name), [])
         return pb.AuthRoleAddResponse()
 
     def _delete_role(self, request: pb.AuthRoleDeleteRequest) -> pb.AuthRoleDeleteResponse:
-        if self.is_enabled and request.role == ROOT_NAME:
-            raise Refused(refusals.INVALID_AUTH_MANAGEMENT)
-        self.role(request.role)
-        del self._roles[request.role]
-        self._backend.delete(Bucket.AUTH_ROLES, request.role.encode())
+        name = decode_name(request.role)
+        if self.is_enabled and name == ROOT_NAME:
+            raise Refused(errors.INVALID_AUTH_MANAGEMENT)
+        self._backend.delete(Bucket.AUTH_ROLES, key_for(self.role(name).name))
+        del self._roles[name]
         for user in self._users.values():
-            if request.role in user.roles:
-                user.roles.remove(request.role)
+            if name in user.roles:
+                user.roles.remove(name)
                 self._save_user(user)
-        self._changed()
+        self._increment_revision()
         return pb.AuthRoleDeleteResponse()
 
     def _grant_permission(
         self, request: pb.AuthRoleGrantPermissionRequest
     ) -> pb.AuthRoleGrantPermissionResponse:
         if not request.HasField("perm"):
-            raise Refused(refusals.PERMISSION_NOT_GIVEN)
-        granted = request.perm
-        if not granted.key or (granted.range_end and not _is_range(granted.key, granted.range_end)):
-            raise Refused(refusals.INVALID_AUTH_MANAGEMENT)
+            raise Refused(errors.PERMISSION_NOT_GIVEN)
+        if not is_well_formed(request.perm.key, request.perm.range_end):
+            raise Refused(errors.INVALID_AUTH_MANAGEMENT)
         role = self.role(request.name)
-        permissions = list(role.keyPermission)
-        known = next((at for at, each in enumerate(permissions) if _is_for(each, granted)), None)
-        if known is None:  # behind the others that begin with the same key, as in etcd
-            insort(permissions, granted, key=attrgetter("key"))
-        else:
-            permissions[known] = granted
-        self._set_permissions(role, permissions)
+        self._save_role(role.name, self.rules.grant(role.keyPermission, request.perm))
         return pb.AuthRoleGrantPermissionResponse()
 
     def _revoke_permission(
         self, request: pb.AuthRoleRevokePermissionRequest
     ) -> pb.AuthRoleRevokePermissionResponse:
         role = self.role(request.role)
-        permissions = [p for p in role.keyPermission if not _is_for(p, request)]
-        if len(permissions) == len(role.keyPermission):
-            raise Refused(refusals.PERMISSION_NOT_GRANTED)
-        self._set_permissions(role, permissions)
+        kept = [each for each in role.keyPermission if not has_same_range(each, request)]
+        if len(kept) == len(role.keyPermission):
+            raise Refused(errors.PERMISSION_NOT_GRANTED)
+        self._save_role(role.name, kept)
         return pb.AuthRoleRevokePermissionResponse()
 
-    def _set_permissions(self, role: authpb.Role, permissions: list[authpb.Permission]) -> None:
-        self._save_role(authpb.Role(name=role.name, keyPermission=permissions))
-        self._changed()
+    def _save_enabled(self, *, enabled: bool) -> None:
+        self.is_enabled = enabled
+        self._backend.put(Bucket.AUTH, ENABLED_KEY, _ENABLED if enabled else _DISABLED)
 
-    def _save_user(self, user: authpb.User) -> None:
-        self._users[user.name.decode()] = user
-        self._backend.put(Bucket.AUTH_USERS, user.name, user.SerializeToString())
+    def _save_user(self, user: UserRecord) -> None:
+        self._users[user.name] = user
+        self._backend.put(Bucket.AUTH_USERS, key_for(encode_name(user.name)), user.serialize())
 
-    def _save_role(self, role: authpb.Role) -> None:
-        self._roles[role.name.decode()] = role
-        self._backend.put(Bucket.AUTH_ROLES, role.name, role.SerializeToString())
+    def _save_role(self, name: bytes, permissions: list[authpb.Permission]) -> None:
+        """Store a role, and increment the revision."""
+        role = self._roles[decode_name(name)] = authpb.Role(name=name, keyPermission=permissions)
+        self._backend.put(Bucket.AUTH_ROLES, key_for(name), role.SerializeToString())
+        self._increment_revision()
 
-    def _changed(self) -> None:
+    def _increment_revision(self) -> None:
         self.revision += 1
         self._backend.put(Bucket.AUTH, REVISION_KEY, self.revision.to_bytes(8, "big"))
-        self._key_sets.clear()
-
-
-def _check_name(name: str, if_empty: Refusal) -> None:
-    if not name:
-        raise Refused(if_empty)
-    check_length(name)
-
-
-def check_length(name: str) -> None:
-    """Raise ``Refused`` for the name of a user or role that cannot be stored here."""
-    if len(name.encode()) > MAX_NAME_BYTES:
-        raise Refused(NAME_TOO_LONG)
-
-
-def _hash_in(text: str) -> bytes:
-    """Return the hash of a password, which travels as Base64."""
-    try:
-        return base64.b64decode(text, validate=True)
-    except ValueError:
-        raise Refused(refusals.NO_PASSWORD_USER) from None  # what etcd says
-
-
-def _is_range(key: bytes, range_end: bytes) -> bool:
-    return range_end == FROM_KEY or key < range_end
-
-
-def _is_for(
-    permission: authpb.Permission, other: authpb.Permission | pb.AuthRoleRevokePermissionRequest
-) -> bool:
-    """Whether a permission is for the same keys as another one."""
-    return (permission.key, permission.range_end) == (other.key, other.range_end)
+        self._permitted.clear()

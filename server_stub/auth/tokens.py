@@ -1,6 +1,6 @@
-"""Simple tokens: random texts, each valid until it was unused for a while.
+"""Simple tokens: random strings that expire after a period without use.
 
-Every member has all of them, for each login goes through the log. They are lost when it restarts.
+Each login goes through the log, so every member knows every token. Tokens are kept only in memory.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from typing import Final, NamedTuple
 
 PREFIX_LETTERS: Final = 16
 MAX_TOKENS: Final = 1_000_000
-"""More logins within the lifetime of a token end the ones that were unused for longest."""
-_DROPPED_AT_ONCE: Final = 8
-"""A login makes one token, and drops up to this many: so they run out without a pause."""
+"""Beyond this number, a login evicts the least recently used token."""
+_EVICTIONS_PER_LOGIN: Final = 8
+"""Each login adds one token and evicts up to this many, so expiry needs no long sweep."""
 
 
 def new_prefix() -> str:
-    """Return the part of a token that nobody can guess."""
+    """Return the random part of a new token."""
     return "".join(secrets.choice(ascii_letters) for _ in range(PREFIX_LETTERS))
 
 
@@ -29,9 +29,9 @@ class _Login(NamedTuple):
 
 
 class SimpleTokens:
-    """Who is logged in with which token.
+    """The valid tokens and their users.
 
-    Invariant: tokens are in the order in which they were last used.
+    Invariant: tokens are ordered from least to most recently used.
     """
 
     def __init__(self, ttl_seconds: float, limit: int = MAX_TOKENS) -> None:
@@ -39,11 +39,11 @@ class SimpleTokens:
         self._limit = limit
         self._logins: OrderedDict[str, _Login] = OrderedDict()
         self._serial = 0
-        self._forgotten: dict[str, int] = {}
-        """The last login of each user whose tokens have become invalid."""
-        self._forgotten_before: dict[str, int] = {}
-        """The same, of users before ``_turned_at``."""
-        self._turned_at = 0.0
+        self._invalidated: dict[str, int] = {}
+        """By user: the serial number up to which that user's tokens are invalid."""
+        self._invalidated_earlier: dict[str, int] = {}
+        """The previous generation of ``_invalidated``, from before ``_rotated_at``."""
+        self._rotated_at = 0.0
 
     def __len__(self) -> int:
         return len(self._logins)
@@ -52,46 +52,46 @@ class SimpleTokens:
         return f"<{len(self)} tokens>"
 
     def add(self, token: str, user: str, now: float) -> None:
-        """Log a user in."""
-        self._drop_unused(now)
-        self._drop_forgotten(now)
+        """Add a token for a user."""
+        self._evict(now)
+        self._rotate_invalidated(now)
         self._serial += 1
         self._logins[token] = _Login(user, self._serial, now)
 
     def user_of(self, token: str, now: float) -> str | None:
-        """Return whose token this is, and renew it; None: it is not valid, or not any more."""
+        """Renew a token and return its user, or return None if the token is invalid or expired."""
         login = self._logins.get(token)
         if login is None:
             return None
-        if now - login.used_at > self._ttl_seconds or not self._counts(login):
+        if now - login.used_at > self._ttl_seconds or not self._is_current(login):
             del self._logins[token]
             return None
         self._logins[token] = login._replace(used_at=now)
         self._logins.move_to_end(token)
         return login.user
 
-    def forget(self, user: str) -> None:
-        """Log a user out everywhere."""
-        self._forgotten[user] = self._serial
+    def invalidate_user(self, user: str) -> None:
+        """Invalidate all of a user's tokens."""
+        self._invalidated[user] = self._serial
 
     def clear(self) -> None:
-        """Log everybody out."""
+        """Invalidate all tokens."""
         self._logins.clear()
-        self._forgotten.clear()
-        self._forgotten_before.clear()
+        self._invalidated.clear()
+        self._invalidated_earlier.clear()
 
-    def _counts(self, login: _Login) -> bool:
-        before = self._forgotten_before.get(login.user, 0)
-        return login.serial > self._forgotten.get(login.user, before)
+    def _is_current(self, login: _Login) -> bool:
+        before = self._invalidated_earlier.get(login.user, 0)
+        return login.serial > self._invalidated.get(login.user, before)
 
-    def _drop_forgotten(self, now: float) -> None:
-        """Drop users whose last valid token has been unused for too long anyway."""
-        if now - self._turned_at > self._ttl_seconds:
-            self._forgotten_before, self._forgotten = self._forgotten, {}
-            self._turned_at = now
+    def _rotate_invalidated(self, now: float) -> None:
+        """Drop the invalidations whose tokens have all expired by now."""
+        if now - self._rotated_at > self._ttl_seconds:
+            self._invalidated_earlier, self._invalidated = self._invalidated, {}
+            self._rotated_at = now
 
-    def _drop_unused(self, now: float) -> None:
-        for _ in range(_DROPPED_AT_ONCE):
+    def _evict(self, now: float) -> None:
+        for _ in range(_EVICTIONS_PER_LOGIN):
             if not self._logins:
                 return
             oldest = next(iter(self._logins.values()))

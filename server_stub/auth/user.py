@@ -1,35 +1,39 @@
-"""The user on whose behalf a request is carried out."""
+"""The user on whose behalf a request runs."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from ...protos.etcdserverpb import InternalRaftRequest
+from .names import encode_name, is_utf8, parse_raw
 
 ROOT_NAME: Final = "root"
-"""Of the user that must exist, and of the role that may do everything."""
+"""The name of the user that enabling auth requires, and of the role with every permission."""
 
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """A user, and the revision of the auth store at which that was established."""
+    """A user's name, and the auth revision at which the user was identified."""
 
     name: str
     revision: int
 
     def signed(self, entry: InternalRaftRequest) -> InternalRaftRequest:
-        """Write the user into an entry for the log, and return it.
+        """Return `entry` with this user in its header. Propose the result, which may be a copy.
 
-        Permissions are checked where the entry is applied, so that all members decide alike.
+        Permissions are checked when the entry is applied, so that all members decide alike.
         """
         if self.name:
-            entry.header.username = self.name
-            entry.header.auth_revision = self.revision
+            if not is_utf8(self.name):
+                entry = parse_raw(InternalRaftRequest, entry.SerializeToString())
+            header: Any = entry.header  # regular and raw headers both accept bytes
+            header.username = encode_name(self.name)
+            header.auth_revision = self.revision
         return entry
 
 
 ANYBODY: Final = User("", 0)
-"""A caller without a token."""
+"""A caller without credentials."""
 MEMBER: Final = User(ROOT_NAME, 0)
-"""A member of the cluster, which revokes expired leases, compacts, and raises alarms."""
+"""The identity under which a member revokes expired leases, compacts and raises alarms."""

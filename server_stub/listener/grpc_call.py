@@ -151,7 +151,7 @@ class GrpcCall(Stream):
     def _decode(self, payload: bytes) -> Any:
         self._method.counts.received += 1
         try:
-            return self._method.rpc.request.FromString(payload)
+            return (self._method.parse or self._method.rpc.request.FromString)(payload)
         except DecodeError as error:
             text = f"grpc: error unmarshalling request: {error}"
             raise Refused(Refusal(Code.INTERNAL, text)) from error

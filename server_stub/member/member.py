@@ -172,6 +172,7 @@ class Member:
             None if self.settings.jwt is None else SignedTokens(self.settings.jwt),
             self._lease_clock,
             by_certificate=tls is not None and tls.client_cert_auth,
+            are_all_bundled=lambda: self.kinds.are_all_bundled,
         )
 
     def _make_lease_services(self) -> None:

@@ -42,7 +42,7 @@ from ..storage.data_dir import (
     locked_directory,
 )
 from ..storage.directories import DIRECTORY_MODE, sync_directory
-from ..storage.etcd_format import NameTooLong, load
+from ..storage.etcd_format import load
 from ..storage.lmdb_pages import PageDamaged, check_pages
 from ..storage.position import CONF_STATE_KEY, CONSISTENT_INDEX_KEY, TERM_KEY
 from ..storage.read_only import ReadOnlyBackend
@@ -182,8 +182,6 @@ def _build(request: RestoreRequest, own: ClusterMember, staging: Path, wal_path:
         raise RestoreError(f"{request.file} is not a valid snapshot: it {error}") from error
     except BboltDamaged as error:
         raise RestoreError(f"{request.file} is damaged: {error}") from error
-    except NameTooLong as error:
-        raise RestoreError(f"cannot restore {request.file}: it has {error}") from error
     try:
         _rebootstrap(backend, cluster)
         if request.bump_revision:

@@ -1,4 +1,4 @@
-"""Logs the changes of members, users and roles, in the words that tools look for in etcd's log."""
+"""Log lines for changes to members, users and roles, with etcd's messages and fields."""
 
 from __future__ import annotations
 
@@ -8,11 +8,12 @@ from typing import Any, Final
 
 from ...protos import raftpb
 from ..apply.applied_entry import AppliedEntry
+from ..auth.names import decode_name
 from ..cluster.membership import ClusterMember, is_demotion
 
 log = logging.getLogger(__name__)
 
-_OF_USERS: Final[Mapping[str, tuple[str, Mapping[str, str]]]] = {
+_AUTH_LINES: Final[Mapping[str, tuple[str, Mapping[str, str]]]] = {
     "auth_enable": ("enabled authentication", {}),
     "auth_disable": ("disabled authentication", {}),
     "auth_user_add": ("added a user", {"user-name": "name"}),
@@ -30,29 +31,30 @@ _OF_USERS: Final[Mapping[str, tuple[str, Mapping[str, str]]]] = {
     "auth_role_delete": ("deleted a role", {"role-name": "role"}),
     "auth_role_grant_permission": (
         "granted/updated a permission to a user",
-        {"user-name": "name"},  # a role, which etcd calls so
+        {"user-name": "name"},  # etcd logs the role under this field
     ),
     "auth_role_revoke_permission": ("revoked a permission on range", {"role-name": "role"}),
 }
-"""By the kind of request: the message, and its fields with those of the request."""
+"""By request kind: the message, and the request field behind each log field."""
 
 
 def log_changes(own_id: int, done: Iterable[AppliedEntry]) -> None:
-    """Log what of these entries concerns members, users or roles, and was carried out."""
+    """Log the successfully applied entries that changed a member, a user or a role."""
     for applied in done:
         if applied.refused is not None:
             continue
-        if applied.kind in _OF_USERS:
-            text, fields = _OF_USERS[applied.kind]
+        if applied.kind in _AUTH_LINES:
+            text, fields = _AUTH_LINES[applied.kind]
             request = getattr(applied.request, applied.kind)
-            log.info(text, extra={name: getattr(request, of) for name, of in fields.items()})
+            names = {name: decode_name(getattr(request, source)) for name, source in fields.items()}
+            log.info(text, extra=names)
         elif applied.change is not None:
-            text, extra = _described(applied.change)
+            text, extra = _describe(applied.change)
             log.info(text, extra={"local-member-id": f"{own_id:x}", **extra})
 
 
-def _described(change: raftpb.ConfChange) -> tuple[str, dict[str, Any]]:
-    """Return the message about a change of the membership, and its fields."""
+def _describe(change: raftpb.ConfChange) -> tuple[str, dict[str, Any]]:
+    """Return the log message and fields for a membership change."""
     member_id = f"{change.node_id:x}"
     if change.type == raftpb.ConfChangeRemoveNode:
         return "removed member", {"removed-remote-peer-id": member_id}

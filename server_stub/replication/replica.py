@@ -19,8 +19,7 @@ from ...protos.errors import Refused
 from ...protos.etcdserverpb import InternalRaftRequest
 from ..apply.applied_entry import AppliedEntry
 from ..apply.applier import Applier
-from ..apply.requests import UnreadableName, parse_request
-from ..auth.user import ROOT_NAME
+from ..apply.requests import parse_request
 from ..mvcc.restoring import Restored
 from ..mvcc.slices import Work
 from ..raft.core import Raft
@@ -112,15 +111,8 @@ class Replica:
         if entry.Type != raftpb.EntryNormal:
             return self._apply_change(entry)
         data = entry.Data
-        awaited = None
-        try:
-            awaited = request_of(data) if data else None
-            applied = AppliedEntry(entry, awaited or (parse_request(data) if data else None))
-        except UnreadableName as unreadable:
-            auth, user = self.applier.auth, unreadable.nameless.header.username
-            if not auth.is_enabled or auth.has_role(user, ROOT_NAME):
-                raise
-            applied = AppliedEntry(entry, unreadable.nameless)  # all members refuse it
+        awaited = request_of(data) if data else None
+        applied = AppliedEntry(entry, awaited or (parse_request(data) if data else None))
         try:
             applied.reply = yield from self.applier.apply_in_slices(
                 entry.Index, entry.Term, applied.request, now, has_caller=awaited is not None

@@ -40,7 +40,7 @@ from ..raft.core import Ready
 from ..raft.messages import Message
 from ..storage.backend import BackendError, LmdbBackend
 from ..storage.directories import sync_directory
-from ..storage.etcd_format import NameTooLong, export, export_state, import_state
+from ..storage.etcd_format import export, export_state, import_state
 from ..storage.read_only import ReadOnlyBackend
 from ..storage.snapshot import SnapshotFiles
 from ..storage.wal import Wal
@@ -218,8 +218,6 @@ class StateTransfer:
             step(message)
         except (BackendError, BboltDamaged, ValueError) as error:
             raise UnusableSnapshot(f"the snapshot's database is unusable: {error}") from error
-        except NameTooLong as error:
-            raise UnusableSnapshot(f"it has {error}: delete that user or role") from error
         finally:
             if self._replica.raft.log.snapshot is not message.snapshot:
                 await in_thread(partial(received.unlink, missing_ok=True))

@@ -1,4 +1,4 @@
-"""Who calls: a user with a token or a certificate, and how one gets a token."""
+"""Caller identification by token or client certificate, and password login."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from ...protos.errors import (
 from ...protos.etcdserverpb import (
     AuthenticateResponse,
     InternalAuthenticateRequest,
-    InternalRaftRequest,
 )
 from ..apply.applier import Applier
 from ..auth.jwt_tokens import SignedTokens
+from ..auth.names import build, entry_for, is_utf8
 from ..auth.tokens import new_prefix
 from ..auth.user import ANYBODY, User
 from .passwords import Passwords
@@ -30,19 +30,27 @@ from .reads import Reads
 
 CANNOT_SIGN: Final = Refusal(
     Code.FAILED_PRECONDITION,
-    "etcdserver: this member has only the public key of tokens, and cannot make one",
+    "etcdserver: this member cannot issue tokens because --auth-token has no priv-key",
+)
+NAME_NOT_UTF8: Final = Refusal(
+    Code.INVALID_ARGUMENT,
+    "etcdserver: a string must be UTF-8 unless it is the name of an existing user or role",
+)
+NAME_STOPS_ETCD: Final = Refusal(
+    Code.FAILED_PRECONDITION,
+    "etcdserver: a name that is not UTF-8 cannot be used while the cluster has etcd 3.7 members",
 )
 _BEARER: Final = "Bearer "
 
 
 def token_in(metadata: Mapping[str, str | bytes]) -> str | None:
-    """Return the token that a client has sent, if any."""
+    """Return the token in a call's metadata, if there is one."""
     token = metadata.get("token") or metadata.get("authorization")
     return token if isinstance(token, str) else None
 
 
 class Authenticator:
-    """Identifies the callers of this member."""
+    """The service that identifies this member's callers and logs them in."""
 
     def __init__(
         self,
@@ -54,11 +62,14 @@ class Authenticator:
         clock: Callable[[], float],
         *,
         by_certificate: bool,
+        are_all_bundled: Callable[[], bool],
     ) -> None:
-        """``signed`` replaces simple tokens. ``clock`` is the one that entries are applied with.
+        """Create the service.
 
-        ``by_certificate``: whether the common name of a client's certificate is its user.
+        ``signed`` replaces simple tokens with JWTs. ``clock`` must be the applier's clock. With
+        ``by_certificate``, the common name of a client certificate names the user.
         """
+        self._are_all_bundled = are_all_bundled
         self.store = applier.auth
         self.authorizer = applier.authorizer
         self._applier = applier
@@ -71,14 +82,14 @@ class Authenticator:
 
     @property
     def is_on(self) -> bool:
-        """Whether users are asked for."""
+        """Whether authentication is enabled."""
         return self.store.is_enabled
 
     async def user_of(self, metadata: Mapping[str, str | bytes], common_name: str) -> User:
-        """Return who sent a request with this metadata, and this name in its certificate.
+        """Return the user identified by a call's metadata or its certificate's common name.
 
-        Raises ``Refused(INVALID_AUTH_TOKEN)``, and for a token that this member may not know yet
-        what :meth:`.Reads.barrier` raises.
+        Raises:
+            Refused: The token is invalid, or this member could not catch up to verify it.
         """
         token = token_in(metadata)
         if token is None:
@@ -97,18 +108,32 @@ class Authenticator:
             name = self.store.tokens.user_of(token, self._clock())
         if name is None:
             raise Refused(INVALID_AUTH_TOKEN)
+        if not is_utf8(name):
+            self.check_proposable(name)  # it goes into the header of each write
         return User(name, self.store.revision)
 
+    def check_proposable(self, text: str) -> None:
+        """Raise ``Refused`` if a string must not be written to the log.
+
+        etcd 3.7 exits on an entry with a string that is not UTF-8. Such a string is accepted only
+        as the name of a user or role that etcd 3.5 or 3.6 added, so that it stays usable.
+        """
+        if is_utf8(text):
+            return
+        if self.store.find_user(text) is None and self.store.find_role(text) is None:
+            raise Refused(NAME_NOT_UTF8)
+        if self.store.is_at_least_3_7() and not self._are_all_bundled():
+            raise Refused(NAME_STOPS_ETCD)
+
     def _may_be_new(self, token: str) -> bool:
-        """Whether a token comes from a login that this member has not applied yet."""
+        """Return whether a token may come from a login that this member has not applied yet."""
         index = token.rpartition(".")[2]
         return index.isdecimal() and len(index) < 20 and int(index) >= self._applier.index
 
     async def log_in(self, name: str, password: str) -> AuthenticateResponse:
-        """Check a password, and return a token.
+        """Verify a password and return a token, or raise ``Refused``.
 
-        If users or roles change meanwhile it starts over, as the password may be another one then.
-        Raises ``Refused``.
+        The login starts over if the auth revision changes, because the password may have changed.
         """
         await self._reads.barrier()
         while True:
@@ -117,23 +142,24 @@ class Authenticator:
             if self._signed is not None and not self._signed.can_sign:
                 raise Refused(CANNOT_SIGN)
             checked_at = self.store.revision
-            await self._check(name, password)
+            await self._verify_password(name, password)
+            self.check_proposable(name)
             prefix = new_prefix() if self._signed is None else ""
-            login = InternalAuthenticateRequest(name=name, simple_token=prefix)
-            entry = InternalRaftRequest(authenticate=login)
+            login = build(InternalAuthenticateRequest, name=name, simple_token=prefix)
+            entry = entry_for("authenticate", login)
             reply = cast("AuthenticateResponse", await self._proposals.propose(entry))
             if checked_at == self.store.revision:
                 if self._signed is not None:
                     reply.token = await asyncio.to_thread(self._signed.sign, User(name, checked_at))
                 return reply
 
-    async def _check(self, name: str, password: str) -> None:
-        """Raise ``Refused`` for a wrong password; that takes as long for a user who is none."""
+    async def _verify_password(self, name: str, password: str) -> None:
+        """Raise ``Refused`` for a wrong password. An unknown user takes just as long."""
         user = self.store.find_user(name)
-        has_none = user is not None and user.options.no_password
-        hashed = None if user is None or has_none else user.password
+        no_password = user is not None and user.no_password
+        hashed = None if user is None or no_password else user.password
         matches = await self._passwords.matches(password, hashed)
-        if has_none:
+        if no_password:
             raise Refused(NO_PASSWORD_USER)
         if not matches:
             raise Refused(AUTH_FAILED)

@@ -1,4 +1,4 @@
-"""Hashes passwords, which is slow on purpose: in threads, so that nothing else waits."""
+"""Password hashing. bcrypt is slow by design, so it runs in threads, off the event loop."""
 
 from __future__ import annotations
 
@@ -10,23 +10,23 @@ from functools import cached_property
 from typing import Final, TypeVar
 
 from ...protos.errors import TOO_MANY_REQUESTS, Code, Refusal, Refused
+from ..auth.names import encode_name
+from ..auth.rules import MAX_PASSWORD_BYTES
 
 Result = TypeVar("Result")
 
-MAX_BYTES: Final = 72
-"""bcrypt ignores what is longer."""
 MAX_WAITING: Final = 1000
-"""Logins that wait for a thread; further ones are refused at once."""
+"""The limit on pending hash operations. Further ones are rejected immediately."""
 TOO_LONG: Final = Refusal(
-    Code.INVALID_ARGUMENT, f"etcdserver: the password is longer than {MAX_BYTES} bytes"
+    Code.INVALID_ARGUMENT, f"etcdserver: the password is longer than {MAX_PASSWORD_BYTES} bytes"
 )
 
 
 class Passwords:
-    """bcrypt with a number of threads that leaves a core to everything else."""
+    """A bcrypt thread pool that leaves one core for the rest of the member."""
 
     def __init__(self, cost: int) -> None:
-        """Each step of ``cost`` doubles the time of a hash (``--bcrypt-cost``)."""
+        """``cost`` is ``--bcrypt-cost``. Each increment doubles the hashing time."""
         self._cost = cost
         self._waiting = 0
 
@@ -36,32 +36,36 @@ class Passwords:
         return ThreadPoolExecutor(max(cores - 1, 1), thread_name_prefix="passwords")
 
     @cached_property
-    def _of_nobody(self) -> bytes:
-        """A hash to compare with for users that do not exist: a guess always takes as long."""
+    def _dummy_hash(self) -> bytes:
+        """A hash for unknown users, so that timing does not reveal which users exist."""
         import bcrypt
 
         return bcrypt.hashpw(os.urandom(16).hex().encode(), bcrypt.gensalt(self._cost))
 
     async def hashed(self, password: str) -> bytes:
-        """Return a new hash. Raises ``Refused`` (TOO_LONG, TOO_MANY_REQUESTS)."""
+        """Return a new hash, or raise ``Refused`` with TOO_LONG or TOO_MANY_REQUESTS."""
         import bcrypt
 
-        if len(password.encode()) > MAX_BYTES:
+        encoded = encode_name(password)
+        if len(encoded) > MAX_PASSWORD_BYTES:
             raise Refused(TOO_LONG)
         salt = bcrypt.gensalt(self._cost)
-        return await self._run(lambda: bcrypt.hashpw(password.encode(), salt))
+        return await self._run(lambda: bcrypt.hashpw(encoded, salt))
 
     async def matches(self, password: str, known: bytes | None) -> bool:
-        """Return whether a password has this hash; None: there is none, which takes as long.
+        """Return whether a password matches a hash. No hash takes just as long and never matches.
 
-        Raises ``Refused(TOO_MANY_REQUESTS)``.
+        Raises:
+            Refused: Too many hash operations are pending.
         """
         import bcrypt
 
+        encoded = encode_name(password)[:MAX_PASSWORD_BYTES]  # bcrypt ignores the rest
+
         def compare() -> bool:
             try:
-                same = bcrypt.checkpw(password.encode()[:MAX_BYTES], known or self._of_nobody)
-            except ValueError:  # what is stored is no hash, as after a change to no password
+                same = bcrypt.checkpw(encoded, known or self._dummy_hash)
+            except ValueError:  # not a bcrypt hash, for example after a change to no password
                 return False
             return same and known is not None
 
@@ -77,6 +81,6 @@ class Passwords:
             self._waiting -= 1
 
     def close(self) -> None:
-        """Drop the work that has not begun."""
+        """Cancel the operations that have not started."""
         if "_threads" in vars(self):
             self._threads.shutdown(wait=False, cancel_futures=True)

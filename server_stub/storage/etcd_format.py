@@ -1,8 +1,12 @@
-"""The store in etcd's own format, for its tools and for members: bbolt instead of LMDB.
+"""Conversion between the LMDB backend and etcd's bbolt format, for snapshots.
 
-Buckets, keys and values are the same, with these exceptions. etcd writes the configuration of Raft
-as JSON, and says which release its format is of. In a client's snapshot the cluster's version stays
-behind: an etcd does not start in a cluster that is newer, and a new one finds out its own.
+Buckets, keys and values are the same in both, with these exceptions:
+
+- etcd stores the Raft configuration as JSON, and records a storage version.
+- Long user and role names have other keys here; see :mod:`.auth_rows`.
+- etcd always stores the auth revision, even before the first change.
+- A client's snapshot omits the cluster version. An etcd does not start in a cluster with a newer
+  version, and a restored cluster determines its own.
 """
 
 from __future__ import annotations
@@ -15,33 +19,31 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from ...protos import raftpb
-from ..bbolt.reader import BboltReader
+from ..bbolt.reader import BboltDamaged, BboltReader
 from ..bbolt.writer import BboltWriter
 from ..cluster.membership import load_members, removed_members, save_member
 from ..mvcc.backend import CLUSTER_KEYS, CLUSTER_VERSION_KEY, Bucket, Rows, pages
+from .auth_rows import FIRST_REVISION, NAMED_BUCKETS, REVISION_KEY, key_for, rows_by_name
 from .backend import MAX_KEY_BYTES, BackendError, LmdbBackend, map_size_for
 from .position import CONF_STATE_KEY, CONSISTENT_INDEX_KEY, TERM_KEY, position_in
 from .v2_store import v2_store
 
 STORAGE_VERSION: Final = (b"storageVersion", b"3.6.0")
-"""In META: the oldest release with this format that says so. Older ones do not look, and newer ones
-begin with it."""
+"""In META: the first storage version. Older releases ignore it, and newer ones upgrade from it."""
 _KNOWN = {bucket.encode(): bucket for bucket in Bucket}
 
 
-class NameTooLong(Exception):
-    """A user or a role has a name that only etcd can store."""
-
-
 def export(store: Rows, file: BinaryIO) -> None:
-    """Write a store to a new file, as bbolt, for a client. Raises ``OSError``."""
+    """Write a client's snapshot to an empty file. Raises ``OSError``."""
     _write(store, file, CLUSTER_KEYS)
 
 
 def export_state(store: Rows, file: BinaryIO) -> raftpb.Snapshot:
-    """Write a store to a new file for a member; return the snapshot to send with it.
+    """Write a snapshot for a member to an empty file, and return the Raft snapshot to send.
 
-    Raises ``OSError``; ValueError for a store without any entry.
+    Raises:
+        OSError: Writing failed.
+        ValueError: The store has not applied any entry.
     """
     version = (store.get(Bucket.CLUSTER, CLUSTER_VERSION_KEY) or b"").decode()
     data = v2_store(load_members(store), removed_members(store), version)
@@ -49,47 +51,52 @@ def export_state(store: Rows, file: BinaryIO) -> raftpb.Snapshot:
     return raftpb.Snapshot(metadata=position_in(store), data=data)
 
 
-def load(source: Path, backend: LmdbBackend, go_on: Callable[[], bool] = lambda: True) -> None:
-    """Put everything that a bbolt file has into an empty backend, as long as ``go_on()``.
+def load(
+    source: Path, backend: LmdbBackend, should_continue: Callable[[], bool] = lambda: True
+) -> None:
+    """Copy a bbolt file into an empty backend.
 
-    Raises ``BboltDamaged``, ``NameTooLong``, ``OSError``, ``BackendError``.
+    Raises:
+        InterruptedError: ``should_continue`` returned False.
+        BboltDamaged: The file is not a valid etcd database.
+        OSError, BackendError: Reading or writing failed.
     """
     with BboltReader(source) as file:
         for name in file.buckets:
             bucket = _KNOWN.get(name)
-            if bucket is None:  # of an etcd that is newer than this server
+            if bucket is None:  # from a newer etcd release
                 continue
+            is_named = bucket in NAMED_BUCKETS
             for key, value in file.rows(name):
-                if not go_on():
+                if not should_continue():
                     raise InterruptedError("the conversion was stopped")
-                if len(key) > MAX_KEY_BYTES:
-                    text = f"a name of {len(key)} bytes in {bucket}; the most is {MAX_KEY_BYTES}"
-                    raise NameTooLong(text)
+                stored_key = key_for(key) if is_named else key
+                if len(stored_key) > MAX_KEY_BYTES:
+                    raise BboltDamaged(f"bucket {name!r} has a key of {len(key)} bytes")
                 if (bucket, key) != (Bucket.META, CONF_STATE_KEY):
-                    backend.put(bucket, key, value)
+                    backend.put(bucket, stored_key, value)
                     backend.start_commit_if_full()
 
 
 def import_state(
-    source: Path, target: Path, metadata: raftpb.SnapshotMetadata, go_on: Callable[[], bool]
+    source: Path,
+    target: Path,
+    metadata: raftpb.SnapshotMetadata,
+    should_continue: Callable[[], bool],
 ) -> None:
-    """Make a store of the file that a member has sent with ``metadata``; durable on return.
+    """Convert the snapshot that a member sent with `metadata` into a durable backend at `target`.
 
-    No other store may be open in the directory of ``target``. Raises as :func:`load` does, and
-    ValueError for a name that is not UTF-8.
+    No other backend may be open in the directory of `target`. Raises the errors of :func:`load`.
     """
     backend = LmdbBackend(target, map_size_bytes=map_size_for(source.stat().st_size))
     try:
-        load(source, backend, go_on)
+        load(source, backend, should_continue)
         found = int.from_bytes(backend.get(Bucket.META, CONSISTENT_INDEX_KEY) or b"", "big")
         if found != metadata.index:
             raise BackendError(source, f"ends with entry {found}, not {metadata.index}")
         backend.put(Bucket.META, TERM_KEY, metadata.term.to_bytes(8, "big"))
         backend.put(Bucket.META, CONF_STATE_KEY, metadata.conf_state.SerializeToString())
-        _follow(backend, metadata.conf_state)
-        for bucket in (Bucket.AUTH_USERS, Bucket.AUTH_ROLES):
-            for name, _ in backend.range(bucket, b""):
-                name.decode()  # raises now, while the member still has its former state
+        _reconcile_members(backend, metadata.conf_state)
     except BaseException:
         backend.abandon()
         raise
@@ -97,8 +104,11 @@ def import_state(
         backend.close()
 
 
-def _follow(backend: LmdbBackend, conf_state: raftpb.ConfState) -> None:
-    """Make the members those of Raft. etcd 3.5 goes by its v2 store, and may leave these stale."""
+def _reconcile_members(backend: LmdbBackend, conf_state: raftpb.ConfState) -> None:
+    """Make the stored members match Raft's configuration.
+
+    etcd 3.5 relies on its v2 store, and may leave these rows stale.
+    """
     for member in load_members(backend):
         if member.id in (*conf_state.voters, *conf_state.learners):
             is_learner = member.id in conf_state.learners
@@ -108,23 +118,28 @@ def _follow(backend: LmdbBackend, conf_state: raftpb.ConfState) -> None:
             backend.delete(Bucket.MEMBERS, b"%x" % member.id)
 
 
-def _write(store: Rows, file: BinaryIO, left_out: Collection[bytes]) -> None:
-    """``left_out``: keys of the bucket CLUSTER."""
+def _write(store: Rows, file: BinaryIO, omitted: Collection[bytes]) -> None:
+    """Write all buckets, except for the `omitted` keys of CLUSTER."""
     writer = BboltWriter(file)
     for bucket in Bucket:
-        writer.add_bucket(bucket.encode(), _rows_for_etcd(store, bucket, left_out))
+        writer.add_bucket(bucket.encode(), _rows_for_etcd(store, bucket, omitted))
     writer.finish()
 
 
 def _rows_for_etcd(
-    store: Rows, bucket: Bucket, left_out: Collection[bytes]
+    store: Rows, bucket: Bucket, omitted: Collection[bytes]
 ) -> Iterator[tuple[bytes, bytes]]:
     rows = chain.from_iterable(pages(store, bucket))
     match bucket:
         case Bucket.META:  # a few rows
             yield from sorted(_meta_for_etcd(dict(rows)).items())
         case Bucket.CLUSTER:
-            yield from (row for row in rows if row[0] not in left_out)
+            yield from (row for row in rows if row[0] not in omitted)
+        case Bucket.AUTH:
+            # An etcd that installs a snapshot without this row would count from 0 instead of 1.
+            yield from sorted(({REVISION_KEY: FIRST_REVISION.to_bytes(8)} | dict(rows)).items())
+        case Bucket.AUTH_USERS | Bucket.AUTH_ROLES:
+            yield from rows_by_name(store, bucket)
         case _:
             yield from rows
 

@@ -6,7 +6,6 @@ import time
 import urllib.request
 from contextlib import suppress
 
-import grpc
 import pytest
 
 from etcd_pinwheel import (
@@ -317,28 +316,6 @@ def test_members_of_both_kinds_check_each_others_certificates(newest, tmp_path):
         with pytest.raises(LocalMemberError, match="cannot fetch cluster info"):
             cluster.add_learner(*flags("stranger"), binary=newest)
         assert has_logged(cluster[0], "the certificate is for a name that is not allowed")
-
-
-def test_a_name_that_is_not_utf_8_stops_a_member_only_if_etcd_stores_it():
-    with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[release("3.6").etcd, None]) as cluster:
-        etcd, ours = cluster
-
-        def send(method, token=""):
-            with grpc.insecure_channel(etcd.endpoint) as channel, suppress(grpc.RpcError):
-                named = channel.unary_unary(f"/etcdserverpb.Auth/{method}")
-                named(b"\n\4j\xfcrg", SECONDS, (("token", token),) if token else ())
-
-        send("UserGet")
-        send("RoleDelete")
-        enable_auth(ours)
-        send("RoleAdd")
-        with client_of(ours, **ROOT) as root:
-            root.put("still", "alive")
-        login = Login(**ROOT)
-        login.renew(etcd.endpoint, SECONDS)
-        send("RoleAdd", login.token)
-        assert ours.wait() == 1
-        assert "a new user or role whose name is not UTF-8" in ours.output
 
 
 def test_an_unknown_request_stops_a_member_now_and_at_every_start():

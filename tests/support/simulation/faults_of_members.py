@@ -131,4 +131,4 @@ def permission_checked_before_and_not_at_apply(patch: Patch) -> None:
 
 def token_outlives_its_user(patch: Patch) -> None:
     """28: the tokens of a deleted user are valid for the next one of that name."""
-    patch(SimpleTokens, "forget", lambda tokens, user: None)
+    patch(SimpleTokens, "invalidate_user", lambda tokens, user: None)

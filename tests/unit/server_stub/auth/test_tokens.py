@@ -23,7 +23,7 @@ def test_a_user_is_logged_out_everywhere() -> None:
     tokens = SimpleTokens(ttl_seconds=10)
     for token, user in (("a1", "alice"), ("a2", "alice"), ("b", "bob")):
         tokens.add(token, user, now=0)
-    tokens.forget("alice")
+    tokens.invalidate_user("alice")
     tokens.add("a3", "alice", now=0)
     assert [tokens.user_of(each, 1) for each in ("a1", "a2", "a3", "b")] == [
         None,
@@ -67,16 +67,16 @@ def test_users_who_are_logged_out_take_no_memory_for_ever() -> None:
     tokens = SimpleTokens(10.0)
     for number in range(1000):
         tokens.add(f"{number}", f"run {number}", float(number))
-        tokens.forget(f"run {number}")
+        tokens.invalidate_user(f"run {number}")
         assert tokens.user_of(f"{number}", number + 10.0) is None
-    assert len(tokens._forgotten) + len(tokens._forgotten_before) < 30
+    assert len(tokens._invalidated) + len(tokens._invalidated_earlier) < 30
 
 
 @pytest.mark.parametrize("later", range(1, 25))
 def test_a_user_who_is_logged_out_stays_so_as_time_passes(later: int) -> None:
     tokens = SimpleTokens(10.0)
     tokens.add("old", "ann", 100.0)
-    tokens.forget("ann")
+    tokens.invalidate_user("ann")
     for now in range(101, 101 + later):
         tokens.add(f"{now}", "bob", float(now))
     assert tokens.user_of("old", 100.0 + later) is None

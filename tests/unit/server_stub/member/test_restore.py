@@ -15,6 +15,7 @@ import lmdb
 import pytest
 
 from etcd_pinwheel.protos import raftpb, rpcs, snappb
+from etcd_pinwheel.protos.authpb import User
 from etcd_pinwheel.protos.etcdserverpb import Metadata
 from etcd_pinwheel.server_stub.__main__ import main
 from etcd_pinwheel.server_stub.bbolt.writer import BboltWriter
@@ -372,15 +373,15 @@ async def test_a_full_disk_is_not_blamed_on_the_snapshot(
     assert names_in(tmp_path) == {"old", "backup.db"}
 
 
-async def test_a_user_whose_name_only_etcd_takes(tmp_path: Path) -> None:
+async def test_users_with_long_and_undecodable_names(tmp_path: Path) -> None:
+    names = [b"j\xf6rg", b"u" * 512]
     with (tmp_path / "backup.db").open("wb") as file:
         writer = BboltWriter(file)
-        writer.add_bucket(b"authUsers", [(b"u" * 512, b"")])
+        writer.add_bucket(b"authUsers", [(n, User(name=n).SerializeToString()) for n in names])
         writer.finish()
-    with pytest.raises(RestoreError) as caught:
-        await restore(order(tmp_path / "backup.db", tmp_path / "new", skip_hash_check=True))
-    reason = "it has a name of 512 bytes in authUsers; the most is 511"
-    assert str(caught.value) == f"cannot restore {tmp_path / 'backup.db'}: {reason}"
+    await restore(order(tmp_path / "backup.db", tmp_path / "new", skip_hash_check=True))
+    async with Served(tmp_path / "new") as served:
+        assert (await served(rpcs.AUTH_USER_LIST)).users == names
 
 
 async def test_flags_that_contradict_each_other(snapshot: Path, tmp_path: Path) -> None:

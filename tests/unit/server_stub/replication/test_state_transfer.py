@@ -51,11 +51,11 @@ class Core:
             self.commit_index = message.snapshot.metadata.index
 
 
-def write_store(path: Path, index: int, user: bytes, length: int) -> None:
+def write_store(path: Path, index: int, length: int) -> None:
     with path.open("wb") as file:
         writer = BboltWriter(file)
         writer.add_bucket(b"meta", [(b"consistent_index", index.to_bytes(8))])
-        writer.add_bucket(b"authUsers", [(user, b"")])
+        writer.add_bucket(b"authUsers", [(b"ann", b"")])
         writer.finish()
         file.truncate(length)
 
@@ -78,15 +78,13 @@ class Offered:
             directory,
         )
 
-    async def arrives(
-        self, index: int, says: int | None = None, user: bytes = b"ann", length: int = 1 << 16
-    ) -> Message:
+    async def arrives(self, index: int, says: int | None = None, length: int = 1 << 16) -> Message:
         metadata = raftpb.SnapshotMetadata(index=index, term=2)
         snapshot = raftpb.Snapshot(metadata=metadata)
         message = Message(raftpb.MsgSnap, 1, 2, 2, snapshot=snapshot)
         with tempfile.TemporaryDirectory(dir=self._directory) as own:
             path = Path(own, "bbolt")
-            write_store(path, says or index, user, length)
+            write_store(path, says or index, length)
             await self.transfer.arrived(message, path, self.core.step)
         return message
 
@@ -124,9 +122,7 @@ async def test_a_state_that_raft_does_not_take_is_deleted(
     ("wrong", "text"),
     [
         ({"says": 19}, "ends with entry 19, not 20"),
-        ({"user": b"j\xfcrg"}, "can't decode byte 0xfc"),
         ({"length": 9000}, "is outside the file"),
-        ({"user": b"x" * 512}, "a name of 512 bytes in authUsers.*delete that user or role"),
     ],
 )
 async def test_a_state_that_cannot_be_used_is_refused(offered: Offered, wrong, text) -> None:

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from etcd_pinwheel.protos import raftpb
+from etcd_pinwheel.protos import authpb, raftpb
 from etcd_pinwheel.server_stub.bbolt.reader import BboltReader
 from etcd_pinwheel.server_stub.bbolt.writer import BboltWriter
 from etcd_pinwheel.server_stub.mvcc.backend import CLUSTER_VERSION_KEY, DOWNGRADE_KEY, Bucket
 from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
-from etcd_pinwheel.server_stub.storage.etcd_format import NameTooLong, export, load
+from etcd_pinwheel.server_stub.storage.etcd_format import export, load
 from etcd_pinwheel.server_stub.storage.position import CONF_STATE_KEY
 
 
@@ -29,6 +29,7 @@ def test_there_and_back(tmp_path: Path, backend: LmdbBackend) -> None:
     for bucket in Bucket:
         for number in range(len(bucket) * 500):
             old.put(bucket, b"%s %d" % (bucket.encode(), number), bytes(number % 90))
+    old.put(Bucket.AUTH, b"authRevision", (9).to_bytes(8))
     old.put(Bucket.KEY, b"large", bytes(3 * 2**20))
     state = raftpb.ConfState(voters=[2**64 - 1, 5], learners=[7])
     old.put(Bucket.META, CONF_STATE_KEY, state.SerializeToString())
@@ -51,11 +52,20 @@ def test_there_and_back(tmp_path: Path, backend: LmdbBackend) -> None:
     old.close()
 
 
-def test_names_that_only_etcd_takes(tmp_path: Path, backend: LmdbBackend) -> None:
+def test_any_name_is_exported_under_itself_in_order(tmp_path: Path, backend: LmdbBackend) -> None:
+    names = [b"j\xf6rg", b"u" * 511, b"u" * 512, b"u" * 32_768, b"v", b"\xff", b"\xff" * 600]
+    rows = [(name, authpb.User(name=name, password=b"x").SerializeToString()) for name in names]
     with (tmp_path / "db").open("wb") as file:
         writer = BboltWriter(file)
-        writer.add_bucket(b"authUsers", [(b"u" * 511, b"1"), (b"u" * 512, b"2")])
+        writer.add_bucket(b"authUsers", rows)
         writer.add_bucket(b"of a newer etcd", [(b"u" * 512, b"2")])
         writer.finish()
-    with pytest.raises(NameTooLong, match="a name of 512 bytes in authUsers; the most is 511"):
-        load(tmp_path / "db", backend)
+    load(tmp_path / "db", backend)
+    backend.commit()
+    with BboltReader(backend.write_to(tmp_path, export)) as exported:
+        assert list(exported.rows(b"authUsers")) == rows
+
+
+def test_the_first_auth_revision_is_exported(tmp_path: Path, backend: LmdbBackend) -> None:
+    with BboltReader(backend.write_to(tmp_path, export)) as exported:
+        assert list(exported.rows(b"auth")) == [(b"authRevision", (1).to_bytes(8))]
