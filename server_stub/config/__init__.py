@@ -7,6 +7,7 @@ opened.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import ip_address
 from pathlib import Path
@@ -156,9 +157,10 @@ def _settings(values: Mapping[str, Any], explicit: set[str], notices: list[str])
         raise FlagError(
             "--advertise-client-urls is required when --listen-client-urls is set explicitly"
         )
+    values = _adjusted(values, notices)
     _check_timing(values)
     _check_learners(values)
-    period, revisions = _retention(values)
+    period, revisions = _retention(values, notices)
     log_file_bytes, log_backups = _rotation(values)
     gates = {**values["feature-gates"], **_gates_of_flags(values)}
     notices += without_effect(gates)
@@ -218,6 +220,17 @@ def _local_address(values: Mapping[str, Any], notices: list[str]) -> str:
     return ""
 
 
+def _adjusted(values: Mapping[str, Any], notices: list[str]) -> dict[str, Any]:
+    """Replace the out-of-range durations that etcd also replaces."""
+    adjusted = dict(values)
+    for name in ("grpc-keepalive-min-time", "grpc-keepalive-interval", "grpc-keepalive-timeout"):
+        adjusted[name] = max(values[name], 0.0)
+    if 0 < values["watch-progress-notify-interval"] < _MIN_PROGRESS_INTERVAL_SECONDS:
+        notices.append("--watch-progress-notify-interval is below the minimum; using 100ms")
+        adjusted["watch-progress-notify-interval"] = _MIN_PROGRESS_INTERVAL_SECONDS
+    return adjusted
+
+
 def _check_timing(values: Mapping[str, Any]) -> None:
     heartbeat, election = values["heartbeat-interval"], values["election-timeout"]
     if 5 * heartbeat > election:
@@ -228,8 +241,6 @@ def _check_timing(values: Mapping[str, Any]) -> None:
     for name, flag in FLAGS.items():
         if flag.is_duration and values[name] < 0:
             raise FlagError(f"--{name} must not be negative")
-    if values["watch-progress-notify-interval"] < _MIN_PROGRESS_INTERVAL_SECONDS:
-        raise FlagError("--watch-progress-notify-interval must be at least 100ms")
 
 
 def _check_learners(values: Mapping[str, Any]) -> None:
@@ -248,17 +259,29 @@ def _check_learners(values: Mapping[str, Any]) -> None:
         )
 
 
-def _retention(values: Mapping[str, Any]) -> tuple[float, int]:
-    """Read --auto-compaction-retention according to its mode, as (seconds, revisions)."""
+def _retention(values: Mapping[str, Any], notices: list[str]) -> tuple[float, int]:
+    """Parse ``--auto-compaction-retention`` for its mode, and return (seconds, revisions).
+
+    As in etcd, a plain number is decimal even with a leading zero, and revision mode takes a
+    duration's nanoseconds as the number of revisions.
+    """
     mode, text = values["auto-compaction-mode"], values["auto-compaction-retention"]
     try:
-        if mode == "revision":
-            return 0.0, unsigned(text)
-        seconds = float(unsigned(text) * 3600) if text.isdecimal() else duration(text)
+        if re.fullmatch(r"\+?[0-9]+", text):
+            number = unsigned(text.lstrip("+0") or "0")
+            return (0.0, number) if mode == "revision" else (number * 3600.0, 0)
+        seconds = duration(text)
         if seconds < 0:
             raise ValueError("must not be negative")
     except ValueError as error:
         raise FlagError(
             f'invalid value "{text}" for --auto-compaction-retention in {mode} mode: {error}'
         ) from None
-    return seconds, 0
+    if mode != "revision":
+        return seconds, 0
+    revisions = round(seconds * 10**9)
+    notices.append(
+        f"--auto-compaction-retention={text} keeps {revisions} revisions in revision mode;"
+        " to compact by age, set --auto-compaction-mode=periodic"
+    )
+    return 0.0, revisions

@@ -1,115 +1,192 @@
-"""Reads ``--config-file``: the flags in YAML, in the form of etcd's own files.
+"""Reader for ``--config-file``, which holds the flags in etcd's YAML format.
 
-As in etcd, nothing else counts then: neither the command line nor the environment.
+It reads YAML the way etcd does: only the first document counts, the last of several equal keys
+wins, and a whole number may be written as a float. It also accepts some forms that etcd rejects,
+such as ``10m`` for a duration or a quoted number.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from .flag import Flag, FlagError
-from .flags import BY_ANY_NAME
+from .flag import Flag, FlagError, Support
+from .flags import BY_ANY_NAME, NO_DISCOVERY
 
-_SECURITY: Final = {"client-transport-security": "", "peer-transport-security": "peer-"}
-"""The sections with TLS settings, and how their flags begin."""
-_OTHER_NAMES: Final = {
+if TYPE_CHECKING:
+    from ruamel.yaml.nodes import Node
+
+_SECTIONS: Final = {
+    "client-transport-security": "",
+    "peer-transport-security": "peer-",
+    "socket-options": "socket-",
+}
+"""The sections that group settings, and the prefix of the corresponding flags."""
+_FLAG_NAMES: Final = {
     "peer-allowed-cn": "peer-cert-allowed-cn",
     "peer-allowed-hostname": "peer-cert-allowed-hostname",
     "allowed-hostname": "client-cert-allowed-hostname",
     "crl-file": "client-crl-file",
 }
-"""Settings in these sections whose flag has another name."""
-_NO_FLAG: Final = "allowed-cn"
-"""A rule for clients that has no flag, and that must not be dropped with a mere notice."""
-_SWITCHES: Final = {
+"""Settings in those sections whose flags have different names."""
+_CLIENT_ALLOWED_CN: Final = "allowed-cn"
+"""An access rule that has no flag. Ignoring it would admit clients that etcd rejects."""
+_DISCOVERY_TUNING: Final = re.compile(r".*-timeout|keepalive-time|insecure-.*|max-call-.*")
+"""The keys under ``discovery-config`` that do not ask for discovery on their own."""
+_DEFAULT_IF_INVALID: Final = frozenset({"bcrypt-cost", "metrics"})
+"""Settings for which etcd replaces an invalid value with the default."""
+_MAY_BE_EMPTY: Final = "initial-cluster-token"
+"""The cluster ID is derived from it, so an empty string must not turn into the default."""
+_BOOLEANS: Final = {
     **dict.fromkeys(("y", "yes", "on"), "true"),
     **dict.fromkeys(("n", "no", "off"), "false"),
 }
-"""Further words for a boolean in the version of YAML that etcd reads."""
+"""The additional booleans of YAML 1.1, which is the version that etcd reads."""
+_FLOAT: Final = re.compile(r"[+-]?(?:(?:\d+\.\d*|\.\d+)(?:e[+-]?\d+)?|\d+e[+-]?\d+|0\d*[89]\d*)")
+"""A number that YAML 1.1 reads as a float. That includes ``09``, which is not valid octal."""
+_YAML_TAG: Final = "tag:yaml.org,2002:"
 
 
 def read_file(path: Path, notices: list[str]) -> dict[str, tuple[str, str]]:
-    """Return the settings in a file, as (name as written, text) by the name of their flag.
+    """Read a configuration file.
 
-    Empty ones, as templates write them, are not set. Settings that no release of etcd has are
-    noted. Raises ``FlagError``.
+    Empty values, which templates often produce, count as unset.
+
+    Args:
+        path: The file.
+        notices: Receives a warning for each part of the file that is ignored.
+
+    Returns:
+        For each flag name, the setting's location and its value in command-line syntax.
+
+    Raises:
+        FlagError: The file is unreadable or malformed, or it needs an unsupported feature.
     """
     found: dict[str, tuple[str, str]] = {}
-    for name, spelled, value in _settings_in(_loaded(path), path):
+    for name, spelled, value in _settings_in(_load(path, notices), path):
         flag = BY_ANY_NAME.get(name)
         where = f"{spelled} in {path}"
-        if value in (None, "", []):
+        if value in (None, []) or (value == "" and name != _MAY_BE_EMPTY):
             continue
-        if name == _NO_FLAG:
+        if name == _CLIENT_ALLOWED_CN:
             raise FlagError(f"{where} is not supported: use allowed-hostname")
-        if flag is None:
+        if name == "discovery-config":
+            if _asks_for_discovery(value):
+                raise FlagError(f"{where} is not supported: {NO_DISCOVERY}")
+        elif flag is None:
             notices.append(f"{where} is unknown and ignored")
         else:
-            found[flag.name] = (where, _text(value, flag, where))
+            try:
+                text = _text(value, flag, where)
+                flag.value(text, where)
+            except FlagError as error:
+                if flag.support is not Support.IGNORED and name not in _DEFAULT_IF_INVALID:
+                    raise
+                notices.append(f"{error}; using the default")
+            else:
+                found[flag.name] = (where, text)
     return found
 
 
-def _loaded(path: Path) -> Mapping[str, Any]:
-    """Load a file whose numbers, dates and booleans stay as they are written: "007", "1.10"."""
+def _load(path: Path, notices: list[str]) -> dict[str, Any]:
+    """Load the first YAML document of a file."""
     from ruamel.yaml import YAML
-    from ruamel.yaml.constructor import SafeConstructor
     from ruamel.yaml.error import YAMLError
 
     from ...yaml_tabs import TabScanner
 
-    class AsWritten(SafeConstructor):
-        pass
-
-    for kind in ("bool", "int", "float", "timestamp"):
-        AsWritten.add_constructor(f"tag:yaml.org,2002:{kind}", SafeConstructor.construct_yaml_str)
     yaml = YAML(typ="safe", pure=True)
-    yaml.Constructor = AsWritten
     yaml.Scanner = TabScanner
     try:
-        loaded = yaml.load(path.read_bytes())
+        documents = yaml.compose_all(path.read_bytes())
+        first = next(documents, None)
+        loaded = None if first is None else _plain(first, path, notices)
     except OSError as error:
         raise FlagError(f"cannot read --config-file {path}: {error.strerror}") from None
     except (YAMLError, UnicodeError) as error:
-        raise FlagError(f"cannot use --config-file {path}: {_problem(error)}") from None
-    if not isinstance(loaded, Mapping | None):
+        raise FlagError(f"cannot use --config-file {path}: {_describe(error)}") from None
+    except RecursionError:
+        raise FlagError(f"cannot use --config-file {path}: it is nested too deeply") from None
+    try:
+        has_more = any(document.value for document in documents)
+    except (YAMLError, RecursionError):
+        has_more = True
+    if has_more:
+        notices.append(f"everything after the first YAML document in {path} is ignored")
+    if not isinstance(loaded, dict | None):
         raise FlagError(f"--config-file {path} must have lines like 'name: value'")
     return loaded or {}
 
 
-def _problem(error: Exception) -> str:
-    """Return what is wrong in a file, and where, in one line."""
+def _plain(node: Node, path: Path, notices: list[str]) -> Any:
+    """Convert a node to dicts, lists, strings and None. Scalars such as 007 stay as written."""
+    if isinstance(node.value, str):
+        return None if node.tag == f"{_YAML_TAG}null" else node.value
+    if node.id == "sequence":
+        return [_plain(item, path, notices) for item in node.value]
+    merged: dict[str, Any] = {}
+    own: dict[str, Any] = {}
+    for key, value_node in node.value:
+        name, value = str(key.value), _plain(value_node, path, notices)
+        if key.tag == f"{_YAML_TAG}merge":
+            for source in value if isinstance(value, list) else [value]:
+                if not isinstance(source, dict):
+                    raise FlagError(f"<< in {path} must refer to a mapping; got {source!r}")
+                merged = {**source, **merged}
+            continue
+        if name in own:
+            notices.append(f"{name} in {path} is set more than once; the last value is used")
+        own[name] = value
+    return {**merged, **own}
+
+
+def _describe(error: Exception) -> str:
+    """Describe a syntax error and its position on one line."""
     mark = getattr(error, "problem_mark", None)
     if mark is None:
         return " ".join(str(error).split())
-    said = filter(None, (getattr(error, "context", ""), getattr(error, "problem", "")))
-    return f"line {mark.line + 1}, column {mark.column + 1}: {', '.join(said)}"
+    parts = filter(None, (getattr(error, "context", ""), getattr(error, "problem", "")))
+    return f"line {mark.line + 1}, column {mark.column + 1}: {', '.join(parts)}"
 
 
-def _settings_in(content: Mapping[str, Any], path: Path) -> Iterator[tuple[str, str, Any]]:
-    """Yield each setting as (name of its flag, name as written, value). Raises ``FlagError``.
-
-    As in etcd, names may have capital letters.
-    """
+def _settings_in(content: dict[str, Any], path: Path) -> Iterator[tuple[str, str, Any]]:
+    """Yield each setting's flag name, name as written and value. Names are case-insensitive."""
     for key, value in content.items():
-        name = str(key).lower()
-        if name not in _SECURITY:
-            yield name, str(key), value
+        name = key.lower()
+        if name not in _SECTIONS:
+            yield name, key, value
             continue
-        if not isinstance(value, Mapping | None):
-            raise FlagError(f"{name} in {path} must have settings of its own")
+        if not isinstance(value, dict | None):
+            raise FlagError(f"{name} in {path} must be a mapping of settings; got {value!r}")
         for inner, setting in (value or {}).items():
-            flag = f"{_SECURITY[name]}{str(inner).lower()}"
-            yield _OTHER_NAMES.get(flag, flag), f"{name}.{inner}", setting
+            flag = f"{_SECTIONS[name]}{inner.lower()}"
+            yield _FLAG_NAMES.get(flag, flag), f"{name}.{inner}", setting
+
+
+def _asks_for_discovery(value: Any) -> bool:
+    """Return whether ``discovery-config`` sets anything but tuning. A misspelled key counts."""
+    if not isinstance(value, dict):
+        return bool(value)
+    return any(
+        _asks_for_discovery(inner)
+        for key, inner in value.items()
+        if not _DISCOVERY_TUNING.fullmatch(key.lower())
+    )
 
 
 def _text(value: Any, flag: Flag[Any], where: str) -> str:
-    """Return a value as the command line has it. A bare number for a duration is nanoseconds."""
+    """Convert a value to command-line syntax. A duration without a unit is in nanoseconds."""
     if isinstance(value, list):
         return ",".join(_text(each, flag, where) for each in value)
     if not isinstance(value, str):
         raise FlagError(f"{where} must be a value or a list of values")
     if flag.is_switch:
-        return _SWITCHES.get(value.lower(), value)
-    return f"{value}ns" if flag.is_duration and value.isdecimal() else value
+        return _BOOLEANS.get(value.lower(), value)
+    if not (flag.is_integer or flag.is_duration):
+        return value
+    number = value.replace("_", "").lower()
+    if _FLOAT.fullmatch(number) and float(number).is_integer():
+        value = number = str(int(float(number)))
+    return f"{number}ns" if flag.is_duration and number.lstrip("+-").isdecimal() else value

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, Final, Generic, TypeVar, overload
 
-from .values import boolean, duration
+from . import values
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -84,11 +84,15 @@ class Flag(Generic[T]):
     @property
     def is_switch(self) -> bool:
         """Whether the flag without a value means true."""
-        return self.read is boolean
+        return self.read is values.boolean
+
+    @property
+    def is_integer(self) -> bool:
+        return self.default.isdecimal() and self.read is not values.text
 
     @property
     def is_duration(self) -> bool:
-        return self.read is duration
+        return self.read is values.duration
 
     def value(self, text: str, spelled: str) -> T:
         """Read a value; raises ``FlagError``, which names the flag as ``spelled``."""
@@ -154,8 +158,10 @@ def flags_of(settings: type) -> dict[str, Flag[Any]]:
     }
 
 
-def fields_of(settings: type, values: Mapping[str, Any]) -> dict[str, Any]:
+def fields_of(settings: type, by_flag: Mapping[str, Any]) -> dict[str, Any]:
     """Return the fields whose flags are among these values, which are by the names of the flags."""
     return {
-        name: values[flag.name] for name, flag in flags_of(settings).items() if flag.name in values
+        name: by_flag[flag.name]
+        for name, flag in flags_of(settings).items()
+        if flag.name in by_flag
     }

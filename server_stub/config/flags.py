@@ -28,7 +28,7 @@ from .flag import (
 from .security import TLS_FLAGS
 from .settings import Settings
 
-_NO_DISCOVERY = "discovery of other members is not supported yet"
+NO_DISCOVERY: Final = "discovery is not implemented; list the members in --initial-cluster"
 _NO_V2 = "the v2 API is not supported"
 _NO_TRACING = "the server sends no traces; its log names those of its callers"
 _NO_OWN_CALLS = "the server does not call itself"
@@ -101,31 +101,31 @@ _UNSUPPORTED: Final = (
         "pages are not locked",
         old_name="experimental-memory-mlock",
     ),
-    refused(CLUSTERING, "discovery", "", read.text, _NO_DISCOVERY),
+    refused(CLUSTERING, "discovery", "", read.text, NO_DISCOVERY),
     ignored(
         CLUSTERING,
         "discovery-fallback",
         "exit",
         read.one_of("exit", "proxy"),
         "what to do if discovery fails",
-        _NO_DISCOVERY,
+        NO_DISCOVERY,
     ),
-    refused(CLUSTERING, "discovery-proxy", "", read.text, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-srv", "", read.text, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-srv-name", "", read.text, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-token", "", read.text, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-endpoints", "", read.words, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-dial-timeout", "2s", read.duration, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-request-timeout", "5s", read.duration, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-keepalive-time", "2s", read.duration, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-keepalive-timeout", "6s", read.duration, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-insecure-transport", "true", read.boolean, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-insecure-skip-tls-verify", "false", read.boolean, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-cert", "", read.text, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-key", "", read.text, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-cacert", "", read.text, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-user", "", read.text, _NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-password", "", read.text, _NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-proxy", "", read.text, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-srv", "", read.text, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-srv-name", "", read.text, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-token", "", read.text, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-endpoints", "", read.words, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-dial-timeout", "2s", read.duration, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-request-timeout", "5s", read.duration, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-keepalive-time", "2s", read.duration, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-keepalive-timeout", "6s", read.duration, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-insecure-transport", "true", read.boolean, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-insecure-skip-tls-verify", "false", read.boolean, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-cert", "", read.text, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-key", "", read.text, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-cacert", "", read.text, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-user", "", read.text, NO_DISCOVERY),
+    refused(CLUSTERING, "discovery-password", "", read.text, NO_DISCOVERY),
     ignored(CLUSTERING, "enable-v2", "false", read.boolean, "etcd's v2 API", _NO_V2),
     ignored(
         CLUSTERING,
@@ -222,7 +222,7 @@ _UNSUPPORTED: Final = (
         TUNING,
         "compaction-batch-limit",
         "1000",
-        read.between(1, 2**31),
+        read.unsigned,
         "revisions deleted in one batch of a compaction",
         "a batch always has 1000 revisions",
         old_name="experimental-compaction-batch-limit",

@@ -28,8 +28,9 @@ class _AnyTls:
         SECURITY,
         "self-signed-cert-validity",
         "1",
-        read.between(1, 100),
-        "years that certificates last which the server makes",
+        read.between(0, 1000),
+        "validity of self-signed certificates, in years (0: 1)",
+        zero=1,
     ).field(0)
     """0: the server makes no certificate."""
     ciphers: tuple[str, ...] = Flag(

@@ -147,8 +147,9 @@ class Settings:
         MEMBER,
         "max-concurrent-streams",
         "4294967295",
-        read.between(1, 2**32 - 1),
-        "most concurrent streams on one client connection",
+        read.between(0, 2**32 - 1),
+        "maximum number of concurrent streams per client connection (0: unlimited)",
+        zero=2**32 - 1,
     ).field()
     grpc_keepalive_min_time_seconds: float = Flag(
         MEMBER,
@@ -250,7 +251,12 @@ class Settings:
     ).field()
     """None: simple tokens, which every member keeps in memory."""
     auth_token_ttl_seconds: float = Flag(
-        AUTH, "auth-token-ttl", "300", read.unsigned, "seconds that a simple token may be unused"
+        AUTH,
+        "auth-token-ttl",
+        "300",
+        read.unsigned,
+        "idle time before a simple token expires, in seconds (0: 300)",
+        zero=300,
     ).field()
     bcrypt_cost: int = Flag(
         AUTH, "bcrypt-cost", "10", read.between(4, 31), "cost of hashing a password"
@@ -299,7 +305,8 @@ class Settings:
         "compaction-sleep-interval",
         "10ms",
         read.duration,
-        "pause between batches of a compaction",
+        "delay between compaction batches (0: 10ms)",
+        zero=0.01,
         old_name="experimental-compaction-sleep-interval",
     ).field()
     watch_progress_notify_interval_seconds: float = Flag(
@@ -307,7 +314,8 @@ class Settings:
         "watch-progress-notify-interval",
         "10m",
         read.duration,
-        "time between progress notifications of an ignored watch",
+        "interval between progress notifications for idle watches (minimum: 100ms; 0: 10m)",
+        zero=600.0,
         old_name="experimental-watch-progress-notify-interval",
     ).field()
     slow_apply_seconds: float = Flag(
@@ -323,7 +331,8 @@ class Settings:
         "warning-unary-request-duration",
         "300ms",
         read.duration,
-        "requests that take longer are logged",
+        "log unary requests that take longer than this (0: 300ms)",
+        zero=0.3,
         old_name="experimental-warning-unary-request-duration",
     ).field()
     """For unary calls, from their first byte to their answer."""
@@ -358,7 +367,8 @@ class Settings:
         "compact-hash-check-time",
         "1m",
         read.duration,
-        "time between these comparisons",
+        "interval between compaction hash checks (0: 1m)",
+        zero=60.0,
         old_name="experimental-compact-hash-check-time",
     ).field()
     downgrade_check_seconds: float = Flag(
@@ -366,7 +376,8 @@ class Settings:
         "downgrade-check-time",
         "5s",
         read.duration,
-        "time between looks at the versions that the members run",
+        "interval between checks of the members' versions (0: 5s)",
+        zero=5.0,
         old_name="experimental-downgrade-check-time",
     ).field()
     lease_checkpoints: bool = Flag(

@@ -69,25 +69,31 @@ def data_dir(value: str, member: str) -> Path:
 
 
 def integer(value: str) -> int:
-    """A signed 64-bit integer, decimal or with one of Go's prefixes (0x, 0b, 0o)."""
-    if not re.fullmatch(r"[+-]?[0-9][0-9a-zA-Z_]*", value):
-        raise ValueError("not a whole number")
-    try:
-        old_octal = re.fullmatch(r"([+-]?)0([0-7]+)", value)
-        number = int(old_octal[1] + old_octal[2], 8) if old_octal else int(value, 0)
-    except ValueError:
-        raise ValueError("not a whole number") from None
+    """Parse a signed 64-bit integer, in decimal or with one of Go's prefixes (0, 0o, 0b, 0x)."""
+    number = _whole_number(value)
     if not -(2**63) <= number < 2**63:
         raise ValueError("out of range (64 bits)")
     return number
 
 
 def unsigned(value: str) -> int:
-    """An integer that is not negative."""
-    number = integer(value)
+    """Parse an unsigned 64-bit integer, capped so that it also fits a signed one."""
+    number = _whole_number(value)
     if number < 0:
         raise ValueError("must not be negative")
-    return number
+    if number >= 2**64:
+        raise ValueError("out of range (64 bits)")
+    return min(number, 2**63 - 1)
+
+
+def _whole_number(value: str) -> int:
+    if not re.fullmatch(r"[+-]?[0-9][0-9a-zA-Z_]*", value):
+        raise ValueError("not a whole number")
+    old_octal = re.fullmatch(r"([+-]?)0([0-7]+)", value)
+    try:
+        return int(old_octal[1] + old_octal[2], 8) if old_octal else int(value, 0)
+    except ValueError:
+        raise ValueError("not a whole number") from None
 
 
 def quota(value: str) -> int:
@@ -145,8 +151,8 @@ def log_outputs(value: str) -> tuple[str, ...]:
 
 
 def log_level(value: str) -> str:
-    """A level of severity; etcd takes capital letters, too."""
-    return one_of(*LOG_LEVELS)(value.lower())
+    """Parse a log level. Like etcd, this ignores case and accepts ``warning`` for ``warn``."""
+    return "warn" if value.lower() == "warning" else one_of(*LOG_LEVELS)(value.lower())
 
 
 def log_rotation(value: str) -> tuple[int, int]:

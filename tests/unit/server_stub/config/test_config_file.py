@@ -114,6 +114,39 @@ def test_texts_stay_as_they_are_written(file: File, text: str) -> None:
     assert file.read(f"initial-cluster-token: {text}").initial_cluster_token == text
 
 
+@pytest.mark.parametrize(
+    ("content", "flag", "warning"),
+    [
+        ("quota-backend-bytes: 8.589934592e+09", "--quota-backend-bytes=8589934592", ""),
+        ("quota-backend-bytes: 1e9", "--quota-backend-bytes=1000000000", ""),
+        ("snapshot-count: 500.0", "--snapshot-count=500", ""),
+        ("snapshot-count: 09", "--snapshot-count=9", ""),
+        ("snapshot-count: 18446744073709551615", f"--snapshot-count={2**63 - 1}", ""),
+        ("corrupt-check-time: 5e+09", "--corrupt-check-time=5s", ""),
+        ("grpc-keepalive-interval: -1", "--grpc-keepalive-interval=0", ""),
+        ("watch-progress-notify-interval: 0", "--watch-progress-notify-interval=10m", ""),
+        ("watch-progress-notify-interval: 5", "--watch-progress-notify-interval=100ms", "minimum"),
+        ("log-level: Warning", "--log-level=warn", ""),
+        ("log-level: debug\nlog-level: warn", "--log-level=warn", "more than once"),
+        ("max-wals: 7\nmax-wals:", "--max-wals=5", "more than once"),
+        ("---\nname: a\n---\n", "--name=a", ""),
+        ("name: a\n---\nname: b", "--name=a", "first YAML document"),
+        ("name: a\n---\n]] {{", "--name=a", "first YAML document"),
+        ("<<: {name: a}", "--name=a", ""),
+        ("<<: {name: b}\nname: !custom a", "--name=a", ""),
+        ("initial-cluster-token: ''", "--initial-cluster-token=", ""),
+        ("bcrypt-cost: 0", "--bcrypt-cost=10", "using the default"),
+        ("enable-v2: junk", "--enable-v2=false", "using the default"),
+        ("socket-options: {reuse-port: true}", "--socket-reuse-port", "has no effect"),
+        ("discovery-config: {token: '', client: {dial-timeout: 5}}", "--name=default", ""),
+    ],
+)
+def test_files_that_etcd_starts_with(file: File, content: str, flag: str, warning: str) -> None:
+    settings = file.read(content)
+    assert replace(settings, notices=()) == replace(parse([flag], {}), notices=())
+    assert [warning in notice for notice in settings.notices] == ([True] if warning else [])
+
+
 def test_nothing_else_counts_then(file: File) -> None:
     settings = file.read("name: x", "--name=y", "--max-txn-ops=1", ETCD_MAX_WALS="7")
     assert replace(settings, notices=()) == parse(["--name=x"], {})
@@ -134,11 +167,17 @@ def test_unknown_settings_are_noted(file: File) -> None:
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        ("name: x\nname: y\n", "line 2, column 1: while constructing a mapping, found duplicate"),
+        ("snapshot-count: 1.5\n", 'invalid value "1.5" for snapshot-count'),
+        ("snapshot-count: 1e999\n", 'invalid value "1e999" for snapshot-count'),
+        ("name: &a [*a]\n", "nested too deeply"),
+        ("<<: x\n", "must refer to a mapping"),
+        ("discovery-config: {token: t}", "list the members in --initial-cluster"),
+        ("discovery-config: {client: {endpoints: [a]}}", "list the members in --initial-cluster"),
+        ("discovery-config: {tokn: t}", "list the members in --initial-cluster"),
+        ("discovery-srv: example.com", "list the members in --initial-cluster"),
         ("client-transport-security:\n\tauto-tls: true\n", "line 2, column 1: a tab indents"),
         ("name: x\n  wal-dir: y\n", "line 2, column 10: "),
         ("name: 'x\n", "line 2, column 1: "),
-        ("name: a\n---\nname: b\n", "line 2, column 1: expected a single document"),
         ("name: café".encode("latin-1"), "unacceptable character #x00e9"),
         ("name: x".encode("utf-16-le"), "unacceptable character #x0000"),
         ("name:x\n", "must have lines like 'name: value'"),
@@ -147,7 +186,7 @@ def test_unknown_settings_are_noted(file: File) -> None:
         ("log-outputs:\n- a: b\n", "log-outputs in {path} must be a value or a list of values"),
         (
             "client-transport-security: yes\n",
-            "security in {path} must have settings",
+            "security in {path} must be a mapping",
         ),
         ("max-wals: many\n", 'invalid value "many" for max-wals in {path}: not a whole number'),
         ("pre-vote: maybe\n", 'invalid value "maybe" for pre-vote in {path}: not a boolean'),

@@ -249,7 +249,9 @@ def test_quota() -> None:
         ("periodic", "0", (0.0, 0)),
         ("periodic", "2", (7200.0, 0)),
         ("periodic", "30m", (1800.0, 0)),
+        ("periodic", "010", (36_000.0, 0)),
         ("revision", "1000", (0.0, 1000)),
+        ("revision", "5m", (0.0, 300 * 10**9)),
     ],
 )
 def test_auto_compaction(mode: str, retention: str, expected: tuple[float, int]) -> None:
@@ -266,13 +268,18 @@ def test_wrong_auto_compaction() -> None:
     assert "in periodic mode" in refusal("--auto-compaction-retention=x")
     assert "in periodic mode" in refusal("--auto-compaction-retention=-1h")
     assert "in revision mode" in refusal(
-        "--auto-compaction-mode=revision", "--auto-compaction-retention=1h"
+        "--auto-compaction-mode=revision", "--auto-compaction-retention=x"
     )
 
 
 @pytest.mark.parametrize(
     "name",
-    ["snapshot-count", "snapshot-catchup-entries", "backend-batch-interval", "backend-batch-limit"],
+    [
+        *("snapshot-count", "snapshot-catchup-entries", "max-concurrent-streams"),
+        *("backend-batch-interval", "backend-batch-limit", "compaction-sleep-interval"),
+        *("watch-progress-notify-interval", "warning-unary-request-duration", "auth-token-ttl"),
+        *("downgrade-check-time", "compact-hash-check-time", "self-signed-cert-validity"),
+    ],
 )
 def test_zero_means_the_default_for_some_flags(name: str) -> None:
     """As in etcd, which would otherwise save a snapshot after every entry."""
@@ -284,10 +291,7 @@ def test_heartbeat_and_election_timeout_must_fit() -> None:
         "--election-timeout[400ms] should be at least as 5 times as --heartbeat-interval[100ms]"
     )
     assert "from 1 to 50000" in refusal("--election-timeout=50001")
-    assert "at least 100ms" in refusal("--watch-progress-notify-interval=99ms")
-    assert "--grpc-keepalive-timeout must not be negative" in refusal(
-        "--grpc-keepalive-timeout=-1s"
-    )
+    assert "--corrupt-check-time must not be negative" in refusal("--corrupt-check-time=-1s")
 
 
 def test_listening_requires_advertising() -> None:
