@@ -43,6 +43,7 @@ def services(member: Member) -> Mapping[str, Method]:
     contest = Contest(access, kv, lease, watch)
     pauses = settings.not_serving_during_defragment
     health = Health(proposals, member.failed, pauses_for_defragment=pauses)
+    member.fence.subscribe(health.fence)
     made = (
         kv,
         watch,

@@ -40,6 +40,7 @@ class Health:
         self._failed = failed
         self._pauses_for_defragment = pauses_for_defragment
         self._is_paused = False
+        self._is_fenced = False
         self._changed = asyncio.Event()
         """Set, and replaced by a new one, when the server stops or resumes serving."""
         self._messages: Any = health_pb2
@@ -55,6 +56,12 @@ class Health:
         # Older releases of the package with the messages lack the two of List; the request is empty
         list_all: Rpc[Any, Any] = Rpc(path + "List", pb.HealthCheckRequest, pb.HealthCheckResponse)
         return (Method(check, self.Check), Method(list_all, self.List), Method(watch, self.Watch))
+
+    def fence(self) -> None:
+        """Report NOT_SERVING from now on, because this member has diverged."""
+        self._is_fenced = True
+        self._changed.set()
+        self._changed = asyncio.Event()
 
     @contextmanager
     def defragmenting(self) -> Iterator[None]:
@@ -126,7 +133,7 @@ class Health:
 
     def _status(self) -> Any:
         response = self._messages.HealthCheckResponse
-        serves = self._proposals.is_open and not self._is_paused
+        serves = self._proposals.is_open and not self._is_paused and not self._is_fenced
         return response.SERVING if serves else response.NOT_SERVING
 
 

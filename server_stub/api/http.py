@@ -85,6 +85,8 @@ class Http:
 
     async def _problem(self, excluded: set[str], serializable: bool) -> str:
         """Return why the member cannot serve; empty if it can."""
+        if self._proposals.is_fenced:
+            return "ALARM CORRUPT"
         for alarm in self._applier.alarms.raised():
             if name_of(alarm.alarm) not in excluded:
                 return f"ALARM {name_of(alarm.alarm)}"

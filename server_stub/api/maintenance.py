@@ -117,6 +117,9 @@ class Maintenance:
         for alarm in applier.alarms.raised():
             member = f"memberID:{alarm.memberID} " if alarm.memberID else ""
             reply.errors.append(f"{member}alarm:{name_of(alarm.alarm)}")
+        if self._proposals.is_fenced:
+            corrupt = f"memberID:{raft.id} alarm:CORRUPT"
+            reply.errors.extend({corrupt}.difference(reply.errors))
         reply.downgradeInfo.SetInParent()
         if applier.membership.downgrade_target:
             reply.downgradeInfo.enabled = True

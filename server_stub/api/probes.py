@@ -77,8 +77,8 @@ class Checks:
         return await self.read(serializable=False)
 
     async def _data_corruption(self) -> str:
-        raised = [alarm.alarm for alarm in self._applier.alarms.raised()]
-        return f"alarm activated: {name_of(CORRUPT)}" if CORRUPT in raised else ""
+        is_corrupt = self._proposals.is_fenced or CORRUPT in self._applier.alarms.active
+        return f"alarm activated: {name_of(CORRUPT)}" if is_corrupt else ""
 
     async def _non_learner(self) -> str:
         return "not supported for learner" if self._raft.is_learner else ""

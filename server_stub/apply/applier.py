@@ -32,6 +32,7 @@ from ...protos.etcdserverpb import (
     InternalAuthenticateRequest,
     InternalRaftRequest,
     LeaseGrantRequest,
+    RequestHeader,
 )
 from ...protos.membershippb import (
     ClusterMemberAttrSetRequest,
@@ -105,6 +106,8 @@ class Applier:
         self.authorizer = Authorizer(self.auth, lessor, is_legacy=lambda: rules.is_legacy)
         self.kind = ""
         """Of the request that was applied last: its field in the entry."""
+        self.on_auth_revision_exceeded: Callable[[RequestHeader], None] = lambda _: None
+        """Called for an entry whose proposer had a higher auth revision than this member has."""
         self.is_busy = False
         """Whether an entry is partly applied while other tasks run."""
         self.index = 0
@@ -217,6 +220,8 @@ class Applier:
         if name == "txn" and not has_caller:
             kind = self._txn_without_caller
         self.kind = name
+        if request.header.auth_revision > self.auth.revision:
+            self.on_auth_revision_exceeded(request.header)
         if kind.changes_data and CORRUPT_ALARM in self.alarms.active:
             raise Refused(CORRUPT)
         cost = 0 if kind.cost is None else kind.cost(message)

@@ -459,6 +459,13 @@ class Settings:
         read.duration,
         "replace a voter that is unreachable for this time with a learner that keeps up (0: never)",
     ).field()
+    divergence_check_seconds: float = Flag(
+        BEYOND_ETCD,
+        "divergence-check-time",
+        "30s",
+        read.duration,
+        "minimum time between checks that this member's store matches a quorum's (0: no checks)",
+    ).field()
     learner_reads: str = Flag(
         BEYOND_ETCD,
         "learner-reads",

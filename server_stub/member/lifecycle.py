@@ -190,6 +190,7 @@ def _start_background_tasks(member: Member, tls: PeerTls, *, is_founding: bool) 
     start(member.compactor.run(member.backend))
     start(member.rules_upgrade.run())
     start(member.versions.run(settings.downgrade_check_seconds))
+    start(member.divergence.run())
     _start_corruption_checks(member)
     if retention is not None:
         start(compact_automatically(retention, member.store, raft, member.proposals, member.clock))

@@ -18,6 +18,8 @@ from ..replication.state_transfer import StateTransfer
 from ..services.authentication import Authenticator
 from ..services.automatic_promotion import AutomaticPromotion
 from ..services.corruption import CorruptionChecks
+from ..services.divergence import DivergenceMonitor, StoreComparison
+from ..services.fence import Fence
 from ..services.hashing import Hashing
 from ..services.leader_transfer import LeaderTransfer
 from ..services.leadership import Leadership
@@ -88,6 +90,7 @@ class Member:
         self._make_services()
         self._make_lease_services()
         self._make_cluster_services()
+        self._make_divergence_services()
         self._make_listeners()
         self.background = BackgroundTasks(self.consensus)
 
@@ -239,6 +242,34 @@ class Member:
         self.automatic_promotion = AutomaticPromotion(
             raft, membership, self.promotion, settings, clock
         )
+
+    def _make_divergence_services(self) -> None:
+        self.fence = Fence(self.settings.snap_path, self.id)
+        self.fence.subscribe(self.proposals.fence)
+        comparison = StoreComparison(
+            self.id,
+            self.membership,
+            self.backend,
+            self.store,
+            self.hashing,
+            self.peers,
+            self.reads,
+            self.proposals,
+            timeout_seconds=self.settings.request_timeout_seconds,
+        )
+        self.divergence = DivergenceMonitor(
+            self.raft,
+            self.applier,
+            self.backend,
+            self.peers,
+            comparison,
+            self.fence,
+            self.leader_transfer,
+            self.settings,
+            self.clock,
+        )
+        self.applier.on_auth_revision_exceeded = self.divergence.auth_revision_exceeded
+        self.corruption_checks.on_own_mismatch = self.divergence.suspect
 
     def _make_listeners(self) -> None:
         """Make what :attr:`consensus` and :attr:`peers` report to; they are started with it."""

@@ -26,10 +26,12 @@ from google.protobuf.message import Message
 
 from ...protos import raftpb
 from ...protos.errors import (
+    CORRUPT,
     LEADER_CHANGED,
     NO_SPACE,
     REQUEST_TOO_LARGE,
     STOPPED,
+    TIMEOUT,
     TOO_MANY_REQUESTS,
     Refused,
 )
@@ -51,6 +53,8 @@ MAX_UNAPPLIED_FOR_LEASES: Final = 2 * MAX_UNAPPLIED_ENTRIES
 clearing the checkpoints of leases that are renewed."""
 EXPIRY_CHECK_SECONDS: Final = 0.25
 """How often proposals are looked through for those that took too long."""
+_ALLOWED_WHILE_FENCED: Final = ("cluster_member_attr_set", "authenticate", "alarm")
+"""The requests that a fenced member needs in order to start, and an operator to inspect it."""
 
 
 @dataclass(slots=True)
@@ -116,6 +120,8 @@ class Proposals:
         self._queued_changes: deque[raftpb.ConfChange] = deque()
         self._loop = asyncio.get_running_loop()
         self._alarms_to_raise: set[asyncio.Task[None]] = set()
+        self.is_fenced = False
+        """Whether this member has diverged; see :mod:`.fence`."""
         self.is_open = True
         """Whether proposals are taken."""
 
@@ -158,6 +164,8 @@ class Proposals:
         """Register a request and its caller; return its data and the future reply."""
         if not self.is_open:
             raise Refused(STOPPED)
+        if self.is_fenced and not any(map(request.HasField, _ALLOWED_WHILE_FENCED)):
+            raise Refused(CORRUPT)
         self._refuse_if_behind(request)
         request.header.ID = self._ids.next()
         if not request.HasField("cluster_member_attr_set"):  # which has this server's own markers
@@ -281,6 +289,19 @@ class Proposals:
                 break
             del self._changes[number]
             _refuse(change.done, Refused(self._timeouts.reason(change.began)))
+
+    def fence(self) -> None:
+        """Reject writes from now on, and acknowledge none of those in flight.
+
+        CORRUPT tells a client that nothing has changed, so a proposal that Raft already has fails
+        with TIMEOUT instead.
+        """
+        self.is_fenced = True
+        for data, waiter in list(self._waiting.items()):
+            if not any(map(waiter.request.HasField, _ALLOWED_WHILE_FENCED)):
+                del self._waiting[data]
+                self._count_failure(waiter)
+                _refuse(waiter.reply, Refused(TIMEOUT if waiter.is_given else CORRUPT))
 
     def close(self) -> None:
         """Refuse new proposals; those that wait go on waiting."""

@@ -27,3 +27,8 @@ class RequestIds:
     def next_lease(self) -> int:
         """Return a new lease ID, which has 63 bits so that it is positive on the wire."""
         return self.next() & _INT63_MASK
+
+
+def is_issued_by(request_id: int, member_id: int) -> bool:
+    """Return whether a request ID has a member's prefix. Two members can share a prefix."""
+    return request_id >> 48 == member_id & 0xFFFF

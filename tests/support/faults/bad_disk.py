@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcd_pinwheel.protos.mvccpb import KeyValue
+from etcd_pinwheel.server_stub.auth.store import REVISION_KEY
 from etcd_pinwheel.server_stub.local import AnyMember
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
@@ -16,5 +17,14 @@ def change_a_value(member: AnyMember) -> None:
         if stored.key == b"balance":
             stored.value = b"9" + stored.value[1:]
             backend.put(Bucket.KEY, key, stored.SerializeToString())
+    backend.commit()
+    backend.close()
+
+
+def shift_auth_revision(member: AnyMember, offset: int) -> None:
+    """Change a stopped member's auth revision, as if it had skipped or repeated auth entries."""
+    backend = LmdbBackend(member.data_dir / "data" / "member" / "snap" / "db")
+    revision = int.from_bytes(backend.get(Bucket.AUTH, REVISION_KEY) or b"", "big")
+    backend.put(Bucket.AUTH, REVISION_KEY, (revision + offset).to_bytes(8, "big"))
     backend.commit()
     backend.close()

@@ -10,6 +10,7 @@ from etcd_pinwheel import AlarmType, Client
 from etcd_pinwheel import Refused as RefusedCall
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
 from tests.support.faults.bad_disk import change_a_value
+from tests.support.mixed_clusters import has_logged
 
 PATIENCE_SECONDS = 30.0
 
@@ -49,3 +50,4 @@ def test_a_running_member_with_another_store_is_named_by_an_alarm() -> None:
         assert [(each.type, each.member_id) for each in alarms] == [(AlarmType.CORRUPT, wrong)]
         with pytest.raises(RefusedCall, match="corrupt"):
             etcd.put("balance", "200")
+        assert has_logged(member, "this member has diverged")  # The alarm triggers its own check.

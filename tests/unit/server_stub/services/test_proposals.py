@@ -9,6 +9,7 @@ import pytest
 
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.protos.errors import (
+    CORRUPT,
     LEADER_CHANGED,
     MEMBER_NOT_FOUND,
     REQUEST_TOO_LARGE,
@@ -326,3 +327,19 @@ async def test_cancelled_callers_do_not_affect_others(desk: Desk) -> None:
     for data in desk.core.taken:
         desk.applied(data)
     assert isinstance(await other, PutResponse)
+
+
+async def test_a_fenced_member_acknowledges_no_write(desk: Desk) -> None:
+    """Clients take CORRUPT to mean that nothing changed, so a write in Raft's hands times out."""
+    proposed = desk.put(b"1")
+    desk.turn()
+    queued = desk.put(b"2")
+    login = desk.proposals.propose(InternalRaftRequest(authenticate={"name": "root"}))
+    desk.proposals.fence()
+    desk.turn()
+    for data in desk.core.taken:
+        desk.applied(data)
+    assert (refusal(proposed), refusal(queued)) == (TIMEOUT, CORRUPT)
+    assert (len(desk.core.taken), login.exception()) == (2, None)
+    with pytest.raises(Refused, match="corrupt cluster"):
+        desk.put(b"3")
