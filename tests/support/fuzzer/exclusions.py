@@ -6,13 +6,16 @@ They are sent through a bundled member instead, which must make them safe for th
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 from etcd_pinwheel.protos import rpcs
 
+from .cluster import Outcome
 from .messages import ROOT, Request, Token, operations
 from .values import ALL_KEYS, INVALID_URLS
 
 _ALL_RELEASES = ("3.5", "3.6", "3.7")
+_CERTAIN_REJECTIONS = ("denied", "not found", "is empty", "token", "is old", "txn request")
 
 
 def read_that_may_fail_in_a_write_txn(request: Request) -> bool:
@@ -34,7 +37,7 @@ def put_that_keeps_part_of_a_deleted_key(request: Request) -> bool:
     if request.rpc is not rpcs.KV_TXN:
         return False
     ops = list(operations(request.message))
-    return any(op.request_delete_range.range_end == ALL_KEYS for op in ops) and any(
+    return _has_open_ended_delete(ops) and any(
         op.request_put.ignore_value or op.request_put.ignore_lease for op in ops
     )
 
@@ -45,6 +48,34 @@ def member_update_with_invalid_urls(request: Request) -> bool:
         return False
     urls = request.message.peerURLs
     return not urls or any(url in INVALID_URLS for url in urls)
+
+
+class RecreatingRevisions:
+    """The revisions in which a txn may have deleted a key and put it again.
+
+    A compaction to exactly such a revision makes etcd lose the new value, and every etcd exits on
+    the next read of that key. It does not matter which member proposes the compaction.
+    """
+
+    def __init__(self) -> None:
+        self._revisions: set[int] = set()
+
+    def record(self, request: Request, outcome: Outcome, known_revision: int) -> None:
+        if request.rpc is not rpcs.KV_TXN:
+            return
+        ops = list(operations(request.message))
+        if _has_open_ended_delete(ops) and any(op.HasField("request_put") for op in ops):
+            if not outcome.error:
+                self._revisions.add(outcome.response.header.revision)
+            elif not outcome.error.endswith(_CERTAIN_REJECTIONS):  # It may have been applied.
+                self._revisions.update(range(known_revision - 20, known_revision + 20))
+
+    def excludes(self, request: Request) -> bool:
+        return request.rpc is rpcs.KV_COMPACT and request.message.revision in self._revisions
+
+
+def _has_open_ended_delete(ops: list[Any]) -> bool:
+    return any(op.request_delete_range.range_end == ALL_KEYS for op in ops)
 
 
 RULES: dict[Callable[[Request], bool], tuple[str, ...]] = {

@@ -51,6 +51,8 @@ class Generator:
     def __init__(self, values: Values, view: ClusterView) -> None:
         self._values = values
         self._view = view
+        self._guest = b"guest"
+        """This round's user with an unusual name."""
         self._granted: list[tuple[bytes, _Fields]] = []
         """The role and key range of recent grants, for repeating and revoking them."""
 
@@ -75,7 +77,9 @@ class Generator:
                 made.token = v.choice((Token.STALE, Token.NONE))
             if v.chance(0.03, "unknown-fields"):
                 v.add_unknown_fields(made.message)
-            made.is_concurrent = v.chance(concurrency)
+            if v.chance(0.005, "unknown-fields"):
+                made.suffix = v.nested_groups()
+            made.is_concurrent = v.chance(concurrency) and made.rpc is not rpcs.KV_COMPACT
             yield made
             if made.rpc is rpcs.MAINTENANCE_ALARM and made.message.action == 1:
                 yield from map(self._routed, self._during_alarm(made, weights))
@@ -89,7 +93,7 @@ class Generator:
     def _by_anyone(self, rpc: Rpc[Any, Any], fields: _Fields, root_share: float = 0.3) -> Request:
         made = request(rpc, **fields)
         if not self._values.chance(root_share):
-            made.user = self._values.user()
+            made.user = self._values.choice((*USERS, *USERS, self._guest))
         return made
 
     def _by_admin(self, rpc: Rpc[Any, Any], **fields: Any) -> Request:
@@ -103,10 +107,11 @@ class Generator:
         yield request(rpcs.AUTH_USER_GRANT_ROLE, user=ROOT, role=ROOT)
         for role in ROLES:
             yield request(rpcs.AUTH_ROLE_ADD, name=role)
-            for prefix in v.sample(PREFIXES, 2):
+            for prefix in v.sample(PREFIXES, 3):
                 perm = {"permType": _READ_WRITE, "key": prefix, "range_end": prefix_end(prefix)}
                 yield request(rpcs.AUTH_ROLE_GRANT_PERMISSION, name=role, perm=perm)
-        for user in USERS:
+        self._guest = v.unusual_name()
+        for user in (*USERS, self._guest):
             yield request(rpcs.AUTH_USER_ADD, name=user, password=PASSWORD)
             yield request(rpcs.AUTH_USER_CHANGE_PASSWORD, name=user, password=PASSWORD)
             for role in v.sample(ROLES, 2):

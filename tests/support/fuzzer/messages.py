@@ -64,11 +64,13 @@ class Request:
     token: Token = Token.VALID
     depth: int = 0
     """The number of transactions around ``message``. Protobuf cannot nest them deeply enough."""
+    suffix: bytes = b""
+    """Raw fields to append to ``message``."""
     is_concurrent: bool = False
     """Whether the next request is sent without waiting for the response to this one."""
 
     def serialize(self) -> bytes:
-        data: bytes = self.message.SerializeToString()
+        data: bytes = self.message.SerializeToString() + self.suffix
         for _ in range(self.depth):
             data = _embed(2, _embed(4, data))  # TxnRequest.success, RequestOp.request_txn
         return data
@@ -80,6 +82,7 @@ class Request:
         if len(text) > _MAX_PRINTED_CHARACTERS:
             text = f"{text[:_MAX_PRINTED_CHARACTERS]}..."
         nested = f" inside {self.depth} txns" if self.depth else ""
+        nested += f" plus {len(self.suffix)} raw bytes" if self.suffix else ""
         sender = f"{self.user[:20]!r} with {self.token.value} token"
         return f"{self.rpc.name} {{{text}}}{nested} as {sender}"
 

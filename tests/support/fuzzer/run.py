@@ -11,7 +11,7 @@ from etcd_pinwheel.protos import rpcs
 
 from .cluster import ETCDS, Cluster, Failure, Outcome
 from .comparison import compare
-from .exclusions import excluding_rule
+from .exclusions import RecreatingRevisions, excluding_rule
 from .generator import Generator
 from .messages import Request, request
 from .values import Values
@@ -56,6 +56,7 @@ class Run:
         self.errors: Counter[str] = Counter()
         self.events: Counter[str] = Counter()
         self._compared_at = 0
+        self._recreating = RecreatingRevisions()
         self._history: deque[tuple[int, str, Request, Outcome]] = deque(maxlen=2 * ROUND_SIZE)
         self._in_flight: list[tuple[int, Request, Callable[[], Outcome]]] = []
 
@@ -103,6 +104,11 @@ class Run:
             self._clear_alarms(cluster)
 
     def _send(self, cluster: Cluster, sent: Request) -> None:
+        if sent.rpc is rpcs.KV_COMPACT:
+            self._collect(cluster)
+            while self._recreating.excludes(sent):
+                self.events["moved back by one revision: compaction to a recreated key"] += 1
+                sent.message.revision -= 1
         if sent.member == cluster.down:
             sent.member = 0
         if sent.member < ETCDS and (rule := excluding_rule(sent, self.options.etcd)):
@@ -120,6 +126,7 @@ class Run:
     def _collect(self, cluster: Cluster) -> None:
         for number, sent, wait in self._in_flight:
             outcome = wait()
+            self._recreating.record(sent, outcome, cluster.view.revision)
             name = f"{sent.rpc.name} (deep)" if sent.depth else sent.rpc.name
             (self.failed if outcome.error else self.succeeded)[name] += 1
             if outcome.error:

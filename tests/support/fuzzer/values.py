@@ -42,8 +42,15 @@ _NAMES = (b"", ROOT, b" ", b"a\0b", b"Alice", "名前".encode(), b"guest")
 # LMDB's keys have at most 511 bytes, and bbolt's 32,768.
 _LONG_NAMES = (*(b"n" * size for size in (511, 512, 600, 32_768, 32_769)), b"n" * 599 + b"m")
 _NON_UTF8_NAMES = (b"j\xf6rg", b"\xff", b"\xed\xa0\x80", b"\xc3")
-# Field 99 as a varint, as bytes, as a fixed64 and as a group.
-_UNKNOWN_FIELDS = (b"\x98\x06\x01", b"\x9a\x06\x02hi", b"\x99\x06" + bytes(8), b"\x9b\x06\x9c\x06")
+_GROUP_START, _GROUP_END = b"\x9b\x06", b"\x9c\x06"
+_UNKNOWN_FIELDS = (
+    b"\x98\x06\x01",  # Field 99 as a varint, as bytes, as a fixed64 and as a group.
+    b"\x9a\x06\x02hi",
+    b"\x99\x06" + bytes(8),
+    _GROUP_START + _GROUP_END,
+    b"\x0d" + bytes(4),  # Fields 1 and 2 as a fixed32, which is the wrong wire type.
+    b"\x15" + bytes(4),
+)
 
 
 def prefix_end(prefix: bytes) -> bytes:
@@ -98,10 +105,10 @@ class Values(Random):
         return self.number(self.choice(LEASE_IDS))
 
     def user(self) -> bytes:
-        return self._name(USERS)
+        return self.unusual_name() if self.chance(0.15) else self.choice(USERS)
 
     def role(self) -> bytes:
-        return self._name(ROLES)
+        return self.unusual_name() if self.chance(0.15) else self.choice(ROLES)
 
     def weighted(self, weights: dict[Any, float]) -> Any:
         return self.choices(list(weights), list(weights.values()))[0]
@@ -119,9 +126,12 @@ class Values(Random):
         else:
             message.MergeFromString(self.choice(_UNKNOWN_FIELDS))
 
-    def _name(self, usual: tuple[bytes, ...]) -> bytes:
-        if self.chance(0.05, "long-names"):
+    def nested_groups(self) -> bytes:
+        """Return an unknown field that may be nested more deeply than a parser allows."""
+        depth = self.choice((98, 99, 100, 101, 1000))
+        return _GROUP_START * depth + _GROUP_END * depth
+
+    def unusual_name(self) -> bytes:
+        if self.chance(0.3, "long-names"):
             return self.choice(_LONG_NAMES)
-        if self.chance(0.05, "non-utf8-names"):
-            return self.choice(_NON_UTF8_NAMES)
-        return self.choice(_NAMES if self.chance(0.08) else usual)
+        return self.choice(_NON_UTF8_NAMES if self.chance(0.4, "non-utf8-names") else _NAMES)
