@@ -1,1 +1,1 @@
-"""``migrate``: replaces the members of a running cluster, one by one."""
+"""The ``migrate`` command, which replaces the members of a running cluster one at a time."""

@@ -1,4 +1,4 @@
-"""The cluster during a migration: its members change, and with them the endpoints."""
+"""Access to a cluster whose members, and therefore endpoints, change during a migration."""
 
 from __future__ import annotations
 
@@ -25,35 +25,30 @@ from ...verbs.each_member import config_for
 Request = TypeVar("Request", bound=Message)
 Reply = TypeVar("Reply", bound=Message)
 
-_SETTLING: Final = "etcd takes a change once its members have been connected for 5 s"
+_SETTLING: Final = "etcd accepts membership changes only after all members are connected for 5 s"
 _LIST: Final = pb.MemberListRequest(linearizable=True)
 _CONNECT_SECONDS: Final = 2.0
 HASH_SECONDS: Final = 300.0
-"""A member reads all its data for a hash."""
+"""The timeout for a hash request, which makes the member read all of its data."""
 
 
 class NotYet(Exception):
-    """The cluster is not ready for the next step; that may pass."""
+    """A condition that blocks the next step and may be temporary."""
 
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """A cluster whose members all answer and follow one leader."""
+    """The state of a cluster in which all members respond and agree on the leader."""
 
     leader: pb.Member
     statuses: Mapping[int, pb.StatusResponse]
 
-    @property
-    def release(self) -> tuple[int, ...]:
-        """The oldest release that a member runs, such as (3, 6)."""
-        return min(tuple(map(int, each.version.split(".")[:2])) for each in self.statuses.values())
-
 
 class Cluster:
-    """Asks the members at the client URLs that they advertise."""
+    """A client that reaches each member at its advertised client URLs."""
 
     def __init__(self, session: Session, closing: ExitStack) -> None:
-        """Read the members at the session's endpoints. Raises the client's errors."""
+        """Fetch the member list from the session's endpoints. May raise ``CallError``."""
         self._session = session
         self._closing = closing.enter_context(ExitStack())
         self._etcd = session.etcd
@@ -63,7 +58,7 @@ class Cluster:
         self.members: Sequence[pb.Member] = listed.members
 
     def refresh(self) -> None:
-        """Read the members anew, from any voter. Raises ``NotYet``."""
+        """Fetch the member list again from any voter, or raise ``NotYet``."""
         reason = NotYet("no member has started")
         for voter in self.voters:
             try:
@@ -84,7 +79,7 @@ class Cluster:
         return self._etcd
 
     def health(self) -> Health:
-        """Ask all members that have started how they are. Raises ``NotYet``."""
+        """Fetch the status of every started member. Raise ``NotYet`` if any is unhealthy."""
         started = [member for member in self.members if member.name]
         statuses = self._of_each(started, rpcs.MAINTENANCE_STATUS, pb.StatusRequest())
         leaders = {status.leader for status in statuses.values()}
@@ -93,35 +88,41 @@ class Cluster:
             raise NotYet("the members do not agree on a leader")
         for member in started:
             if errors := statuses[member.ID].errors:
-                said = ", ".join(error.rpartition("alarm:")[2].strip() for error in errors)
-                raise NotYet(f"{member.name} reports {said}: `pinwheel doctor` says more")
+                alarms = ", ".join(error.rpartition("alarm:")[2].strip() for error in errors)
+                raise NotYet(f"{member.name} reports {alarms}; run `pinwheel doctor` for details")
         return Health(leader, statuses)
 
     def check_caught_up(self, learner: pb.Member, health: Health) -> None:
-        """Raise ``NotYet`` unless it has applied all that the leader had at the time of ``health``.
+        """Raise ``NotYet`` unless the learner has applied the leader's log as of ``health``.
 
-        The leader promotes one that has nine tenths, even if it is still converting a snapshot.
+        The leader's own check is weaker. It promotes a learner that has 90% of the log, even if
+        that learner is still converting a snapshot.
         """
         status = self.ask(learner, rpcs.MAINTENANCE_STATUS, pb.StatusRequest())
         behind = health.statuses[health.leader.ID].raftIndex - status.raftAppliedIndex
         if behind > 0:
-            raise NotYet(f"{learner.name} lacks {behind} entries")
+            raise NotYet(f"{learner.name} is {behind} entries behind")
 
     def check_peer_urls(self, learner: pb.Member, health: Health) -> None:
-        """Raise ``NotYet`` if it does not listen at its peer URLs, where the leader's can be tried.
+        """Raise ``NotYet`` if the leader's peer URLs are reachable but the learner's are not.
 
-        It would follow all the same. But as the leader it could not renew the others' leases.
+        Such a member can still follow. As the leader, it could not renew leases for the clients of
+        other members.
         """
         if not any(map(_listens, learner.peerURLs)) and any(map(_listens, health.leader.peerURLs)):
             raise NotYet(
-                f"{learner.name} is not reached at {', '.join(learner.peerURLs)}: see its"
-                " --listen-peer-urls. If only members may connect there, give --no-peer-check"
+                f"{learner.name} is unreachable at {', '.join(learner.peerURLs)}; check its"
+                " --listen-peer-urls, or pass --no-peer-check if only members can connect there"
             )
 
     def compare(self, health: Health) -> int:
-        """Return the revision at which all voters have the same data; learners do not tell.
+        """Compare the voters' hashes, and return the revision that was compared.
 
-        Raises ``NotYet``, and ``Failure`` if the data differs.
+        Learners are left out because they do not serve hash requests.
+
+        Raises:
+            NotYet: A voter does not respond, or the voters have compacted to different revisions.
+            Failure: The hashes differ.
         """
         revision = min(health.statuses[each.ID].header.revision for each in self.voters)
         request = pb.HashKVRequest(revision=revision)
@@ -131,8 +132,9 @@ class Cluster:
         if len({each.hash for each in found.values()}) > 1:
             hashes = ", ".join(f"{each.name} {found[each.ID].hash}" for each in self.voters)
             raise Failure(
-                f"the members' data differs at revision {revision} (hashes: {hashes}): remove the"
-                " one that differs from most, with `member remove`"
+                f"the members' data differs at revision {revision} (hashes: {hashes}); save a"
+                " snapshot of each member, then remove the one that differs from the majority with"
+                " `pinwheel member remove`"
             )
         return revision
 
@@ -149,7 +151,7 @@ class Cluster:
         request: Request,
         timeout_seconds: float | None = None,
     ) -> Reply:
-        """Send a request to one member. Raises ``NotYet``, and the client's errors about rights."""
+        """Send a request to one member. Any failure except an auth error raises ``NotYet``."""
         reason = f"{member.name} advertises no client URL"
         for url in member.clientURLs:
             try:
@@ -158,7 +160,7 @@ class Cluster:
             except CallError as error:
                 if isinstance(error, PermissionDenied | Unauthenticated):
                     raise
-                reason = f"{member.name}, at the client URL that it advertises: {in_a_line(error)}"
+                reason = f"{member.name} failed at its advertised client URL: {in_a_line(error)}"
                 if error.text.startswith("etcdserver:"):
                     reason = (
                         _SETTLING
@@ -166,11 +168,11 @@ class Cluster:
                         else f"{member.name}: {error.text}"
                     )
                 continue
-            answering = reply.header.cluster_id, reply.header.member_id
-            if answering in ((self._id, member.ID), (0, 0)):  # etcd's MoveLeader has no header
+            responder = reply.header.cluster_id, reply.header.member_id
+            if responder in ((self._id, member.ID), (0, 0)):  # etcd's MoveLeader has no header
                 return cast("Reply", reply)
-            other = "member" if answering[0] == self._id else "cluster"
-            reason = f"{member.name} advertises the client URL {url}, where another {other} answers"
+            other = "member" if responder[0] == self._id else "cluster"
+            reason = f"{member.name} advertises {url}, but another {other} responds there"
         raise NotYet(reason)
 
     def _of_each(
@@ -180,7 +182,7 @@ class Cluster:
         request: Request,
         timeout_seconds: float | None = None,
     ) -> Mapping[int, Reply]:
-        self._current_client()  # not in the threads
+        self._current_client()  # create the client before the threads share it
         ask: Callable[..., Reply] = self.ask
         with threads(len(members)) as pool:
             asked = {

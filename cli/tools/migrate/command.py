@@ -1,11 +1,11 @@
-"""Carries out a migration step by step, and says what it does next."""
+"""The ``migrate`` command line, and the loop that announces and executes each step."""
 
 from __future__ import annotations
 
-import textwrap
+import sys
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Final
 
 import click
@@ -18,8 +18,9 @@ from ...flags import Duration, Verb
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ...verbs.member import start_settings
-from ..screen import COLUMNS, clock
+from ..screen import clock
 from .cluster import Cluster, Health, NotYet
+from .plan import Statuses, plan_lines, removal_warnings, start_instructions, wrap
 from .steps import (
     EXAMPLE,
     Action,
@@ -31,33 +32,44 @@ from .steps import (
     replacements,
 )
 
-_LOOK_SECONDS: Final = 0.25
+_POLL_SECONDS: Final = 0.25
 _QUIET_SECONDS: Final = 2.0
-"""A shorter wait is not worth a line."""
-_LASTING: Final = (errors.TOO_MANY_LEARNERS, errors.PEER_URLS_EXIST, errors.BAD_MEMBER_URLS)
-_WITH_BUNDLED, _OF_BUNDLED = (3, 5), (3, 7)
-"""The oldest release whose clusters the bundled server joins, and the one that it runs."""
-_INDENT: Final = " " * 10
+"""Waits shorter than this are not reported."""
+_PERMANENT_ERRORS: Final = (
+    errors.TOO_MANY_LEARNERS,
+    errors.PEER_URLS_EXIST,
+    errors.BAD_MEMBER_URLS,
+)
+_RESUME: Final = "Run the same command again to resume."
 
 
 @click.command(
     cls=Verb,
-    short_help="Replace members one by one, while the cluster runs.",
-    epilog=f"For example: pinwheel migrate a b {EXAMPLE}",
+    short_help="Replace members one at a time, with no downtime.",
+    epilog=f"Example: pinwheel migrate a b {EXAMPLE}",
 )
 @click.argument("old", nargs=-1, metavar="MEMBER...")
-@click.option("--to", multiple=True, metavar="NAME=URL,...", help="The new members' peer URLs.")
-@click.option("--dry-run", is_flag=True, help="Only check the cluster, and show the plan.")
+@click.option(
+    "--to", multiple=True, metavar="NAME=URL,...", help="Names and peer URLs of the new members."
+)
+@click.option(
+    "--dry-run", is_flag=True, help="Show the plan and check the cluster, but change nothing."
+)
 @click.option(
     "--wait",
     type=Duration(),
     default="30m",
     show_default=True,
-    help="How long a step may take, such as your start of a member.",
+    help="Timeout for each step, including the wait for you to start a member.",
 )
 @click.option("--hashes/--no-hashes", default=True, help="Compare the members' data between steps.")
 @click.option(
     "--peer-check/--no-peer-check", default=True, help="Connect to each new member's peer URL."
+)
+@click.option(
+    "--confirm/--no-confirm",
+    default=None,
+    help="Wait for Enter before each removal. This is the default in a terminal.",
 )
 @with_session
 def migrate(
@@ -68,13 +80,16 @@ def migrate(
     wait: float,
     hashes: bool,
     peer_check: bool,
+    confirm: bool | None,
 ) -> None:
-    """Replace members by new ones: etcds by bundled servers, or back, or on other machines.
+    """Replace members, to move between etcd and the bundled server or to other machines.
 
-    For each it adds a learner, waits until you have started that, promotes it, and removes the old
-    member. Before each step all members must be healthy. It starts nothing itself. After a break,
-    the same command goes on where it was.
+    For each member, the command adds a learner, waits for you to start it, promotes it and removes
+    the old member. Removing a member cannot be undone. Every step requires all members to be
+    healthy. If the command is interrupted, run it again to resume.
     """
+    if confirm is None:
+        confirm = all(stream and stream.isatty() for stream in (sys.stdin, sys.stdout))
     if session.out.form != "simple":
         raise Failure(f"this command writes text, not {session.out.form}", BAD_FEATURE)
     plan = replacements(old, ",".join(to))
@@ -83,7 +98,7 @@ def migrate(
         check_plan(plan, cluster.members)
         check_size(plan, cluster.members)
         migration = Migration(
-            session, cluster, plan, with_hashes=hashes, with_peer_check=peer_check
+            session, cluster, plan, with_hashes=hashes, with_peer_check=peer_check, confirm=confirm
         )
         migration.show_plan()
         if dry_run:
@@ -94,13 +109,13 @@ def migrate(
 
 @contextmanager
 def _as_root() -> Iterator[None]:
-    """Say who may do this, to a caller who may not."""
+    """Add the fix to authentication and permission errors."""
     try:
         yield
     except CallError as error:
         if error.text not in (errors.USER_EMPTY.text, errors.PERMISSION_DENIED.text):
             raise
-        raise Failure(f"{error.text}: give --user=root") from None
+        raise Failure(f"{error.text}: pass --user=root") from None
 
 
 class Migration:
@@ -114,28 +129,28 @@ class Migration:
         *,
         with_hashes: bool,
         with_peer_check: bool,
+        confirm: bool,
     ) -> None:
         self._out = session.out
         self._cluster = cluster
         self._plan = plan
         self._with_hashes = with_hashes
         self._with_peer_check = with_peer_check
+        self._confirm = confirm
+        self._handed_over: set[Replacement] = set()
+        """The replacements whose new endpoint has been announced."""
         self._step: Step | None = None
-        """The one that was announced last."""
+        """The step that was announced last."""
         self._since = time.monotonic()
-        """When the migration last got further."""
+        """When the migration last made progress."""
         self._waits_for = ""
 
     def show_plan(self) -> None:
-        """Say what is still to be done."""
-        voters = self._cluster.voters
-        for each in self._plan:
-            if not each.old_in(voters):
-                self._say(f"Nothing to do for {each.old}: it is no member, and {each.name} votes.")
-            elif each.new_in(voters):
-                self._say(f"Plan: remove {each.old}; {each.name} votes already.")
-            else:
-                self._say(f"Plan: replace {each.old} by {each.name} ({', '.join(each.peer_urls)}).")
+        """Print the remaining steps and the flags that must match."""
+        statuses: Statuses = {}
+        with suppress(NotYet):  # reported when the cluster is checked
+            statuses = self._cluster.health().statuses
+        self._out.line("\n".join(plan_lines(self._plan, self._cluster.members, statuses)))
 
     def check_only(self) -> None:
         """Check the cluster once, and change nothing."""
@@ -143,40 +158,38 @@ class Migration:
             self._check(self._cluster.health())
         except NotYet as reason:
             raise Failure(f"the cluster is not ready: {reason}") from None
-        self._say("Nothing was changed.")
+        self._say("Dry run. Nothing was changed.")
 
-    def run(self, patience_seconds: float) -> None:
-        """Take step after step. Raises ``Failure`` if one takes too long."""
+    def run(self, timeout_seconds: float) -> None:
+        """Execute the remaining steps. Raise ``Failure`` if a step exceeds ``timeout_seconds``."""
         try:
             while True:
                 try:
                     if not self._advance():
                         break
                 except NotYet as reason:
-                    self._wait(str(reason), patience_seconds)
+                    self._wait(str(reason), timeout_seconds)
         except KeyboardInterrupt:
-            self._say("Stopped. The same command goes on from here.")
+            self._say(f"Interrupted. {_RESUME}")
             raise
         self._say("Done. The endpoints are now:")
         urls = (url for voter in self._cluster.voters for url in voter.clientURLs)
         self._out.line(one_line(",".join(urls)))
 
-    def _wait(self, reason: str, patience_seconds: float) -> None:
-        if any(refusal.text in reason for refusal in _LASTING):
+    def _wait(self, reason: str, timeout_seconds: float) -> None:
+        if any(error.text in reason for error in _PERMANENT_ERRORS):
             raise Failure(reason)
         waited_seconds = time.monotonic() - self._since
-        if waited_seconds > patience_seconds:
-            raise Failure(
-                f"gave up after {patience_seconds:g} s: {reason}\nThe same command goes on."
-            )
-        subject = "".join(each for each in reason if not each.isdigit())  # one line for a count
+        if waited_seconds > timeout_seconds:
+            raise Failure(f"timed out after {timeout_seconds:g} s: {reason}\n{_RESUME}")
+        subject = "".join(each for each in reason if not each.isdigit())  # ignore changing counts
         if waited_seconds > _QUIET_SECONDS and subject != self._waits_for:
             self._waits_for = subject
             self._say(f"Waiting: {reason}.")
-        time.sleep(_LOOK_SECONDS)
+        time.sleep(_POLL_SECONDS)
 
     def _advance(self) -> bool:
-        """Take the next step; return False if there is none. Raises ``NotYet``."""
+        """Execute the next step, or return False if none is left. May raise ``NotYet``."""
         cluster = self._cluster
         cluster.refresh()
         check_plan(self._plan, cluster.members)
@@ -185,13 +198,35 @@ class Migration:
         if step is None:
             self._check(health)
             return False
+        if step.action in (Action.MOVE_LEADER, Action.REMOVE) and step.of not in self._handed_over:
+            self._hand_over(step.of, health)
+            return True  # check the cluster again, because the user may have taken a long time
         if step != self._step:
             if step.action in (Action.ADD, Action.MOVE_LEADER, Action.REMOVE):
                 self._check(health)
             self._step, self._since, self._waits_for = step, time.monotonic(), ""
             self._announce(step, health)
-        self._take(step, health)
+        self._execute(step, health)
         return True
+
+    def _hand_over(self, replacement: Replacement, health: Health) -> None:
+        """Announce the new endpoint, which serves clients only now that its member is a voter."""
+        members = self._cluster.members
+        old, new = replacement.old_in(members), replacement.new_in(members)
+        assert old is not None
+        assert new is not None
+        self._say(
+            f"{new.name} is now a voter. Add its endpoint to your applications before {old.name} is"
+            f" removed: {', '.join(new.clientURLs)}"
+        )
+        for warning in removal_warnings(old, members, health.statuses):
+            self._say(warning)
+        if self._confirm:
+            self._say(f"Press Enter to remove {old.name}, or Ctrl-C to stop.")
+            if not sys.stdin or not sys.stdin.readline():
+                raise Failure(f"the removal of {old.name} was not confirmed\n{_RESUME}")
+        self._handed_over.add(replacement)
+        self._since = time.monotonic()
 
     def _check(self, health: Health) -> None:
         cluster = self._cluster
@@ -199,16 +234,16 @@ class Migration:
         if self._with_hashes:
             same = f", with the same data at revision {cluster.compare(health)}"
         names = ", ".join(each.name for each in cluster.voters)
-        self._say(f"Healthy: {names}{same}; {health.leader.name} leads.")
+        self._say(f"Healthy: {names}{same}; the leader is {health.leader.name}.")
 
     def _announce(self, step: Step, health: Health) -> None:
         old, new = step.of.old, step.of.name
         texts = {
-            Action.ADD: f"Next: add {new} as a learner.",
-            Action.AWAIT_START: _how_to_start(new, health.release),
-            Action.PROMOTE: f"Next: promote {new}, once it has caught up.",
-            Action.MOVE_LEADER: f"Next: let {new} lead instead of {old}.",
-            Action.REMOVE: f"Next: remove {old}. It stops by itself; do not start it again.",
+            Action.ADD: f"Adding {new} as a learner.",
+            Action.AWAIT_START: start_instructions(new, health.statuses),
+            Action.PROMOTE: f"Promoting {new} once it has caught up.",
+            Action.MOVE_LEADER: f"Moving leadership from {old} to {new}.",
+            Action.REMOVE: f"Removing {old}. It will shut down; do not restart it.",
         }
         self._say(texts[step.action])
         members = self._cluster.members
@@ -216,7 +251,7 @@ class Migration:
             urls = ",".join(step.of.peer_urls)
             self._out.text(f"\n{start_settings(new, added.ID, urls, members)}\n")
 
-    def _take(self, step: Step, health: Health) -> None:
+    def _execute(self, step: Step, health: Health) -> None:
         cluster, leader = self._cluster, health.leader
         old, new = step.of.old_in(cluster.members), step.of.new_in(cluster.members)
         if new is None:
@@ -235,16 +270,4 @@ class Migration:
             cluster.ask(leader, rpcs.CLUSTER_MEMBER_REMOVE, pb.MemberRemoveRequest(ID=old.ID))
 
     def _say(self, text: str) -> None:
-        lines = textwrap.wrap(
-            one_line(text), COLUMNS - len(_INDENT), break_long_words=False, break_on_hyphens=False
-        )
-        self._out.line(f"{clock()}  " + f"\n{_INDENT}".join(lines))
-
-
-def _how_to_start(name: str, release: tuple[int, ...]) -> str:
-    etcd = "etcd {}.{}".format(*release)
-    program = f"{etcd} or as the bundled server" if release >= _WITH_BUNDLED else etcd
-    text = f"Next: give your programs the endpoint of {name}. Then start it as {program}"
-    if _WITH_BUNDLED <= release < _OF_BUNDLED:
-        text += f" (once no {etcd} is left, the cluster is one of 3.7, which it cannot join)"
-    return f"{text}, with an empty directory, its own client URLs and these settings:"
+        self._out.line("\n".join(wrap(text, f"{clock()}  ")))

@@ -1,4 +1,7 @@
-"""What a migration does next, by the members that there are. So it goes on after any break."""
+"""Validation of a migration plan, and the choice of its next step.
+
+The next step depends only on the member list and the leader, so a migration can resume at any time.
+"""
 
 from __future__ import annotations
 
@@ -16,27 +19,27 @@ EXAMPLE: Final = "--to=d=http://10.0.0.4:2380,e=http://10.0.0.5:2380"
 
 @dataclass(frozen=True, slots=True)
 class Replacement:
-    """A member that goes, and the one that comes."""
+    """An old member and the new member that replaces it."""
 
     old: str
-    """Its name, or its id."""
+    """The old member's name or hexadecimal ID."""
     name: str
     peer_urls: tuple[str, ...]
 
     def old_in(self, members: Sequence[Member]) -> Member | None:
-        """Return the member that goes, if it is still there."""
+        """Return the old member, unless it has been removed."""
         found = [each for each in members if self.old in (each.name, f"{each.ID:x}")]
         if len(found) > 1:
-            raise Failure(f"{len(found)} members are named {self.old}: give the id instead")
+            raise Failure(f"{len(found)} members are named {self.old}; use the member ID instead")
         return found[0] if found else None
 
     def new_in(self, members: Sequence[Member]) -> Member | None:
-        """Return the member that comes, if it was added."""
+        """Return the new member, if it has been added."""
         return next((each for each in members if set(each.peerURLs) & set(self.peer_urls)), None)
 
 
 class Action(Enum):
-    """The steps of one replacement, in their order."""
+    """The steps of one replacement, in order."""
 
     ADD = auto()
     AWAIT_START = auto()
@@ -47,28 +50,30 @@ class Action(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """What is done next, and for which replacement."""
+    """An action and the replacement that it belongs to."""
 
     action: Action
     of: Replacement
 
 
 def replacements(old: Sequence[str], to: str) -> list[Replacement]:
-    """Pair the members that go with those of ``--to``, written as ``--initial-cluster``."""
+    """Pair old members with those in ``--to``, which is written like ``--initial-cluster``."""
     urls: dict[str, list[str]] = {}
     for part in filter(None, map(str.strip, to.split(","))):
         name, _, url = part.partition("=")
         if not name or not _is_peer_url(url):
-            raise BadArguments(f"{part!r} in --to is not like d=http://10.0.0.4:2380")
+            raise BadArguments(f"--to must look like d=http://10.0.0.4:2380; got {part!r}")
         urls.setdefault(name, []).append(url)
     if not old or len(old) != len(urls):
-        come = ", ".join(urls) or "none"
-        raise BadArguments(f"{len(old)} would go, and in --to {len(urls)} would come: {come}")
+        raise BadArguments(
+            "name at least one old member, and one new member in --to for each;"
+            f" got {len(old)} old and {len(urls)} new"
+        )
     given = [*old, *urls, *(url for each in urls.values() for url in each)]
     if twice := next((each for each in given if given.count(each) > 1), None):
-        raise BadArguments(f"{twice} is given twice: each member has its own name and URLs")
+        raise BadArguments(f"{twice} is given twice; each member needs its own name and URLs")
     pairs = zip(old, urls.items(), strict=True)
-    return [Replacement(goes, name, tuple(its)) for goes, (name, its) in pairs]
+    return [Replacement(member, name, tuple(peer_urls)) for member, (name, peer_urls) in pairs]
 
 
 def _is_peer_url(text: str) -> bool:
@@ -82,50 +87,52 @@ def _is_peer_url(text: str) -> bool:
 
 
 def check_plan(plan: Sequence[Replacement], members: Sequence[Member]) -> None:
-    """Raise ``Failure`` unless the plan fits these members, also after a part of it is done."""
-    going = [old for each in plan if (old := each.old_in(members))]
+    """Raise ``Failure`` unless the plan fits these members. It may be partly complete."""
+    leaving = [old for each in plan if (old := each.old_in(members))]
     for each in plan:
         old, new = each.old_in(members), each.new_in(members)
         if old is None and (new is None or new.isLearner):
             names = ", ".join(member.name or f"{member.ID:x}" for member in members)
             raise Failure(
-                f"no member is named {each.old}: there are {names}\n"
-                f"If it was removed, leave it out, and add {each.name} with `member add`."
+                f"no member is named {each.old}; the members are {names}\n"
+                f"If it was removed, omit it and add {each.name} with `pinwheel member add`."
             )
-        if old is not None and (old.isLearner or going.count(old) > 1):
-            raise Failure(f"{each.old} is a learner, or is given twice: only voters are replaced")
+        if old is not None and (old.isLearner or leaving.count(old) > 1):
+            raise Failure(f"{each.old} is a learner or is given twice; name each voter once")
         if new is not None and new.name not in ("", each.name):
             raise Failure(
-                f"the peer URL of {each.name} is that of the member {new.name}\n"
-                "Give another URL; or that name, if it is the new member."
+                f"the peer URL of {each.name} belongs to the member {new.name}\n"
+                f"Use another URL, or use the name {new.name} if that is the new member."
             )
         if any(member.name == each.name and member != new for member in members):
-            raise Failure(f"a member is named {each.name} already")
+            raise Failure(f"a member named {each.name} already exists")
     for member in members:
         if not member.name and not any(each.new_in([member]) for each in plan):
             raise Failure(
                 f"the member at {', '.join(member.peerURLs)} has not started\n"
-                f"Start it, or give it up: member remove {member.ID:x}"
+                f"Start it, or run: pinwheel member remove {member.ID:x}"
             )
 
 
 def check_size(plan: Sequence[Replacement], members: Sequence[Member]) -> None:
-    """Raise ``Failure`` if the plan would only remove a voter, and leave an even number.
+    """Raise ``Failure`` if the plan would only remove voters and leave an even number of them.
 
-    After a break a new member may be a voter already, but then the number is even before.
+    A resumed migration passes this check. Its new member may already be a voter, but then the
+    number of voters is even before the removal.
     """
     voters = [member for member in members if not member.isLearner]
     removed = [each for each in plan if each.old_in(voters) and each.new_in(voters)]
     if removed and (len(voters) - len(removed)) % 2 == 0:
         old, new = removed[0].old, removed[0].name
         raise Failure(
-            f"{new} is a voter already: without {old}, {len(voters) - len(removed)} would be left\n"
-            f"If that is what you want, remove {old} with `member remove`."
+            f"{new} is already a voter, so removing {old} would leave"
+            f" {len(voters) - len(removed)} voters\n"
+            f"To shrink the cluster, remove {old} with `pinwheel member remove`."
         )
 
 
 def next_step(plan: Sequence[Replacement], members: Sequence[Member], leader: int) -> Step | None:
-    """Return what is to be done now; None: all members are replaced."""
+    """Return the next step, or None if all members have been replaced."""
     for each in plan:
         old, new = each.old_in(members), each.new_in(members)
         if new is None:

@@ -39,7 +39,11 @@ class Operator:
         command += ["migrate", *old, f"--to={to}", f"--wait={SECONDS}s", *flags]
         said, told = [], {}
         with subprocess.Popen(
-            command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
         ) as run:
             self._stack.callback(run.kill)
             for line in run.stdout:
@@ -101,7 +105,7 @@ def test_a_cluster_becomes_one_of_etcd_and_back_without_a_stop(newest):
             code, said = operator.migrate(cluster.endpoints, ["m1", "m2", "m3"], "abc", newest)
             assert code == 0
             assert "Healthy: a, m1, m2, m3, with the same data at revision" in said
-            assert "Next: remove m3" in said
+            assert "Removing m3" in said
             assert [member.wait() for member in cluster] == [0, 0, 0]
             assert operator.migrate(there, "abc", "xyz", None)[0] == 0
         with Client(back) as etcd:
@@ -120,7 +124,8 @@ def test_a_cluster_of_each_release_becomes_a_bundled_one_with_etcds_checks_on(et
         enable_auth(old)
         operator = Operator(stack, "a", flags=())
         code, said = operator.migrate([old.endpoint], ["m1"], "a", None, "--user=root:secret")
-        assert (code, f"as etcd {etcd.parent.name[:3]} or as the bundled" in said) == (0, True)
+        assert (code, f"using etcd {etcd.parent.name[:3]} or the bundled" in said) == (0, True)
+        assert ("m1 is the last member on" in said) == (etcd.parent.name < "3.7")
         with client_of(operator.started["a"], **ROOT) as client:
             assert client.get("kept").text == "yes"
 
@@ -131,15 +136,21 @@ def test_it_starts_nothing_and_goes_on_after_a_break():
         operator = Operator(stack, "a")
         asked = [old.endpoint], ["m1"], "a", None
         code, said = operator.migrate(*asked, "--dry-run")
-        assert (code, "Plan: replace m1 by a" in said, "Nothing was changed" in said) == (
+        assert (code, "Cannot be undone: m1" in said, "Nothing was changed" in said) == (
             0,
             True,
             True,
         )
         code, said = operator.migrate(*asked, "--wait=1s", starts=False)
-        assert (code, "gave up after 1 s: a has not started" in said) == (1, True)
+        assert (code, "timed out after 1 s: a has not started" in said) == (1, True)
+        assert "Add its endpoint" not in said
+        code, said = operator.migrate(*asked, "--confirm")  # standard input is empty
+        assert (code, "the removal of m1 was not confirmed" in said) == (1, True)
+        assert (
+            said.index("Start a now") < said.index("Promoting a") < said.index("Add its endpoint")
+        )
         code, said = operator.migrate(*asked)
-        assert (code, "add a as a learner" in said, "let a lead instead of m1" in said) == (
+        assert (code, "Adding a" in said, "Moving leadership from m1 to a" in said) == (
             0,
             False,
             True,
@@ -153,7 +164,7 @@ def test_it_starts_nothing_and_goes_on_after_a_break():
 @pytest.mark.parametrize(
     ("trouble", "text"),
     [
-        ("down", "m3, at the client URL that it advertises"),
+        ("down", "m3 failed at its advertised client URL"),
         ("differs", "data differs at revision 2"),
     ],
 )
@@ -184,8 +195,8 @@ def test_a_member_that_is_started_wrongly_is_not_promoted():
         operator.migrate(*asked)
         operator.started["a"].wait_until_ready()
         code, said = operator.migrate(*asked)
-        assert (code, "a is not reached at http://127.0.0.1" in said) == (1, True)
+        assert (code, "a is unreachable at http://127.0.0.1" in said) == (1, True)
         operator.started["a"].kill()
         stack.enter_context(LocalMember(name="a", ports=tuple(operator.ports["a"].numbers)))
         code, said = operator.migrate(*asked)
-        assert (code, "where another cluster answers" in said) == (1, True)
+        assert (code, "another cluster responds there" in said) == (1, True)

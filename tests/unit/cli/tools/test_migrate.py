@@ -1,8 +1,11 @@
 """The decisions of ``migrate``. tests/interop/mixed runs it with real members."""
 
+import re
+
 import pytest
 
 from etcd_pinwheel.cli.exits import Failure
+from etcd_pinwheel.cli.tools.migrate.plan import plan_lines
 from etcd_pinwheel.cli.tools.migrate.steps import (
     Action,
     check_plan,
@@ -10,7 +13,7 @@ from etcd_pinwheel.cli.tools.migrate.steps import (
     next_step,
     replacements,
 )
-from etcd_pinwheel.protos.etcdserverpb import Member
+from etcd_pinwheel.protos.etcdserverpb import Member, StatusResponse
 
 PLAN = replacements(["a", "2"], "d=http://d:1,e=http://e:1, e=https://e:2,")
 
@@ -51,21 +54,21 @@ def test_the_next_step_follows_from_the_members(there, leader, expected):
 @pytest.mark.parametrize(
     ("old", "to", "there", "text"),
     [
-        ("", "", "a", "0 would go, and in --to 0 would come: none"),
-        ("a b", "d=http://d:1", "a b", "2 would go, and in --to 1 would come: d"),
-        ("a", "http://d:1", "a", "in --to is not like"),
-        ("a", "d=d:1", "a", "in --to is not like"),
-        ("a", "d=http://d", "a", "in --to is not like"),
-        ("a", "d=http://d:99999", "a", "in --to is not like"),
+        ("", "", "a", "got 0 old and 0 new"),
+        ("a b", "d=http://d:1", "a b", "got 2 old and 1 new"),
+        ("a", "http://d:1", "a", "--to must look like"),
+        ("a", "d=d:1", "a", "--to must look like"),
+        ("a", "d=http://d", "a", "--to must look like"),
+        ("a", "d=http://d:99999", "a", "--to must look like"),
         ("a", "a=http://d:1", "a", "a is given twice"),
         ("a b", "d=http://d:1,e=http://d:1", "a b", "http://d:1 is given twice"),
-        ("x", "d=http://d:1", "a b", "no member is named x: there are a, b"),
+        ("x", "d=http://d:1", "a b", "no member is named x; the members are a, b"),
         ("a 1", "d=http://d:1,e=http://e:1", "a b", "is given twice"),
         ("b", "d=http://d:1", "a b-", "b is a learner"),
-        ("a", "d=http://b:1", "a b", "the peer URL of d is that of the member b"),
-        ("a", "b=http://d:1", "a b", "a member is named b already"),
+        ("a", "d=http://b:1", "a b", "the peer URL of d belongs to the member b"),
+        ("a", "b=http://d:1", "a b", "a member named b already exists"),
         ("a", "d=http://d:1", "a e?-", "http://e:1 has not started\n.*member remove 5"),
-        ("a", "b=http://b:1", "a b c", "b is a voter already: without a, 2 would be left"),
+        ("a", "b=http://b:1", "a b c", "b is already a voter, so removing a would leave 2"),
     ],
 )
 def test_a_plan_that_does_not_fit_is_refused(old, to, there, text):
@@ -76,3 +79,48 @@ def test_a_plan_that_does_not_fit_is_refused(old, to, there, text):
 
     with pytest.raises(Failure, match=text):
         check()
+
+
+def shown(there, versions):
+    statuses = {
+        member.ID: StatusResponse(version=f"{version}.0", dbSizeQuota=8 << 30)
+        for member, version in zip(members(there), versions.split(), strict=False)
+    }
+    lines = list(plan_lines(PLAN, members(there), statuses))
+    assert max(map(len, lines)) < 80
+    return " ".join(" ".join(lines).split())
+
+
+def test_the_plan_lists_the_steps_in_order_and_the_flags_to_match():
+    text = shown("a b c", "3.7 3.7 3.7")
+    parts = (
+        *("1. Add d", "start d", "Promote d", "endpoint of d", "5. Remove a"),
+        *("Cannot be undone: a can only rejoin", "6. Add e", "Cannot be undone: b can only rejoin"),
+        *("--quota-backend-bytes (currently 8589934592)", "--auth-token", "--election-timeout"),
+    )
+    assert sorted(parts, key=text.index) == list(parts)
+
+
+def test_the_plan_omits_completed_steps():
+    text = shown("b c d e-", "3.7 3.7 3.7 3.7")
+    assert "d has already replaced a. 1. Promote e" in text
+    assert "--auth-token" not in text
+
+
+@pytest.mark.parametrize(
+    ("there", "versions", "expected"),
+    [
+        ("a b", "3.6 3.6", ["b 3.6"]),
+        ("a b c", "3.5 3.6 3.7", ["a 3.5", "b 3.6"]),
+        ("a b c", "3.6 3.6 3.6", []),
+        ("a b d", "3.6 3.6 3.6", []),
+        ("a b", "3.7 3.7", []),
+    ],
+)
+def test_the_plan_says_when_the_cluster_version_rises(there, versions, expected):
+    found = re.findall(r"undone: (\w) is the last member on etcd (\d\.\d)", shown(there, versions))
+    assert list(map(" ".join, found)) == expected
+
+
+def test_the_plan_warns_about_the_cluster_version_when_versions_are_unknown():
+    assert "raises the cluster version" in shown("a b", "")
