@@ -62,7 +62,7 @@ def truncates_without_conflict(patch: Patch) -> None:
         index = previous[0] + len(entries)
         taken = append(log, previous, entries)
         if taken and log.committed <= index < log.last_index:
-            log._cut(index + 1)
+            log._truncate(index + 1)
         return taken
 
     patch(Log, "append", append_and_cut)

@@ -50,7 +50,7 @@ def change_applied_late(patch: Patch) -> None:
 
 def change_before_earlier_one_is_applied(patch: Patch) -> None:
     """10: a leader appends a change while another one is not applied (Ongaro, raft-dev 2015)."""
-    patch(membership, "refusal", lambda node, change: None)
+    patch(membership, "rejection_reason", lambda node, change: None)
 
 
 def new_leader_changes_at_once(patch: Patch) -> None:

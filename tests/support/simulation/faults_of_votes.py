@@ -130,7 +130,7 @@ def reads_before_first_commit_of_term(patch: Patch) -> None:
 
     def request(node: Node, sender: int, context: bytes) -> None:
         if node.is_sole_voter:
-            reads.answer(node, sender, context, node.log.committed)
+            reads.respond(node, sender, context, node.log.committed)
             return
         node.pending_reads.append(
             reads.PendingRead(node.round + 1, sender, context, node.log.committed)
@@ -144,7 +144,7 @@ def reads_without_a_quorum(patch: Patch) -> None:
     """16: a leader answers a read index without confirming that it still leads (Redis-Raft)."""
 
     def request(node: Node, sender: int, context: bytes) -> None:
-        reads.answer(node, sender, context, node.log.committed)
+        reads.respond(node, sender, context, node.log.committed)
 
     patch(reads, "request", request)
 
