@@ -6,7 +6,7 @@ sorted separately. The sample is random, because every n-th row could match a pa
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left
 from operator import itemgetter
 from random import Random
 from typing import Any, Final, TypeAlias
@@ -18,7 +18,7 @@ Row: TypeAlias = tuple[Any, bytes]
 
 ROWS_PER_SLICE: Final = 2_000
 """How many rows to distribute or sort in one slice: a few milliseconds."""
-_SAMPLES_PER_RANGE: Final = 8
+_SAMPLES_PER_BUCKET: Final = 8
 """Enough samples that hardly any range has more than twice the average size."""
 _field = itemgetter(0)
 
@@ -27,21 +27,29 @@ def sort_in_slices(rows: list[Row], *, descending: bool) -> Work[list[bytes]]:
     """Return the items in order; the sort is stable. Empties `rows`."""
     if len(rows) <= ROWS_PER_SLICE:
         return _items_in_order(rows, descending)
-    sampled = _SAMPLES_PER_RANGE * len(rows) // ROWS_PER_SLICE
+    sampled = _SAMPLES_PER_BUCKET * len(rows) // ROWS_PER_SLICE
     sample = sorted(field for field, _ in Random(sampled).choices(rows, k=sampled))
-    bounds = sample[_SAMPLES_PER_RANGE::_SAMPLES_PER_RANGE]
-    ranges: list[list[Row]] = [[] for _ in range(len(bounds) + 1)]
+    bounds = sorted(set(sample[_SAMPLES_PER_BUCKET::_SAMPLES_PER_BUCKET]))
+    # Rows that equal a bound get an odd bucket to themselves. It may be large, but needs no sort.
+    buckets: list[list[Row]] = [[] for _ in range(2 * len(bounds) + 1)]
     for page in drain(rows, ROWS_PER_SLICE):
         for row in page:
-            ranges[bisect_right(bounds, row[0])].append(row)
+            position = bisect_left(bounds, row[0])
+            is_bound = position < len(bounds) and bounds[position] == row[0]
+            buckets[2 * position + is_bound].append(row)
         yield
-    if descending:
-        ranges.reverse()
     in_order: list[bytes] = []
-    for each in ranges:
-        in_order += _items_in_order(each, descending)
-        each.clear()
-        yield
+    numbers = range(len(buckets))
+    for number in reversed(numbers) if descending else numbers:
+        if number % 2:
+            for page in drain(buckets[number], ROWS_PER_SLICE):
+                in_order += [item for _, item in page]
+                if buckets[number]:
+                    yield
+        else:
+            in_order += _items_in_order(buckets[number], descending)
+            buckets[number].clear()
+            yield
     return in_order
 
 

@@ -31,8 +31,9 @@ def test_the_order_is_that_of_python(fields: list[bytes], descending: bool) -> N
     ]
 
 
-def test_every_slice_is_small(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The data has a pattern: the numbers are written backwards."""
+@pytest.mark.parametrize("distinct", [20_000, 2])
+def test_every_slice_is_small(monkeypatch: pytest.MonkeyPatch, distinct: int) -> None:
+    """The data has a pattern (reversed digits), and either no ties or almost only ties."""
     most = 0
 
     def noting(rows: Any, **options: Any) -> list[Any]:
@@ -43,6 +44,6 @@ def test_every_slice_is_small(monkeypatch: pytest.MonkeyPatch) -> None:
         return sorted(rows, **options)
 
     monkeypatch.setattr(module, "sorted", noting, raising=False)
-    rows: list[Row] = [((b"%05d" % number)[::-1], b"") for number in range(20_000)]
+    rows: list[Row] = [((b"%05d" % (number % distinct))[::-1], b"") for number in range(20_000)]
     run_to_end(sort_in_slices(rows, descending=False))
-    assert 0 < most < 8 * 16
+    assert most < 8 * 16
