@@ -13,7 +13,7 @@ from typing import BinaryIO, Final
 from ..latencies import DEFRAGMENT_BOUNDS_SECONDS, Latencies
 from ..mvcc.backend import Bucket, Rows
 from .lmdb_file import BackendDamaged, BackendError, LmdbFile
-from .write_buffer import WriteBatch, changes_between, empty_batch, first_of, merged, merged_batch
+from .write_buffer import WriteBatch, empty_batch, first_of, merged, merged_batch
 
 __all__ = ["MAX_KEY_BYTES", "BackendDamaged", "BackendError", "LmdbBackend", "map_size_for"]
 
@@ -152,10 +152,10 @@ class LmdbBackend:
         """Return pairs as :meth:`..mvcc.backend.Rows.range` does."""
         if self._is_written:
             self._finish_commit()
-        layers = (self._committing, self._current)
         rows = self._file.rows(bucket, start, end)
-        changes = changes_between(layers, bucket, start, end)
-        found = first_of(merged(rows, changes) if changes else rows, limit, limit_bytes)
+        for layer in (self._committing, self._current):
+            rows = merged(rows, layer[bucket].between(start, end))
+        found = first_of(rows, limit, limit_bytes)
         if limit_bytes or len(found) >= _SCANNED_ROWS:
             self._note_scan(found)
         return found

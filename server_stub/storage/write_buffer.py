@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import islice
 from typing import TypeAlias
@@ -12,38 +13,64 @@ Row: TypeAlias = tuple[bytes, bytes]
 Change: TypeAlias = tuple[bytes, bytes | None]
 """A key and its new value; None: the key is deleted."""
 
-WriteBatch: TypeAlias = dict[Bucket, dict[bytes, bytes | None]]
-"""The last change of each key, by bucket; every bucket has an entry."""
+
+class Changes(dict[bytes, bytes | None]):
+    """The last buffered change of each key in one bucket. Keys are never removed.
+
+    A batch that is held for a large transaction may have millions of changes, so a range read must
+    not examine them all. The keys are sorted on demand, and revisions mostly arrive in order.
+    """
+
+    __slots__ = ("_sorted_keys",)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._sorted_keys: list[bytes] = []
+
+    def between(self, start: bytes, end: bytes | None) -> Iterator[Change]:
+        """Yield the changes with start <= key < end, in key order."""
+        keys = self._sorted()
+        stop = len(keys) if end is None else bisect_left(keys, end)
+        for position in range(bisect_left(keys, start), stop):
+            yield keys[position], self[keys[position]]
+
+    def _sorted(self) -> list[bytes]:
+        keys = self._sorted_keys
+        if added := sorted(islice(reversed(self), len(self) - len(keys))):
+            is_in_order = not keys or keys[-1] < added[0]
+            keys += added
+            if not is_in_order:
+                keys.sort()
+        return keys
+
+
+WriteBatch: TypeAlias = dict[Bucket, Changes]
+"""The buffered changes of every bucket."""
 
 
 def empty_batch() -> WriteBatch:
     """Return an empty batch."""
-    return {bucket: {} for bucket in Bucket}
+    return {bucket: Changes() for bucket in Bucket}
 
 
 def merged_batch(older: WriteBatch, newer: WriteBatch) -> WriteBatch:
-    """Return two batches merged into one."""
-    return {bucket: older[bucket] | newer[bucket] for bucket in Bucket}
+    """Return a batch with the changes of both batches."""
+    batch = empty_batch()
+    for bucket, changes in batch.items():
+        changes.update(older[bucket])
+        changes.update(newer[bucket])
+    return batch
 
 
-def changes_between(
-    layers: tuple[WriteBatch, ...], bucket: Bucket, start: bytes, end: bytes | None
-) -> list[Change]:
-    """Return the changes of `layers` (oldest first) at start <= key < end, in key order."""
-    changes: dict[bytes, bytes | None] = {}
-    for layer in layers:
-        changes.update(
-            change
-            for change in layer[bucket].items()
-            if start <= change[0] and (end is None or change[0] < end)
-        )
-    return sorted(changes.items(), key=lambda change: change[0])
+def merged(stored: Iterator[Row], changes: Iterator[Change]) -> Iterator[Row]:
+    """Return the rows of `stored` with `changes` applied. Both must be in key order."""
+    first = next(changes, None)
+    return stored if first is None else _merged(stored, first, changes)
 
 
-def merged(stored: Iterator[Row], changes: list[Change]) -> Iterator[Row]:
-    """Yield the rows of `stored` with `changes` applied; both are in key order."""
-    upcoming = iter(changes)
-    changed = next(upcoming, None)
+def _merged(
+    stored: Iterator[Row], changed: Change | None, upcoming: Iterator[Change]
+) -> Iterator[Row]:
     for row in stored:
         while changed is not None and changed[0] < row[0]:
             yield from _as_row(changed)
