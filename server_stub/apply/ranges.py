@@ -34,7 +34,14 @@ class RangeView(Protocol):
     """A readable state: the store at a revision, or a transaction with its own changes."""
 
     def range_in_slices(
-        self, key: bytes, end: bytes, *, revision: int = 0, limit: int = 0, count_only: bool = False
+        self,
+        key: bytes,
+        end: bytes,
+        *,
+        revision: int = 0,
+        limit: int = 0,
+        count_only: bool = False,
+        descending: bool = False,
     ) -> Work[RangeResult]: ...
 
 
@@ -73,11 +80,18 @@ def read_range_in_slices(view: RangeView, request: RangeRequest) -> Work[RangeAn
     """Answer a range request as :func:`read_range` does, but in slices."""
     key, end, limit = request.key, request.range_end, max(request.limit, 0)
     head = RangeResponse()
-    if request.count_only or (is_in_key_order(request) and not request.keys_only):
+    if request.count_only or not (request.sort_target or has_filters(request)):
         stored = yield from view.range_in_slices(
-            key, end, revision=request.revision, limit=limit, count_only=request.count_only
+            key,
+            end,
+            revision=request.revision,
+            limit=limit,
+            count_only=request.count_only,
+            descending=request.sort_order == RangeRequest.DESCEND,
         )
         values = stored.values
+        if request.keys_only:
+            values = yield from _filter_and_sort(request, values)
         head.more = not request.count_only and 0 < limit < stored.count
     else:
         stored = yield from view.range_in_slices(
@@ -128,13 +142,6 @@ def _prefix(field: int, size: int) -> bytes:
         size >>= 7
     prefix.append(size)
     return bytes(prefix)
-
-
-def is_in_key_order(request: RangeRequest) -> bool:
-    """Whether the answer is the first keys of the range, without filters or sorting."""
-    return not (
-        request.sort_target or request.sort_order == RangeRequest.DESCEND or has_filters(request)
-    )
 
 
 def without_value(pair: KeyValue, request: RangeRequest) -> KeyValue:

@@ -8,8 +8,9 @@ knows this encoding.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from itertools import chain, islice
 from typing import Final, TypeAlias
 
 from .key_index import KeyIndex
@@ -40,6 +41,8 @@ class Index:
         walk."""
         self._recreated: dict[int, set[bytes]] = {}
         """The keys that a revision deleted and then put again, by main revision."""
+        self._keys_changed_at: RevisionKey = b""
+        """The newest revision that created or deleted a key."""
 
     def __len__(self) -> int:
         """Number of keys, including deleted ones until they are compacted."""
@@ -53,7 +56,10 @@ class Index:
     def put(self, key: bytes, revision: RevisionKey) -> tuple[int, int]:
         """Add a put; return the key's create revision and version."""
         entry = self._tree.add(key, revision)
-        return (main_of(revision), 1) if entry is None else self._put_again(key, entry, revision)
+        if entry is not None:
+            return self._put_again(key, entry, revision)
+        self._keys_changed_at = revision
+        return main_of(revision), 1
 
     def add_tombstones(self, keys: Sequence[bytes], revisions: Sequence[RevisionKey]) -> None:
         """Add a tombstone to each of `keys`, which must exist."""
@@ -64,12 +70,15 @@ class Index:
             else:
                 entry.end_generation(revision)
             self._deleted[key] = None
+            self._keys_changed_at = revision
 
     def restore_put(self, key: bytes, revision: RevisionKey, created: int, version: int) -> None:
         """Add a stored put. Earlier revisions of the key may have been compacted."""
         entry = revision if version == 1 else KeyIndex.restored(revision, created, version)
         known = self._tree.add(key, entry)
-        if known is not None and self._put_again(key, known, revision)[1] < version:
+        if known is None:
+            self._keys_changed_at = revision
+        elif self._put_again(key, known, revision)[1] < version:
             index = self._expand(key, self._tree[key])
             index.created, index.version = created, version
 
@@ -89,13 +98,6 @@ class Index:
         entry = self._tree.get(key)
         return None if entry is None else _revision_of(entry, before)
 
-    def keys(self, key: bytes, end: bytes) -> list[bytes]:
-        """Return the keys of a range that exist now."""
-        if not end:
-            return [] if self.get(key) is None else [key]
-        items = self._tree.items(*_bounds(key, end))
-        return [name for name, entry in items if _revision_of(entry, None) is not None]
-
     def revisions(
         self, key: bytes, end: bytes, before: RevisionKey | None = None
     ) -> list[RevisionKey]:
@@ -103,29 +105,38 @@ class Index:
         if not end:
             revision = self.get(key, before)
             return [] if revision is None else [revision]
-        entries = self._entries(key, end)
-        found = (_revision_of(entry, before) for entry in entries)
+        found = (_revision_of(entry, before) for entry in self._tree.values(*_bounds(key, end)))
         return [revision for revision in found if revision is not None]
 
     def revision_slices(
-        self, key: bytes, end: bytes, before: RevisionKey | None
+        self,
+        key: bytes,
+        end: bytes,
+        before: RevisionKey | None,
+        *,
+        descending: bool = False,
+        wanted: int = 0,
     ) -> Iterator[list[RevisionKey]]:
-        """Yield the result of :meth:`revisions` for a large range, in slices.
+        """Yield the result of :meth:`revisions` for a range (not a single key), in slices.
 
-        Keys may be added and removed between two slices.
+        Keys may be added and removed between slices. If the caller needs only the first `wanted`
+        results, the first slice examines only that many keys.
         """
-        for page in self._slices(key, end):
-            found = [_revision_of(entry, before) for _, entry in page]
-            yield [revision for revision in found if revision is not None]
+        for page in self._slices(key, end, before, descending, wanted):
+            yield [revision for _, revision in page]
 
     def key_slices(self, key: bytes, end: bytes) -> Iterator[list[bytes]]:
-        """Yield the result of :meth:`keys`, as :meth:`revision_slices` does."""
-        for page in self._slices(key, end):
-            yield [name for name, entry in page if _revision_of(entry, None) is not None]
+        """Yield the existing keys of a range (not a single key), in slices."""
+        for page in self._slices(key, end, None):
+            yield [name for name, _ in page]
+
+    def has_same_keys_since(self, before: RevisionKey | None) -> bool:
+        """Return whether no key was created or deleted since the state that `before` selects."""
+        return before is None or self._keys_changed_at < before
 
     def count(self, key: bytes, end: bytes, before: RevisionKey | None = None) -> int:
         """Count the keys of a range. Counting a past state is far slower."""
-        if before is not None or not end:
+        if not end or not self.has_same_keys_since(before):
             return len(self.revisions(key, end, before))
         return self.count_with_deleted(key, end) - self.count_deleted(key, end)
 
@@ -141,8 +152,10 @@ class Index:
         self, key: bytes, end: bytes, before: RevisionKey | None, limit: int
     ) -> list[RevisionKey]:
         """Return the first `limit` results of :meth:`revisions`."""
-        found = (_revision_of(entry, before) for entry in self._entries(key, end))
-        return list(islice((revision for revision in found if revision is not None), limit))
+        if not end:
+            return self.revisions(key, end, before)
+        slices = self.revision_slices(key, end, before, wanted=limit)
+        return list(islice(chain.from_iterable(slices), limit))
 
     def recreated_at(self, main: int) -> list[RevisionKey]:
         """Return the revisions of the values that `main` put after deleting the same keys."""
@@ -170,24 +183,55 @@ class Index:
         self._shrink(key, entry)
         return row[:REVISION_KEY_BYTES] in kept
 
-    def _entries(self, key: bytes, end: bytes) -> Iterable[_Entry]:
-        """Return the entries of a range of keys."""
-        if not end:
-            entry = self._tree.get(key)
-            return () if entry is None else (entry,)
-        return self._tree.values(*_bounds(key, end))
+    def _slices(
+        self,
+        key: bytes,
+        range_end: bytes,
+        before: RevisionKey | None,
+        descending: bool = False,
+        wanted: int = 0,
+    ) -> Iterator[list[tuple[bytes, RevisionKey]]]:
+        """Yield the visible keys of a range (not a single key) with their revisions, in slices."""
+        first, end = _bounds(key, range_end)
+        items = self._tree.reversed_items if descending else self._tree.items
+        size = min(wanted or KEYS_PER_SLICE, KEYS_PER_SLICE)
+        while page := list(islice(items(first, end), size)):
+            visible = [
+                (name, revision)
+                for name, entry in page
+                if (revision := _revision_of(entry, before)) is not None
+            ]
+            last = page[-1][0]
+            if not visible and self.has_same_keys_since(before):
+                last = self._last_of_deleted_run(last, descending)
+            yield visible
+            if len(page) < size:
+                return
+            first, end = (first, last) if descending else (_next_after(last), end)
+            size = KEYS_PER_SLICE
 
-    def _slices(self, key: bytes, end: bytes) -> Iterator[list[tuple[bytes, _Entry]]]:
-        """Yield the entries of a range (not of a single key), in slices."""
-        while page := list(islice(self._tree.items(*_bounds(key, end)), KEYS_PER_SLICE)):
-            yield page
-            key = _next_after(page[-1][0])
+    def _last_of_deleted_run(self, key: bytes, descending: bool) -> bytes:
+        """Return the farthest key that is reached from the deleted `key` over deleted keys only.
+
+        A queue leaves long runs of deleted keys. Both maps list the same keys along such a run, so
+        bisection finds its end.
+        """
+        tree, deleted = self._tree, self._deleted
+        in_tree, in_deleted = tree.count(b"", key), deleted.count(b"", key)
+        offsets = range(0, -in_deleted - 1, -1) if descending else range(len(deleted) - in_deleted)
+
+        def is_past_the_run(offset: int) -> bool:
+            return tree.key_at(in_tree + offset) != deleted.key_at(in_deleted + offset)
+
+        length = bisect_left(offsets, True, key=is_past_the_run)
+        return deleted.key_at(in_deleted + offsets[length - 1])
 
     def _put_again(self, key: bytes, entry: _Entry, revision: RevisionKey) -> tuple[int, int]:
         """Add a put to a known key."""
         index = self._expand(key, entry)
         if not index.version:
             del self._deleted[key]
+            self._keys_changed_at = revision
             if index.is_deleted_in(main_of(revision)):
                 self._recreated.setdefault(main_of(revision), set()).add(key)
         return index.put(revision)

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
-from itertools import chain
+from itertools import accumulate, chain
 from typing import Final, Generic, TypeVar
 
 V = TypeVar("V")
 
 LARGEST_LEAF: Final = 512
+_FEW_LEAVES: Final = 16
+"""A count over at most this many leaves adds up their sizes instead of using the offsets."""
 
 
 class SortedMap(Generic[V]):
@@ -30,6 +32,8 @@ class SortedMap(Generic[V]):
         self._keys: list[list[bytes]] = [[]]
         self._values: list[list[V]] = [[]]
         self._length = 0
+        self._offsets: list[int] | None = None
+        """The number of keys before each leaf; computed on demand after the keys change."""
 
     def __len__(self) -> int:
         return self._length
@@ -70,6 +74,7 @@ class SortedMap(Generic[V]):
             raise KeyError(key)
         del keys[at], values[at]
         self._length -= 1
+        self._offsets = None
         if len(keys) < self._largest_leaf // 4:
             self._join(bisect_right(self._starts, key) - 1)
 
@@ -79,6 +84,12 @@ class SortedMap(Generic[V]):
     def items(self, first: bytes = b"", end: bytes | None = None) -> Iterator[tuple[bytes, V]]:
         """Yield the pairs of a range."""
         return chain.from_iterable(zip(*leaf, strict=True) for leaf in self._leaves(first, end))
+
+    def reversed_items(self, first: bytes, end: bytes | None) -> Iterator[tuple[bytes, V]]:
+        """Yield the pairs of a range, last key first."""
+        leaves = self._leaves(first, end, descending=True)
+        pairs = (zip(reversed(keys), reversed(values), strict=True) for keys, values in leaves)
+        return chain.from_iterable(pairs)
 
     def values(self, first: bytes = b"", end: bytes | None = None) -> Iterator[V]:
         """Yield the values of a range."""
@@ -90,7 +101,21 @@ class SortedMap(Generic[V]):
             return 0
         leaf, at = self._place(first)
         last, stop = self._place(end)
-        return sum(map(len, self._keys[leaf:last])) - at + stop
+        if last - leaf <= _FEW_LEAVES:
+            return sum(map(len, self._keys[leaf:last])) - at + stop
+        offsets = self._leaf_offsets()
+        return offsets[last] + stop - offsets[leaf] - at
+
+    def key_at(self, position: int) -> bytes:
+        """Return the key that has `position` keys before it."""
+        offsets = self._leaf_offsets()
+        leaf = bisect_right(offsets, position) - 1
+        return self._keys[leaf][position - offsets[leaf]]
+
+    def _leaf_offsets(self) -> list[int]:
+        if self._offsets is None:
+            self._offsets = list(accumulate(map(len, self._keys), initial=0))
+        return self._offsets
 
     def _find(self, key: bytes) -> tuple[list[bytes], list[V], int]:
         """Return the leaf for a key, and where in it the key is or would be."""
@@ -102,6 +127,7 @@ class SortedMap(Generic[V]):
         keys.insert(at, key)
         values.insert(at, value)
         self._length += 1
+        self._offsets = None
         if len(keys) > self._largest_leaf:
             self._split(bisect_right(self._starts, key) - 1)
 
@@ -112,15 +138,16 @@ class SortedMap(Generic[V]):
         leaf = bisect_right(self._starts, key) - 1
         return leaf, bisect_left(self._keys[leaf], key)
 
-    def _leaves(self, first: bytes, end: bytes | None) -> Iterator[tuple[list[bytes], list[V]]]:
+    def _leaves(
+        self, first: bytes, end: bytes | None, *, descending: bool = False
+    ) -> Iterator[tuple[list[bytes], list[V]]]:
         """Yield the part of each leaf that is in a range."""
-        leaf, at = self._place(first)
-        last, stop = self._place(end)
-        while leaf < last:
-            yield self._keys[leaf][at:], self._values[leaf][at:]
-            leaf, at = leaf + 1, 0
-        if leaf == last:
-            yield self._keys[leaf][at:stop], self._values[leaf][at:stop]
+        first_leaf, start = self._place(first)
+        last_leaf, stop = self._place(end)
+        leaves = range(first_leaf, last_leaf + 1)
+        for leaf in reversed(leaves) if descending else leaves:
+            part = slice(start if leaf == first_leaf else 0, stop if leaf == last_leaf else None)
+            yield self._keys[leaf][part], self._values[leaf][part]
 
     def _split(self, leaf: int) -> None:
         """Make two leaves of one."""

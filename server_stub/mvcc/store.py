@@ -25,7 +25,7 @@ from .hashing import CompactionHash, KVHash, KVHashing, load_unhashed, save_unha
 from .index import FROM_KEY
 from .restoring import Restored, restore
 from .revision import TOMBSTONE_MARK, RevisionKey, main_of, revision_key
-from .slices import BYTES_PER_SLICE, KEYS_PER_SLICE, Work, run_to_end
+from .slices import BYTES_PER_SLICE, Work, run_to_end
 
 _KEY: Final = Bucket.KEY
 _FEW_KEYS: Final = 500
@@ -36,8 +36,7 @@ _KEYS_PER_CHANGE: Final = 40
 """Looking at this many keys takes as long as undoing one change."""
 _BYTES_PER_KEY: Final = 256
 """Reading this many bytes takes as long as looking at one key."""
-_FIRST_VALUES: Final = 16
-"""How many values to read before the first estimate of their size."""
+_MISSING_ROW: Final = "the index refers to a revision that is missing from the B+tree"
 KEPT_HASHES: Final = 10
 """How many hashes of compactions are kept, as in etcd."""
 MAX_PUBLISHED_CHANGES: Final = 1_000
@@ -208,39 +207,54 @@ class Store:
         revision: int,
         limit: int,
         count_only: bool,
+        descending: bool,
     ) -> Work[RangeResult]:
-        """Read as :meth:`_range` does, but in slices if there are many keys."""
-        index = self._index
-        known = index.count_with_deleted(key, end) if end else 1
-        if known <= KEYS_PER_SLICE:
+        """Read like :meth:`_range`, in slices, and from the last key if `descending`."""
+        if not end:
             return self._range(key, end, before, revision, limit, count_only)
         self.counters.ranges += 1
-        if before is None:  # all slices must see the state that the first one sees
-            count: int | None = known - index.count_deleted(key, end)
-            before = revision_key(revision + 1)
-        else:
-            count = self._quick_count(key, end, before)
-        wanted = 0 if count_only else limit if limit > 0 else known
+        count = self._quick_count(key, end, before)
+        before = before or revision_key(revision + 1)  # every slice must read the same state
+        wanted = 0 if count_only else limit if limit > 0 else len(self._index)
+        if count is not None:
+            wanted = min(wanted, count)
+            if not wanted:
+                return RangeResult([], count, revision)
+        slices = self._index.revision_slices(
+            key, end, before, descending=descending, wanted=0 if count is None else wanted
+        )
         values: list[bytes] = []
-        seen, at_once = 0, _FIRST_VALUES
-        for revisions in index.revision_slices(key, end, before):
-            if count is not None and len(values) >= min(wanted, count):
-                return RangeResult(values, count, revision)
+        seen = 0
+        for number, revisions in enumerate(slices):
+            if number:
+                yield from self._pause(before)
             seen += len(revisions)
-            unread = revisions[: wanted - len(values)]
-            while True:
-                read = self._values(unread[:at_once])
-                values += read
-                del unread[:at_once]
-                if read:  # the larger the values, the fewer in a slice
-                    size_bytes = sum(map(len, read))
-                    at_once = min(len(read) * BYTES_PER_SLICE // size_bytes + 1, KEYS_PER_SLICE)
-                yield
-                if main_of(before) <= self.compacted_revision:
-                    raise Refused(COMPACTED)
-                if not unread:
-                    break
+            values += yield from self._values_in_slices(revisions[: wanted - len(values)], before)
+            if count is not None and len(values) == wanted:
+                return RangeResult(values, count, revision)
         return RangeResult(values, seen, revision)
+
+    def _values_in_slices(
+        self, revisions: list[RevisionKey], before: RevisionKey
+    ) -> Work[list[bytes]]:
+        """Return the stored values of `revisions`, pausing after each ``BYTES_PER_SLICE``."""
+        get, size_bytes = self._backend.get, 0
+        values: list[bytes] = []
+        for revision in revisions:
+            if size_bytes >= BYTES_PER_SLICE:
+                size_bytes = 0
+                yield from self._pause(before)
+            value = get(_KEY, revision)
+            assert value is not None, _MISSING_ROW
+            values.append(value)
+            size_bytes += len(value)
+        return values
+
+    def _pause(self, before: RevisionKey) -> Work[None]:
+        """End a slice of a read. Raises ``Refused`` if its revision is compacted meanwhile."""
+        yield
+        if main_of(before) <= self.compacted_revision:
+            raise Refused(COMPACTED)
 
     def range_page(self, key: bytes, end: bytes, *, revision: int, limit: int) -> list[bytes]:
         """Read the first `limit` serialized key-values of a range, without counting the rest.
@@ -345,7 +359,7 @@ class Store:
         with every page. Undoing reads the whole values of the changed keys, so it does not pay if
         the range has few keys or if too much has changed.
         """
-        if before is None or not end:
+        if before is None or not end or self._index.has_same_keys_since(before):
             return self._index.count(key, end, before)
         known = self._index.count_with_deleted(key, end)
         if known <= _FEW_KEYS:
@@ -367,7 +381,7 @@ class Store:
         """Return the stored values of `revisions`."""
         get = self._backend.get
         values = [get(_KEY, revision) for revision in revisions]
-        assert None not in values, "the index has a revision that the B+tree lacks"
+        assert None not in values, _MISSING_ROW
         return values  # type: ignore[return-value]
 
     def _publish(self, changes: list[KeyValue]) -> None:
@@ -396,14 +410,23 @@ class ReadTxn:
         return self._store.compacted_revision
 
     def range_in_slices(
-        self, key: bytes, end: bytes, *, revision: int = 0, limit: int = 0, count_only: bool = False
+        self,
+        key: bytes,
+        end: bytes,
+        *,
+        revision: int = 0,
+        limit: int = 0,
+        count_only: bool = False,
+        descending: bool = False,
     ) -> Work[RangeResult]:
         """Read as :meth:`Store.range` does, in slices.
 
         Raises ``Refused``, also when the revision is compacted during the read.
         """
         before = self._store._bound(revision if revision > 0 else self.revision)
-        return self._store._range_in_slices(key, end, before, self.revision, limit, count_only)
+        return self._store._range_in_slices(
+            key, end, before, self.revision, limit, count_only, descending
+        )
 
 
 class WriteTxn:
@@ -462,12 +485,21 @@ class WriteTxn:
         return self._store._range(key, end, before, self.revision, limit, count_only)
 
     def range_in_slices(
-        self, key: bytes, end: bytes, *, revision: int = 0, limit: int = 0, count_only: bool = False
+        self,
+        key: bytes,
+        end: bytes,
+        *,
+        revision: int = 0,
+        limit: int = 0,
+        count_only: bool = False,
+        descending: bool = False,
     ) -> Work[RangeResult]:
         """Read as :meth:`ReadTxn.range_in_slices` does, with the changes of this transaction."""
         self._operations += 1
         before = self._bound(revision)
-        return self._store._range_in_slices(key, end, before, self.revision, limit, count_only)
+        return self._store._range_in_slices(
+            key, end, before, self.revision, limit, count_only, descending
+        )
 
     def put(self, key: bytes, value: bytes, lease: int = 0) -> None:
         """Set `key` and attach it to `lease`, which must exist (0: no lease)."""
@@ -502,13 +534,15 @@ class WriteTxn:
         """Delete as :meth:`delete_range` does, in slices."""
         self._store.counters.deletes += 1
         self._operations += 1
+        index = self._store._index
         if not end:
-            return self._delete(self._store._index.keys(key, end))
-        deleted = 0
-        for names in self._store._index.key_slices(key, end):
-            if deleted:
+            return 0 if index.get(key) is None else self._delete([key])
+        deleted, count = 0, index.count(key, end)
+        slices = index.key_slices(key, end)
+        while deleted < count:
+            deleted += self._delete(next(slices))
+            if deleted < count:
                 yield
-            deleted += self._delete(names)
         return deleted
 
     def _delete(self, keys: list[bytes]) -> int:

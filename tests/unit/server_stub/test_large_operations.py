@@ -18,7 +18,7 @@ from etcd_pinwheel.server_stub.api.call import Pieces
 from etcd_pinwheel.server_stub.api.header import Headers
 from etcd_pinwheel.server_stub.apply import leases, ranges, sorting
 from etcd_pinwheel.server_stub.member import lifecycle
-from etcd_pinwheel.server_stub.mvcc import index, store
+from etcd_pinwheel.server_stub.mvcc import index
 from etcd_pinwheel.server_stub.replication import consensus
 from etcd_pinwheel.server_stub.services import lease_renewal
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
@@ -31,7 +31,7 @@ LEASE = 7
 @pytest.fixture(autouse=True)
 def small_slices(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make a few keys take as many slices as a million would, one in each turn of the loop."""
-    for module in (index, store, leases):
+    for module in (index, leases):
         monkeypatch.setattr(module, "KEYS_PER_SLICE", 10)
     for module in (ranges, sorting, kv):
         monkeypatch.setattr(module, "ROWS_PER_SLICE", 16)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 
@@ -20,8 +21,7 @@ KEYS = [b"k%02d" % number for number in range(20)]
 
 @pytest.fixture(autouse=True)
 def small_slices(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in (index, store_module):
-        monkeypatch.setattr(module, "KEYS_PER_SLICE", 3)
+    monkeypatch.setattr(index, "KEYS_PER_SLICE", 3)
 
 
 @pytest.fixture
@@ -160,13 +160,10 @@ def test_slices_have_fewer_keys_if_values_are_large(
         put(store, key, bytes(1_000))
     monkeypatch.setattr(index, "KEYS_PER_SLICE", 20)
     monkeypatch.setattr(store_module, "BYTES_PER_SLICE", 3_000)
-    monkeypatch.setattr(store_module, "_FIRST_VALUES", 2)
-    read: list[int] = []
-    values = store._values
-    monkeypatch.setattr(store, "_values", lambda keys: read.append(len(keys)) or values(keys))
-    assert run_to_end(store.read().range_in_slices(*ALL)).count == 20
-    assert sum(read) == 20
-    assert max(read) <= 3
+    get = Mock(wraps=store._backend.get)
+    monkeypatch.setattr(store._backend, "get", get)
+    read_before_each_pause = [get.call_count for _ in store.read().range_in_slices(*ALL)]
+    assert read_before_each_pause == [3, 6, 9, 12, 15, 18]
 
 
 def test_drained_pages_have_fewer_values_if_they_are_large(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -53,7 +53,19 @@ def test_ranges(steps: list[tuple[str, bytes]], first: bytes, end: bytes | None)
     ]
     assert list(made.items(first, end)) == expected
     assert list(made.values(first, end)) == [value for _, value in expected]
+    assert list(made.reversed_items(first, end)) == expected[::-1]
     assert made.count(first, end) == len(expected)
+    assert [made.key_at(position) for position in range(len(made))] == sorted(model)
+
+
+def test_counts_over_many_leaves_follow_changes() -> None:
+    made: SortedMap[int] = SortedMap(largest_leaf=4)
+    for number in range(200):
+        made[b"%03d" % number] = 0
+        assert made.count(b"007") == max(number - 6, 0)
+    for number in range(10, 100):
+        del made[b"%03d" % number]
+        assert made.count(b"007", b"190") == 183 - (number - 9)
 
 
 def test_leaves_are_joined_when_keys_are_gone() -> None:

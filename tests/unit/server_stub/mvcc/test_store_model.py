@@ -18,10 +18,12 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel.protos.errors import COMPACTED, FUTURE_REVISION, Refusal, Refused
 from etcd_pinwheel.protos.mvccpb import KeyValue
+from etcd_pinwheel.server_stub.mvcc import index
 from etcd_pinwheel.server_stub.mvcc import store as store_module
 from etcd_pinwheel.server_stub.mvcc.backend import Backend, Bucket
 from etcd_pinwheel.server_stub.mvcc.compaction import Compaction
 from etcd_pinwheel.server_stub.mvcc.revision import TOMBSTONE_MARK, revision_key
+from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from etcd_pinwheel.server_stub.mvcc.store import Store, WriteTxn
 from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
 from tests.support.effort import scaled
@@ -235,6 +237,11 @@ class Program:
         assert [KeyValue.FromString(value) for value in found.values] == page
         counted = self.store.range(key, end, revision=main, limit=limit, count_only=True)
         assert (counted.kvs, counted.count) == ([], len(expected))
+        last = self.store.read().range_in_slices(
+            key, end, revision=main, limit=limit, descending=True
+        )
+        found = run_to_end(last)
+        assert (found.kvs, found.count) == (expected[::-1][: limit or None], len(expected))
         first = self.store.range_page(key, end, revision=main, limit=limit + 1)
         assert first == [kv.SerializeToString() for kv in expected[: limit + 1]]
 
@@ -327,6 +334,7 @@ def test_in_memory(
     seed: int, few: int, few_keys: int, keys_a_change: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as small:
+        small.setattr(index, "KEYS_PER_SLICE", 1 + seed % 4)
         small.setattr(store_module, "_FEW_CHANGES", few)
         small.setattr(store_module, "_FEW_KEYS", few_keys)
         small.setattr(store_module, "_KEYS_PER_CHANGE", keys_a_change)
