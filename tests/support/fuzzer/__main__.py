@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import logging
 import sys
 import time
 
@@ -27,6 +28,7 @@ def main() -> int:
     add("--compare-from", type=int, metavar="N", help="compare after every request from the Nth")
     arguments = parser.parse_args()
     arguments.without = tuple(arguments.without)
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s", datefmt="%X")
     run, started = Run(Options(**vars(arguments))), time.monotonic()
     try:
         run.execute()

@@ -50,6 +50,12 @@ def member_update_with_invalid_urls(request: Request) -> bool:
     return not urls or any(url in INVALID_URLS for url in urls)
 
 
+def name_too_long_for_bbolt(request: Request) -> bool:
+    """A name is a bbolt key, and every etcd exits when it fails to store one."""
+    is_add = request.rpc in (rpcs.AUTH_USER_ADD, rpcs.AUTH_ROLE_ADD)
+    return is_add and len(request.message.name) > 32_768
+
+
 class RecreatingRevisions:
     """The revisions in which a txn may have deleted a key and put it again.
 
@@ -82,6 +88,7 @@ RULES: dict[Callable[[Request], bool], tuple[str, ...]] = {
     read_that_may_fail_in_a_write_txn: ("3.5", "3.6"),
     put_that_keeps_part_of_a_deleted_key: _ALL_RELEASES,
     member_update_with_invalid_urls: _ALL_RELEASES,
+    name_too_long_for_bbolt: _ALL_RELEASES,
 }
 """Each rule, and the releases that need it."""
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+import time
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -16,7 +18,10 @@ from .generator import Generator
 from .messages import Request, request
 from .values import Values
 
+log = logging.getLogger(__name__)
+
 ROUND_SIZE = 250
+_SLOW_SECONDS = 3
 _ROUNDS_PER_LEASE_COMPARISON = 8
 """Comparing lease details moves the leadership, which extends every lease. Some must expire."""
 _ROUNDS_PER_OUTAGE = 12
@@ -102,6 +107,7 @@ class Run:
                 self._restart(cluster)
             self._compare(cluster, is_last or number % _ROUNDS_PER_LEASE_COMPARISON == 0)
             self._clear_alarms(cluster)
+            log.info("the members agree after %d requests", self.sent)
 
     def _send(self, cluster: Cluster, sent: Request) -> None:
         if sent.rpc is rpcs.KV_COMPACT:
@@ -117,7 +123,12 @@ class Run:
             if sent.member < ETCDS:
                 return
         self.sent += 1
+        started = time.monotonic()
         self._in_flight.append((self.sent, sent, cluster.start(sent)))
+        if (seconds := time.monotonic() - started) > _SLOW_SECONDS:
+            log.info(
+                "#%d took %.0f s on %s: %s", self.sent, seconds, cluster.label(sent.member), sent
+            )
         if not sent.is_concurrent:
             self._collect(cluster)
             if self.options.compare_from is not None and self.sent >= self.options.compare_from:
