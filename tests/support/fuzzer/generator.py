@@ -59,7 +59,9 @@ class Generator:
     def round(self, size: int) -> Iterator[Request]:
         """Yield the setup of a round, and then ``size`` random requests."""
         v = self._values
-        yield from map(self._routed, self._setup())
+        for made in self._setup():
+            made.is_setup = True
+            yield self._routed(made)
         groups = [self._kv_types(), self._lease_types(), self._auth_types(), self._cluster_types()]
         favored = v.choice(groups[:3])
         weights = {
@@ -116,8 +118,8 @@ class Generator:
             yield request(rpcs.AUTH_USER_CHANGE_PASSWORD, name=user, password=PASSWORD)
             for role in v.sample(ROLES, 2):
                 yield request(rpcs.AUTH_USER_GRANT_ROLE, user=user, role=role)
-        for lease_id in v.sample(LEASE_IDS, 4):
-            yield request(rpcs.LEASE_LEASE_GRANT, ID=lease_id, TTL=v.choice((1, 600)))
+        for lease_id in v.sample(LEASE_IDS, 6):
+            yield request(rpcs.LEASE_LEASE_GRANT, ID=lease_id, TTL=v.choice((1, 600, 600)))
         yield request(rpcs.AUTH_AUTH_ENABLE if v.chance(0.75) else rpcs.AUTH_AUTH_DISABLE)
 
     def _during_alarm(self, alarm: Request, weights: dict[Any, float]) -> Iterator[Request]:
@@ -151,10 +153,10 @@ class Generator:
     def _put(self) -> _Fields:
         v = self._values
         put: _Fields = {"key": v.key(), "prev_kv": v.chance(0.2)}
-        put |= {"ignore_value": v.chance(0.04), "ignore_lease": v.chance(0.04)}
+        put |= {"ignore_value": v.chance(0.03), "ignore_lease": v.chance(0.03)}
         if not put["ignore_value"] or v.chance(0.1):
             put["value"] = v.value()
-        if v.chance(0.02 if put["ignore_lease"] else 0.2):
+        if v.chance(0.02 if put["ignore_lease"] else 0.15):
             put["lease"] = v.lease_id()
         return put
 
@@ -175,7 +177,7 @@ class Generator:
         return fields
 
     def _revision(self) -> int:
-        offset = self._values.choice((0, 0, -1, -2, -5, -20, -100, 1, 2))
+        offset = self._values.choice((0, 0, 0, -1, -1, -2, -5, -20, 1, 2))
         return self._values.number(self._view.revision + offset)
 
     def _compare(self) -> _Fields:
@@ -231,7 +233,7 @@ class Generator:
     def _lease_types(self) -> dict[Callable[[], Request], float]:
         v = self._values
         types = {
-            self._grant_lease: 4,
+            self._grant_lease: 3,
             lambda: self._by_anyone(rpcs.LEASE_LEASE_REVOKE, {"ID": v.lease_id()}): 2,
             lambda: self._by_anyone(rpcs.LEASE_LEASE_KEEP_ALIVE, {"ID": v.lease_id()}): 0.5,
         }
@@ -239,7 +241,7 @@ class Generator:
 
     def _grant_lease(self) -> Request:
         v = self._values
-        if v.chance(0.2):  # The member picks the ID. No request revokes the lease, so it expires.
+        if v.chance(0.35):  # The member picks the ID. No request revokes the lease, so it expires.
             return self._by_anyone(rpcs.LEASE_LEASE_GRANT, {"TTL": v.choice((-1, 0, 1, 3))})
         ttl = v.number(v.choice((0, 1, 3, 60, 600, 9_000_000_000)))
         return self._by_anyone(rpcs.LEASE_LEASE_GRANT, {"ID": v.lease_id(), "TTL": ttl})

@@ -68,6 +68,15 @@ class Request:
     """Raw fields to append to ``message``."""
     is_concurrent: bool = False
     """Whether the next request is sent without waiting for the response to this one."""
+    is_setup: bool = False
+    """Whether the request only makes sure that something exists, and so often fails."""
+
+    @property
+    def kind(self) -> str:
+        """The row of the summary that counts this request."""
+        if self.is_setup:
+            return "(setup of a round)"
+        return f"{self.rpc.name} (deep)" if self.depth else self.rpc.name
 
     def serialize(self) -> bytes:
         data: bytes = self.message.SerializeToString() + self.suffix

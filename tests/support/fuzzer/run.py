@@ -138,8 +138,7 @@ class Run:
         for number, sent, wait in self._in_flight:
             outcome = wait()
             self._recreating.record(sent, outcome, cluster.view.revision)
-            name = f"{sent.rpc.name} (deep)" if sent.depth else sent.rpc.name
-            (self.failed if outcome.error else self.succeeded)[name] += 1
+            (self.failed if outcome.error else self.succeeded)[sent.kind] += 1
             if outcome.error:
                 self.errors[outcome.error[:90]] += 1
             self._history.append((number, cluster.label(sent.member), sent, outcome))
