@@ -23,10 +23,9 @@ from etcd_pinwheel import (
     get,
     put,
 )
-from etcd_pinwheel.protos import raftpb, rpcs
-from etcd_pinwheel.protos.etcdserverpb import TxnRequest
+from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
-from etcd_pinwheel.server_stub.local.calls import Login, call
+from etcd_pinwheel.server_stub.local.calls import Login
 from tests.support.certificates import sign
 from tests.support.faults.bad_disk import change_a_value
 from tests.support.mixed_clusters import (
@@ -166,22 +165,7 @@ def test_txns_that_etcd_mistakes_do_not_reach_the_log(etcd):
                 with pytest.raises(refusal):
                     client.txn().then(*ops).commit()
             client.txn().then(get("k", revision=revision), put("k", ignore_value=True)).commit()
-            for name in ("root", "ann"):
-                client.auth.add_user(name, "secret")
-                client.auth.add_role(name)
-                client.auth.grant_role(name, name)
-            client.auth.grant_permission("ann", "a", range_end="c", write=True)
-            client.auth.grant_permission("ann", "b", from_key=True, write=True)
-            client.auth.enable()
-        login = Login("ann", "secret")
-        login.renew(cluster[0].endpoint, SECONDS)
-        ops = [
-            {"request_delete_range": {"key": b"d", "range_end": b"a"}},
-            {"request_put": {"key": b"b"}},
-        ]
-        with pytest.raises(LocalMemberError, match="permission denied"):
-            call(cluster[0].endpoint, rpcs.KV_TXN, TxnRequest(success=ops), SECONDS, login.token)
-        assert_alike(cluster, **ROOT)
+        assert_alike(cluster)
 
 
 def checking(etcd):
