@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Final, TypeVar, cast
 
 from ...protos import rpcs
-from ...protos.errors import COMPACTED, Refused
+from ...protos.errors import COMPACTED, FUTURE_REVISION, Refused
 from ...protos.etcdserverpb import (
     CompactionRequest,
     CompactionResponse,
@@ -215,13 +215,13 @@ class KV:
 
     async def Txn(self, request: TxnRequest, call: Call) -> TxnResponse | Pieces:
         """Execute a txn; one that only reads does not go through the log."""
-        await self._proposals.check_room(txn_cost(request))
+        await self._proposals.check_room(await self._slices.run(txn_cost(request)))
         await self._check_txn(request)
         if is_read_only(request):
             with self._proposals.durations.timed("readonly_txn"):
                 if not is_serializable(request):
                     await self._catch_up(call)
-                self._authorizer.check_txn(call.user, request)
+                run_to_end(self._authorizer.check_txn(call.user, request))
                 reply, answers = await self._read(lambda: self._writes.read_txn(request))
                 self._authorizer.check_current(call.user)
             self._headers.fill(reply.header)
@@ -245,7 +245,7 @@ class KV:
 
     async def _propose_txn(self, request: TxnRequest, call: Call) -> TxnResponse:
         if not self._kinds.are_all_bundled:
-            txn_compat.check_puts(request)
+            await self._slices.run(txn_compat.check_puts(request))
         entry = call.user.signed(InternalRaftRequest(txn=request))
         response = cast("TxnResponse", await self._proposals.propose(entry))
         self._headers.fill(response.header)
@@ -257,6 +257,11 @@ class KV:
     async def Compact(self, request: CompactionRequest, call: Call) -> CompactionResponse:
         """Compact old revisions; if the request says so, wait until they are deleted."""
         entry = call.user.signed(InternalRaftRequest(compaction=request))
+        if not self._kinds.are_all_bundled:
+            await self._reads.barrier()  # only an applied revision can be examined
+            if request.revision > self._store.revision:
+                raise Refused(FUTURE_REVISION)
+            entry.compaction.revision = self._store.safe_compaction_for_etcd(request.revision)
         reply = cast("CompactionResponse", await self._proposals.propose(entry))
         if request.physical:
             await self._compactor.finished()

@@ -9,27 +9,37 @@ from typing import Final
 
 from ...protos.errors import KEY_NOT_FOUND, Refused
 from ...protos.etcdserverpb import RequestOp, TxnRequest, TxnResponse
-from ..apply.txn import nested_txns
 from ..mvcc.index import FROM_KEY
+from ..mvcc.slices import Pacer, Work
 
 CHECKS_ALL_RANGES: Final = (3, 7)
 """The first release in which every member checks the top-level ranges of a transaction."""
 
 
-def check_puts(request: TxnRequest) -> None:
+def check_puts(request: TxnRequest) -> Work[None]:
     """Reject a put that keeps the value or lease of a key that the same branch may delete.
 
     etcd's validation overlooks a deletion without an end. Every etcd member then panics on the
     entry, and again at each restart.
     """
+    pacer = Pacer()
     for branch in (request.success, request.failure):
+        kept: list[bytes] = []
+        deleted_from: list[bytes] = []
         ops = list(branch)
-        for nested in (op.request_txn for op in branch if op.HasField("request_txn")):
-            ops += [op for txn in nested_txns(nested) for op in (*txn.success, *txn.failure)]
-        puts = (op.request_put for op in ops)
-        last = max((put.key for put in puts if put.ignore_value or put.ignore_lease), default=None)
-        deletions = (op.request_delete_range for op in ops)
-        if last and any(each.range_end == FROM_KEY and each.key <= last for each in deletions):
+        while ops:
+            op = ops.pop()
+            kind = op.WhichOneof("request")
+            if kind == "request_txn":
+                ops += (*op.request_txn.success, *op.request_txn.failure)
+            elif kind == "request_put":
+                if op.request_put.ignore_value or op.request_put.ignore_lease:
+                    kept.append(op.request_put.key)
+            elif op.request_delete_range.range_end == FROM_KEY:
+                deleted_from.append(op.request_delete_range.key)
+            if pacer.is_due():
+                yield
+        if kept and deleted_from and min(deleted_from) <= max(kept):
             raise Refused(KEY_NOT_FOUND)
 
 

@@ -63,8 +63,8 @@ class _Kind(NamedTuple):
     """How the applier handles one kind of request."""
 
     apply: _Apply
-    cost: Callable[[Any], int] | None = None
-    """Its cost in bytes for the quota; None: none, it may free space."""
+    cost: Callable[[Any], int] = lambda _: 0
+    """The request's quota cost in bytes. A transaction's cost is computed in slices instead."""
     changes_data: bool = True
     """Whether it is refused while the cluster is corrupt."""
 
@@ -114,12 +114,10 @@ class Applier:
         self.term = 0
         self._read_position()
         leases = Leases(backend, store, lessor)
-        self._txn_without_caller = _Kind(
-            lambda request, _: self.writes.txn(request, skip_ranges=True), txn_cost
-        )
+        self._txn_without_caller = _Kind(lambda txn, _: self.writes.txn(txn, skip_ranges=True))
         self._kinds: dict[str, _Kind] = {
             "put": _Kind(_short(lambda request, _: self.writes.put(request)), put_cost),
-            "txn": _Kind(lambda request, _: self.writes.txn(request), txn_cost),
+            "txn": _Kind(lambda request, _: self.writes.txn(request)),
             "delete_range": _Kind(lambda request, _: self.writes.delete_range(request)),
             "lease_grant": _Kind(self._dated(_short(leases.grant)), _lease_cost),
             "lease_revoke": _Kind(self._dated(leases.revoke)),
@@ -224,13 +222,11 @@ class Applier:
             self.on_auth_revision_exceeded(request.header)
         if kind.changes_data and CORRUPT_ALARM in self.alarms.active:
             raise Refused(CORRUPT)
-        cost = 0 if kind.cost is None else kind.cost(message)
+        cost = (yield from txn_cost(message)) if name == "txn" else kind.cost(message)
         if cost and NOSPACE in self.alarms.active:
             raise Refused(NO_SPACE)
-        if name not in WITHOUT_EFFECT:
-            self.authorizer.check_entry(name, request, message)
-        if kind.cost is None:
-            return (yield from kind.apply(message, now))
+        if self.auth.is_enabled and name not in WITHOUT_EFFECT:
+            yield from self.authorizer.check_entry(name, request, message)
         has_room = self.quota.has_room_for(cost)
         reply = yield from kind.apply(message, now)
         if not has_room:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from ...protos.etcdserverpb import PutRequest, TxnRequest
 from ..mvcc.backend import Backend
+from ..mvcc.slices import Pacer, Work
 
 PUT_OVERHEAD_BYTES: Final = 256
 """etcd's cost of a key in addition to its own bytes: index, revision and protobuf framing."""
@@ -18,24 +19,36 @@ def put_cost(request: PutRequest) -> int:
     return PUT_OVERHEAD_BYTES + len(request.key) + len(request.value)
 
 
-def txn_cost(request: TxnRequest) -> int:
-    """Return the cost in bytes of the more expensive branch, including nested transactions."""
-    # Each row has a transaction, its parent's branch costs, and its branch in that parent
-    total = [0]
-    rows = [(request, total, 0)]
-    costs: list[list[int]] = []
-    for txn, _, _ in rows:  # grows while it is read, because recursion would limit the depth
-        costs.append([0, 0])
-        for branch, ops in enumerate((txn.success, txn.failure)):
+def txn_cost(request: TxnRequest) -> Work[int]:
+    """Return the cost in bytes of the more expensive branch, including nested transactions.
+
+    It does not recurse, because etcd commits transactions of any depth.
+    """
+    txns = [_TxnCost(request, parent=None, parent_branch=0, branches=[0, 0])]
+    pacer = Pacer()
+    for txn in txns:  # grows by the nested transactions
+        for branch, ops in enumerate((txn.request.success, txn.request.failure)):
             for op in ops:
                 kind = op.WhichOneof("request")
                 if kind == "request_put":
-                    costs[-1][branch] += put_cost(op.request_put)
+                    txn.branches[branch] += put_cost(op.request_put)
                 elif kind == "request_txn":
-                    rows.append((op.request_txn, costs[-1], branch))
-    for (_, parent, branch), own in zip(reversed(rows), reversed(costs), strict=True):
-        parent[branch] += max(own)
-    return total[0]
+                    txns.append(_TxnCost(op.request_txn, txn.branches, branch, [0, 0]))
+                if pacer.is_due():
+                    yield
+    for txn in reversed(txns):
+        if txn.parent is not None:
+            txn.parent[txn.parent_branch] += max(txn.branches)
+    return max(txns[0].branches)
+
+
+class _TxnCost(NamedTuple):
+    request: TxnRequest
+    parent: list[int] | None
+    """The ``branches`` of the enclosing transaction."""
+    parent_branch: int
+    branches: list[int]
+    """The costs of the success and failure branches, so far."""
 
 
 class Quota:

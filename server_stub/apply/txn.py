@@ -12,7 +12,7 @@ comparison can cover the whole store.
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
 
@@ -77,17 +77,6 @@ class Path:
 
     succeeded: bool
     steps: list[Step]
-
-
-def nested_txns(request: TxnRequest) -> Iterator[TxnRequest]:
-    """Yield a transaction and all transactions in either of its branches, parents first."""
-    pending = [request]
-    while pending:
-        txn = pending.pop()
-        yield txn
-        pending += [
-            op.request_txn for op in (*txn.success, *txn.failure) if op.HasField("request_txn")
-        ]
 
 
 def choose(state: State, request: TxnRequest) -> Work[Path]:

@@ -12,6 +12,7 @@ from typing import Any, Final, Protocol
 from ...protos import errors as refusals
 from ...protos import etcdserverpb as pb
 from ...protos.errors import Refused
+from ..mvcc.slices import Pacer, Work
 from .names import decode_name
 from .store import AuthStore
 from .user import ROOT_NAME, User
@@ -55,18 +56,16 @@ class Authorizer:
             **dict.fromkeys(store.changes, self._only_root),
             "put": self._check_put,
             "delete_range": self._check_delete,
-            "txn": self.check_txn,
             "lease_revoke": lambda user, request: self.check_lease_writes(user, request.ID),
             "alarm": self._check_alarm,
         }
 
-    def check_entry(self, name: str, entry: pb.InternalRaftRequest, request: Any) -> None:
-        """Raise ``Refused`` if the user in an entry may not do what it asks for.
-
-        ``name`` is the field of the entry that has the request.
-        """
-        if self._store.is_enabled:
-            user = User(decode_name(entry.header.username), entry.header.auth_revision)
+    def check_entry(self, name: str, entry: pb.InternalRaftRequest, request: Any) -> Work[None]:
+        """Raise ``Refused`` unless an entry's user may make ``request``, its field ``name``."""
+        user = User(decode_name(entry.header.username), entry.header.auth_revision)
+        if name == "txn":
+            yield from self.check_txn(user, request)
+        else:
             self._rules[name](user, request)
 
     def check_root(self, user: User) -> None:
@@ -158,11 +157,12 @@ class Authorizer:
         if request.prev_kv:
             self.check_read(user, request.key, request.range_end)
 
-    def check_txn(self, user: User, request: pb.TxnRequest) -> None:
+    def check_txn(self, user: User, request: pb.TxnRequest) -> Work[None]:
         """Raise ``Refused`` unless a user may run every operation in every branch."""
         if not self._store.is_enabled:
             return
         leases: set[int] = set()
+        pacer = Pacer()
         pending = [request]  # no recursion: etcd commits transactions of any depth
         while pending:
             txn = pending.pop()
@@ -179,8 +179,12 @@ class Authorizer:
                     self._check_delete(user, op.request_delete_range)
                 elif kind == "request_txn":
                     pending.append(op.request_txn)
+            if pacer.is_due(len(txn.compare) + len(txn.success) + len(txn.failure)):
+                yield
         for lease_id in leases:
             self.check_lease_writes(user, lease_id)
+            if pacer.is_due(len(self._leases.keys_of(lease_id))):
+                yield
 
     def _check_alarm(self, user: User, request: pb.AlarmRequest) -> None:
         """Allow every alarm entry: etcd raises NOSPACE in the name of whoever hit the quota."""

@@ -13,6 +13,7 @@ from ...protos.etcdserverpb import CompactionRequest, InternalRaftRequest
 from ..auth.user import MEMBER
 from ..mvcc.store import Store
 from ..raft.core import Raft
+from ..services.member_kinds import MemberKinds
 from ..services.proposals import Proposals
 
 log = logging.getLogger(__name__)
@@ -27,12 +28,15 @@ async def compact_automatically(
     store: Store,
     raft: Raft,
     proposals: Proposals,
+    kinds: MemberKinds,
     clock: Callable[[], float],
 ) -> None:
     """Compact whenever ``retention`` says so and this member leads, forever."""
     while True:
         revision = retention.due(store.revision, clock())
         if revision is not None and raft.is_leader:
+            if not kinds.are_all_bundled:
+                revision = store.safe_compaction_for_etcd(revision)
             await _compact(revision, proposals, retention.mode)
         await asyncio.sleep(retention.interval_seconds)
 

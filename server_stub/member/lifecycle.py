@@ -193,7 +193,11 @@ def _start_background_tasks(member: Member, tls: PeerTls, *, is_founding: bool) 
     start(member.divergence.run())
     _start_corruption_checks(member)
     if retention is not None:
-        start(compact_automatically(retention, member.store, raft, member.proposals, member.clock))
+        start(
+            compact_automatically(
+                retention, member.store, raft, member.proposals, member.kinds, member.clock
+            )
+        )
 
 
 def _start_corruption_checks(member: Member) -> None:

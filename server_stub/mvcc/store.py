@@ -268,6 +268,16 @@ class Store:
         """Return a write transaction, to be used in a ``with`` statement. Only one may be open."""
         return WriteTxn(self)
 
+    def safe_compaction_for_etcd(self, revision: int) -> int:
+        """Return the highest revision up to `revision` that an etcd can compact to.
+
+        etcd loses the new value if it compacts to exactly the revision that deleted a key and put
+        it again, and it exits on the next read of that key.
+        """
+        while revision > self.compacted_revision and self._index.recreated_at(revision):
+            revision -= 1
+        return revision
+
     def compact(self, revision: int, *, is_legacy: bool = False) -> Compaction:
         """Compact the store to `revision`; return the work of deleting the older revisions.
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import grpc
 import pytest
 
-from etcd_pinwheel import NoSpace, PermissionDenied, get, put
+from etcd_pinwheel import NoSpace, PermissionDenied, delete, get, put
 from etcd_pinwheel.server_stub.local import LocalCluster
 from tests.support.mixed_clusters import ROOT, SECONDS, STEADY, assert_alike, client_of, enable_auth
 from tests.support.server_stub.raw_protobuf import ODD_FIELDS, deep_txn, field, tag
@@ -41,6 +41,12 @@ def test_unusual_requests_leave_both_kinds_running_and_equal(etcd):
             send(theirs, "Put", field(1, name.encode()) + unknown)  # 3.7 rejects some
         lease_as_fixed32 = tag(3, 5) + bytes(4)
         assert send(ours, "Put", field(1, b"mistyped") + lease_as_fixed32) is None
+        with client_of(ours) as client:
+            client.put("z", "old")
+            client.compact(
+                client.txn().then(delete("z", from_key=True), put("z")).commit().revision,
+                physical=True,
+            )
         add_app(ours)
         assert "user name is empty" in send(theirs, "Txn", deep_txn(120, b"no login"))
 
@@ -52,7 +58,12 @@ def test_unusual_requests_leave_both_kinds_running_and_equal(etcd):
         assert_alike(cluster, **ROOT)
         with client_of(theirs, **ROOT) as root:
             found = {each.key for each in root.range("/", from_key=True).kvs}
-        assert found - {name.encode() for name in ODD_FIELDS} == {b"/app/y", b"deep", b"mistyped"}
+        assert found - {name.encode() for name in ODD_FIELDS} == {
+            b"/app/y",
+            b"deep",
+            b"mistyped",
+            b"z",
+        }
 
 
 def test_the_alarm_of_a_user_who_reaches_the_quota_stops_writes_everywhere(etcd):

@@ -11,6 +11,7 @@ from etcd_pinwheel.server_stub.auth.authorizer import Authorizer
 from etcd_pinwheel.server_stub.auth.tokens import SimpleTokens
 from etcd_pinwheel.server_stub.auth.user import ANYBODY
 from etcd_pinwheel.server_stub.lease.lessor import Lease, Lessor
+from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from etcd_pinwheel.server_stub.mvcc.store import Store
 from etcd_pinwheel.server_stub.mvcc.watch_stream import ALL_WATCHERS, WatchBatch, WatchStream
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
@@ -119,14 +120,14 @@ def permission_checked_before_and_not_at_apply(patch: Patch) -> None:
         user = service._identify(operation) or ANYBODY
         name = next(field.name for field, _ in request.ListFields() if field.name != "header")
         try:
-            check(rights, name, user.signed(request), getattr(request, name))
+            run_to_end(check(rights, name, user.signed(request), getattr(request, name)))
         except Refused:
             operation.fails("refused")
         else:
             write(service, operation)
 
     patch(Service, "write", checked_first)
-    patch(Authorizer, "check_entry", lambda *_: None)
+    patch(Authorizer, "check_entry", lambda *_: ())
 
 
 def token_outlives_its_user(patch: Patch) -> None:

@@ -22,6 +22,7 @@ from etcd_pinwheel.server_stub.apply.quota import Quota, txn_cost
 from etcd_pinwheel.server_stub.apply.requests import WITHOUT_EFFECT, UnknownRequest
 from etcd_pinwheel.server_stub.cluster.membership import ClusterMember
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
+from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from tests.support.server_stub.machine import Machine, put
 from tests.support.server_stub.memory_backend import MemoryBackend
 
@@ -236,8 +237,8 @@ def test_a_transaction_costs_its_more_expensive_branch() -> None:
 
     put_op: dict[str, Any] = {"request_put": {"key": b"kk", "value": b"vvv"}}
     request = TxnRequest(success=[put_op], failure=[put_op, {"request_txn": {"success": [put_op]}}])
-    assert txn_cost(request) == 2 * (256 + 5)
-    assert txn_cost(TxnRequest(success=[{"request_range": {"key": b"k"}}])) == 0
+    assert run_to_end(txn_cost(request)) == 2 * (256 + 5)
+    assert run_to_end(txn_cost(TxnRequest(success=[{"request_range": {"key": b"k"}}]))) == 0
 
 
 class Sized(MemoryBackend):

@@ -5,14 +5,25 @@ from google.protobuf.message import DecodeError
 
 from etcd_pinwheel.protos.errors import NO_SPACE, USER_EMPTY, Refused
 from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmRequest, InternalRaftRequest, TxnRequest
+from etcd_pinwheel.server_stub.api.txn_compat import check_puts
 from etcd_pinwheel.server_stub.apply.lenient_parser import merge_leniently
+from etcd_pinwheel.server_stub.apply.quota import txn_cost
 from etcd_pinwheel.server_stub.apply.requests import parse_request
+from etcd_pinwheel.server_stub.auth.user import User
 from etcd_pinwheel.server_stub.mvcc.slices import KEYS_PER_SLICE, run_to_end
 from tests.support.server_stub.machine import Machine, put
 from tests.support.server_stub.raw_protobuf import ODD_FIELDS, deep_txn, field, tag
 
 PUT, TXN = 4, 6
 """Field numbers in ``InternalRaftRequest``."""
+
+
+def machine_with_root():
+    machine = Machine()
+    machine(auth_user_add={"name": "root", "options": {"no_password": True}})
+    machine(auth_user_grant_role={"user": "root", "role": "root"})
+    machine(auth_enable={})
+    return machine
 
 
 def apply(machine, data):
@@ -31,13 +42,9 @@ def test_a_deep_txn_is_applied(depth):
 
 @pytest.mark.parametrize("refusal", [USER_EMPTY, NO_SPACE])
 def test_a_deep_txn_is_checked_down_to_its_last_level(refusal):
-    machine = Machine()
+    machine = machine_with_root()
     if refusal is NO_SPACE:
         machine(alarm={"action": AlarmRequest.ACTIVATE, "alarm": NOSPACE})
-    else:
-        machine(auth_user_add={"name": "root", "options": {"no_password": True}})
-        machine(auth_user_grant_role={"user": "root", "role": "root"})
-        machine(auth_enable={})
     with pytest.raises(Refused) as caught:
         apply(machine, field(TXN, deep_txn(3000, b"k")))
     assert (caught.value.refusal, machine.store.revision) == (refusal, 1)
@@ -109,3 +116,16 @@ def test_ranges_are_checked_but_not_read_without_a_caller():
     with pytest.raises(Refused):
         apply_txn(3, 99)
     assert machine.store.revision == 3
+
+
+def test_the_cost_and_the_permissions_of_a_long_txn_are_checked_in_slices():
+    machine = machine_with_root()
+    puts = [{"request_put": {"key": b"k"}}] * 100
+    request = TxnRequest(success=[{"request_txn": {"success": puts}}] * 50)
+    root = User("root", machine.applier.auth.revision)
+    for work in (
+        txn_cost(request),
+        check_puts(request),
+        machine.applier.authorizer.check_txn(root, request),
+    ):
+        assert sum(1 for _ in work) == 5000 // KEYS_PER_SLICE
