@@ -35,6 +35,9 @@ from .version import SERVER_VERSION
 log = logging.getLogger(__name__)
 
 FORCED_EXIT_CODE: Final = 1
+GC_THRESHOLD: Final = 10_000
+"""Net allocations between garbage collections. Python's default is so low that each batch of
+requests starts a collection, which finds only objects that are still in use."""
 
 _CONFIG_ERRORS: Final = (StartError, CannotListen, TlsError, TokenKeyError)
 _DISK_ERRORS: Final = (DataDirError, WalCorrupt, WalFailed, BackendError, SnapshotFailed)
@@ -85,6 +88,7 @@ async def serve(settings: Settings) -> None:
     server = Server(settings)
     if await completes(server.start(), before=stop.wait()):
         gc.freeze()  # spares the collector the walk over a large index
+        gc.set_threshold(GC_THRESHOLD)
         urls = [url.text for url in settings.listen_client_urls]
         log.info("ready to serve client requests", extra={"urls": urls})
         _log_security(settings)
