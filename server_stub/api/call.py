@@ -106,6 +106,9 @@ class Method:
     check: Callable[[Any], object] | None = None
     """Raises ``Refused`` for invalid arguments, and may be async. As in etcd, that error takes
     precedence over an authentication error."""
+    is_light: bool = False
+    """Whether it can run as a :class:`..light_tasks.LightTask`, which rules out
+    ``asyncio.timeout`` and ``asyncio.wait_for`` in everything that it awaits."""
     counts: Counts = field(default_factory=Counts, compare=False)
     parse: Callable[[bytes], Any] | None = None
     """Replaces the request type's ``FromString``."""

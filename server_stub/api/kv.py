@@ -87,9 +87,9 @@ class KV:
     def methods(self) -> tuple[Method, ...]:
         """The RPCs of the service."""
         return (
-            Method(rpcs.KV_RANGE, self.Range, check_range),
+            Method(rpcs.KV_RANGE, self.Range, check_range, is_light=True),
             Method(rpcs.KV_RANGE_STREAM, self.RangeStream, check_stream),
-            Method(rpcs.KV_PUT, self.Put, check_put),
+            Method(rpcs.KV_PUT, self.Put, check_put, is_light=True),
             Method(rpcs.KV_DELETE_RANGE, self.DeleteRange, check_delete),
             Method(rpcs.KV_TXN, self.Txn, self._check_txn),
             Method(rpcs.KV_COMPACT, self.Compact),

@@ -20,6 +20,7 @@ from ...http2.server import ServerSide
 from ...http2.stream import Stream
 from ...protos.errors import Code, Refusal, Refused
 from ..api.call import Call, Method, Pieces
+from ..light_tasks import LightTask
 from .context import FrontContext
 from .rejections import CONTENT_TYPE, status_fields, trailers_only
 from .request_head import RequestHead
@@ -61,6 +62,7 @@ class Connection(Protocol):
     """What a call needs from its connection."""
 
     context: FrontContext
+    loop: asyncio.AbstractEventLoop
     http2: ServerSide[RequestHead]
     peer: str
     common_name: str
@@ -94,7 +96,7 @@ class GrpcCall(Stream):
         self._encoding = head.encoding
         self._reader: grpc_wire.MessageReader | None = None
         self._buffered_bytes = 0
-        self.task: asyncio.Task[None] | None = None
+        self.task: asyncio.Task[None] | LightTask | None = None
         self._drained: asyncio.Future[None] | None = None
         self._head_sent = False
         self.finished = False
@@ -210,7 +212,9 @@ class GrpcCall(Stream):
             self._buffered_bytes = 0
 
     def _cancel(self) -> None:
-        if self.task is not None and not self.task.done():
+        if isinstance(self.task, LightTask):
+            self.task.cancel()
+        elif self.task is not None and not self.task.done():
             # A task cancelled before its first step does not reach the ``finally`` of ``_run``.
             self.task.add_done_callback(lambda _: self._connection.running.discard(self))
             self.task.cancel()
@@ -222,7 +226,10 @@ class GrpcCall(Stream):
         counts.started += 1
         counts.count_version(str(self.call.metadata.get("client-api-version", "unknown")))
         self._connection.running.add(self)
-        self.task = _spawn(self._run(request))
+        work = self._run(request)
+        self.task = (
+            LightTask(work, self._connection.loop) if self._method.is_light else _spawn(work)
+        )
 
     async def _run(self, request: Any) -> None:
         try:

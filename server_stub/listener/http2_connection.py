@@ -56,15 +56,15 @@ class Http2Connection(asyncio.Protocol):
         self.peer = ""
         self.common_name = ""
         self.is_secure = False
-        self._loop = asyncio.get_running_loop()
-        self.http2 = server_side(self, context.limits, self._loop.time)
+        self.loop = asyncio.get_running_loop()
+        self.http2 = server_side(self, context.limits, self.loop.time)
         self._transport: asyncio.Transport | None = None
         self._ended = False
         """Whether the connection neither reads nor sends any more."""
         self._flush_scheduled = False
         self._write_waiters: list[asyncio.Future[None]] = []
         self._buffered_bytes = 0
-        self._last_heard = self._loop.time()
+        self._last_heard = self.loop.time()
         self._head_timer: asyncio.TimerHandle | None = None
         self._keepalive_timer: asyncio.TimerHandle | None = None
         self._linger_timer: asyncio.TimerHandle | None = None
@@ -82,8 +82,8 @@ class Http2Connection(asyncio.Protocol):
         self.is_secure = transport.get_extra_info("ssl_object") is not None
         self.context.connections.add(self)
         limits = self.context.limits
-        self._head_timer = self._loop.call_later(limits.head_seconds, self._on_head_overdue)
-        self._keepalive_timer = self._loop.call_later(
+        self._head_timer = self.loop.call_later(limits.head_seconds, self._on_head_overdue)
+        self._keepalive_timer = self.loop.call_later(
             limits.keepalive_interval_seconds, self._keep_alive
         )
         self.flush_soon()
@@ -91,7 +91,7 @@ class Http2Connection(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         if self._ended:
             return
-        self._last_heard = self._loop.time()
+        self._last_heard = self.loop.time()
         self.context.traffic.received += len(data)
         try:
             self.http2.receive(data)
@@ -145,11 +145,11 @@ class Http2Connection(asyncio.Protocol):
         """Write at the end of this turn of the loop, together with everything else sent in it."""
         if not self._flush_scheduled:
             self._flush_scheduled = True
-            self._loop.call_soon(self._flush)
+            self.loop.call_soon(self._flush)
 
     def next_write(self) -> asyncio.Future[None]:
         """Return a future that is done after the next write; never, on a lost connection."""
-        waiter = self._loop.create_future()
+        waiter = self.loop.create_future()
         self._write_waiters.append(waiter)
         return waiter
 
@@ -190,7 +190,7 @@ class Http2Connection(asyncio.Protocol):
         GOAWAY is sent twice (RFC 9113, 6.8), so that calls sent before the first one arrives are
         still served.
         """
-        end = self._loop.time() + grace_seconds
+        end = self.loop.time() + grace_seconds
         if not self._ended:
             self.http2.goaway(ErrorCode.NO_ERROR, "", last_stream_id=frames.MAX_STREAM_ID)
             self.http2.outbox.send_frame(frames.ping(_DRAIN_PING))
@@ -200,7 +200,7 @@ class Http2Connection(asyncio.Protocol):
             self._drain_acknowledged.set()
             self.http2.goaway(ErrorCode.NO_ERROR, "")
             self._flush()
-            await _wait(self._idle, end - self._loop.time())
+            await _wait(self._idle, end - self.loop.time())
         if not self._ended:
             for stream in list(self.http2.streams.values()):
                 if isinstance(stream, GrpcCall):
@@ -209,9 +209,9 @@ class Http2Connection(asyncio.Protocol):
         await _wait(self._lost, self.context.limits.linger_seconds)
         if self._transport is not None:
             self._transport.abort()
-        tasks = [call.task for call in self.running if call.task is not None]
+        tasks = [call.task for call in self.running if isinstance(call.task, asyncio.Task)]
         if tasks:
-            await asyncio.wait(tasks, timeout=max(end - self._loop.time(), _CANCEL_SECONDS))
+            await asyncio.wait(tasks, timeout=max(end - self.loop.time(), _CANCEL_SECONDS))
 
     def abort(self) -> None:
         """Close at once."""
@@ -252,7 +252,7 @@ class Http2Connection(asyncio.Protocol):
                 self._head_timer = None
         elif self._head_timer is None:
             seconds = self.context.limits.head_seconds
-            self._head_timer = self._loop.call_later(seconds, self._on_head_overdue)
+            self._head_timer = self.loop.call_later(seconds, self._on_head_overdue)
 
     def _on_head_overdue(self) -> None:
         self._fail(ErrorCode.ENHANCE_YOUR_CALM, "headers took too long")
@@ -260,13 +260,13 @@ class Http2Connection(asyncio.Protocol):
     def _keep_alive(self) -> None:
         """Ping the client if nothing has arrived for the keep-alive interval."""
         limits = self.context.limits
-        remaining = self._last_heard + limits.keepalive_interval_seconds - self._loop.time()
+        remaining = self._last_heard + limits.keepalive_interval_seconds - self.loop.time()
         if remaining > 0:
-            self._keepalive_timer = self._loop.call_later(remaining, self._keep_alive)
+            self._keepalive_timer = self.loop.call_later(remaining, self._keep_alive)
             return
         self.http2.outbox.send_frame(frames.ping(_KEEPALIVE_PING))
         self._flush()
-        self._keepalive_timer = self._loop.call_later(
+        self._keepalive_timer = self.loop.call_later(
             limits.keepalive_timeout_seconds, self._check_alive, self._last_heard
         )
 

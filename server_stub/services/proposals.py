@@ -40,6 +40,7 @@ from ..apply.applied_entry import AppliedEntry
 from ..apply.applier import Applier
 from ..auth.user import MEMBER
 from ..latencies import DISK_BOUNDS_SECONDS, LatenciesByKind
+from ..light_tasks import Wakeups
 from ..raft.core import ProposalDropped, Raft, Role
 from .request_ids import RequestIds
 from .timeouts import NOT_PROPOSED, Timeouts
@@ -119,6 +120,7 @@ class Proposals:
         self._queued: deque[bytes] = deque()
         self._queued_changes: deque[raftpb.ConfChange] = deque()
         self._loop = asyncio.get_running_loop()
+        self._wakeups = Wakeups(self._loop)
         self._alarms_to_raise: set[asyncio.Task[None]] = set()
         self.is_fenced = False
         """Whether this member has diverged; see :mod:`.fence`."""
@@ -174,7 +176,7 @@ class Proposals:
         data = request.SerializeToString()
         if len(data) > self._max_request_bytes:
             raise Refused(REQUEST_TOO_LARGE)
-        reply: asyncio.Future[Message] = self._loop.create_future()
+        reply: asyncio.Future[Message] = self._wakeups.create_future()
         self._waiting[data] = _Waiter(request, reply, self._clock())
         return data, reply
 

@@ -42,6 +42,7 @@ from ...protos.errors import (
 )
 from ..apply.applier import Applier
 from ..latencies import APPLY_BOUNDS_SECONDS, LatenciesByKind
+from ..light_tasks import Wakeups
 from ..raft.core import Raft, ReadState
 from ..raft.messages import NO_MEMBER
 
@@ -237,6 +238,7 @@ class Reads:
             first_id, timeout_seconds=timeout_seconds
         )
         self._loop = asyncio.get_running_loop()
+        self._wakeups = Wakeups(self._loop)
         self._alone_from: int | None = None
         """The commit index from which on this member has been the whole cluster, if it is."""
         self._wants_to_ask = False
@@ -264,7 +266,7 @@ class Reads:
         """Wait for the answer to the next question, and for the applier if ``applied``."""
         if self._is_stopped:
             raise Refused(STOPPED)
-        ticket: asyncio.Future[None] = self._loop.create_future()
+        ticket: asyncio.Future[None] = self._wakeups.create_future()
         self._queue.join(ticket, self._clock(), applied=applied)
         if not self._wants_to_ask:
             self._wants_to_ask = True

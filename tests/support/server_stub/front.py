@@ -138,10 +138,10 @@ async def serve() -> AsyncIterator[Serve]:
     """Start fronts, and close them at the end."""
     async with AsyncExitStack() as stack:
 
-        async def start(ssl: Any = None, **limits: Any) -> Served:
+        async def start(ssl: Any = None, *, is_light: bool = False, **limits: Any) -> Served:
             services = Services()
             methods = [
-                Method(rpcs.KV_PUT, services.put),
+                Method(rpcs.KV_PUT, services.put, is_light=is_light),
                 Method(rpcs.MAINTENANCE_SNAPSHOT, services.snapshot),
                 Method(rpcs.WATCH_WATCH, services.watch),
             ]

@@ -230,7 +230,9 @@ async def test_a_lost_connection_cancels_its_methods(served: Any) -> None:
     await services.until(lambda: services.cancelled == 3)
 
 
-async def test_the_server_enforces_the_deadline(served: Any, raw: Any) -> None:
+@pytest.mark.parametrize("is_light", [False, True])
+async def test_the_server_enforces_the_deadline(serve: Any, raw: Any, is_light: bool) -> None:
+    served = await serve(is_light=is_light)
     client = await raw(served)
     fields = [*client_fields(), ("grpc-timeout", "50m")]
     begun = time.monotonic()
@@ -241,6 +243,8 @@ async def test_the_server_enforces_the_deadline(served: Any, raw: Any) -> None:
     assert trailers["grpc-message"] == "context deadline exceeded"
     assert trailers[":status"] == "200"
     await served.services.until(lambda: served.services.cancelled == 1)
+    await client.round_trip()
+    assert not any(connection.running for connection in served.front._context.connections)
 
 
 async def test_a_finished_call_does_not_expire(served: Any, raw: Any) -> None:
