@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -39,7 +39,7 @@ from ...protos.etcdserverpb import (
 from ...protos.rpc import Rpc
 from ..auth.keys import FROM_KEY, is_well_formed
 from ..auth.names import build, decode_name, encode_name, entry_for, parse_either, strings_of
-from ..auth.rules import ETCD_RULES, exceeds, has_same_range
+from ..auth.rules import exceeds, has_same_range
 from ..auth.user import ROOT_NAME
 from ..services.authentication import Authenticator
 from ..services.passwords import Passwords
@@ -217,7 +217,7 @@ class Auth:
         granted = request.perm
         for _ in range(_GRANT_ATTEMPTS):
             must_revoke = is_well_formed(granted.key, granted.range_end) and exceeds(
-                ETCD_RULES.grant(self._permissions(request.name), granted), granted
+                self._store.rules.grant(self._permissions(request.name), granted), granted
             )
             response: AuthRoleGrantPermissionResponse = await (
                 self._revoke_and_grant(request, call)
@@ -239,15 +239,15 @@ class Auth:
         """Propose both entries at once, so that canceling the call cannot separate them."""
         revoke = build(AuthRoleRevokePermissionRequest, role=decode_name(request.name))
         revoke.key, revoke.range_end = request.perm.key, request.perm.range_end
-        revoked, response = await asyncio.gather(
+        results: Sequence[object] = await asyncio.gather(
             self._propose("auth_role_revoke_permission", revoke, call),
             self._propose("auth_role_grant_permission", request, call),
             return_exceptions=True,
         )
-        if isinstance(response, BaseException):
-            raise response
-        if isinstance(revoked, Refused) and revoked.refusal is PERMISSION_NOT_GRANTED:
-            return response
-        if isinstance(revoked, BaseException):
+        revoked, granted = results
+        if isinstance(granted, BaseException):
+            raise granted
+        was_absent = isinstance(revoked, Refused) and revoked.refusal is PERMISSION_NOT_GRANTED
+        if isinstance(revoked, BaseException) and not was_absent:
             raise revoked
-        return response
+        return granted
