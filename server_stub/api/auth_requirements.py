@@ -1,4 +1,4 @@
-"""Which calls need a user while authentication is on, and which need root."""
+"""The credentials that each RPC requires while authentication is enabled."""
 
 from __future__ import annotations
 
@@ -9,26 +9,26 @@ from typing import Final
 from ...protos import rpcs
 
 
-class Need(Enum):
-    """What a caller must be, before its request is looked at."""
+class Requirement(Enum):
+    """The check of a caller that precedes an RPC's handler."""
 
-    NOBODY = auto()
-    """Anybody may call."""
-    ANYBODY = auto()
-    """Anybody may call, but a token must be valid: the request itself decides who may make it."""
-    EACH = auto()
-    """As ANYBODY, but the stream checks the token again with each of its requests."""
+    NONE = auto()
+    """The caller is not identified."""
+    OPTIONAL_USER = auto()
+    """A token is optional, but must be valid. The handler or the applier checks permissions."""
+    PER_MESSAGE = auto()
+    """Like OPTIONAL_USER, but the stream's handler checks the token for each request."""
     USER = auto()
-    """Any user."""
+    """The caller must be authenticated."""
     ROOT = auto()
-    """A user with the role root."""
+    """The caller must have the root role."""
 
 
-NEEDS: Final[Mapping[str, Need]] = {
-    rpc.path: need
-    for need, group in {
-        Need.NOBODY: (rpcs.AUTH_AUTHENTICATE,),
-        Need.ANYBODY: (
+REQUIREMENTS: Final[Mapping[str, Requirement]] = {
+    rpc.path: requirement
+    for requirement, group in {
+        Requirement.NONE: (rpcs.AUTH_AUTHENTICATE,),
+        Requirement.OPTIONAL_USER: (
             rpcs.AUTH_AUTH_STATUS,
             rpcs.AUTH_AUTH_ENABLE,
             rpcs.AUTH_AUTH_DISABLE,
@@ -56,8 +56,8 @@ NEEDS: Final[Mapping[str, Need]] = {
             rpcs.ELECTION_PROCLAIM,
             rpcs.ELECTION_RESIGN,
         ),
-        Need.EACH: (rpcs.WATCH_WATCH, rpcs.LEASE_LEASE_KEEP_ALIVE),
-        Need.USER: (
+        Requirement.PER_MESSAGE: (rpcs.WATCH_WATCH, rpcs.LEASE_LEASE_KEEP_ALIVE),
+        Requirement.USER: (
             rpcs.LEASE_LEASE_GRANT,
             rpcs.LEASE_LEASE_REVOKE,
             rpcs.LEASE_LEASE_TIME_TO_LIVE,
@@ -68,7 +68,7 @@ NEEDS: Final[Mapping[str, Need]] = {
             rpcs.LOCK_LOCK,
             rpcs.ELECTION_CAMPAIGN,
         ),
-        Need.ROOT: (
+        Requirement.ROOT: (
             rpcs.KV_COMPACT,
             rpcs.CLUSTER_MEMBER_ADD,
             rpcs.CLUSTER_MEMBER_REMOVE,
@@ -84,4 +84,4 @@ NEEDS: Final[Mapping[str, Need]] = {
     }.items()
     for rpc in group
 }
-"""By the path of the RPC; the health service, which is not etcd's, is open to all."""
+"""By RPC path. The gRPC health service is not listed, because it is open to all callers."""

@@ -1,7 +1,7 @@
-"""Refuses what learners do not serve, who may not call, and who requires a leader in vain.
+"""Server interceptor for learner restrictions, authentication and require-leader.
 
-etcd does this in its interceptors. Here every :class:`Method` is wrapped once, when the services
-are made. The wrapper of a unary method is a plain function, so an accepted call costs two checks.
+Each :class:`Method` is wrapped once, when the services are created. The wrapper of a unary method
+is a plain function, so it adds no coroutine to a call that needs no authentication.
 """
 
 from __future__ import annotations
@@ -26,97 +26,97 @@ from ..raft.core import Raft
 from ..raft.messages import NO_MEMBER
 from ..services.authentication import Authenticator
 from ..services.stream_cutoff import StreamCutoff
-from .auth_requirements import NEEDS, Need
+from .auth_requirements import REQUIREMENTS, Requirement
 from .call import Call, Method
 from .validation import is_read_only, is_serializable
 
 
-class Served(IntEnum):
+class LearnerLevel(IntEnum):
     """The lowest setting of ``--learner-reads`` at which a learner serves a request."""
 
     AS_ETCD = 0
-    """``none``: what etcd's learners serve too."""
+    """``none``: the requests that etcd's learners also serve."""
     STALE = 1
-    """``stale``: what the learner can answer from its own state, however old that is."""
+    """``stale``: reads of the learner's own state, however old it is."""
     LINEARIZABLE = 2
-    """``linearizable``: what needs the leader's read index, too."""
+    """``linearizable``: also reads that need the leader's read index."""
     NEVER = 3
 
 
-LEARNER_READS: Final[Mapping[str, Served]] = {
-    "none": Served.AS_ETCD,
-    "stale": Served.STALE,
-    "linearizable": Served.LINEARIZABLE,
+LEARNER_READS: Final[Mapping[str, LearnerLevel]] = {
+    "none": LearnerLevel.AS_ETCD,
+    "stale": LearnerLevel.STALE,
+    "linearizable": LearnerLevel.LINEARIZABLE,
 }
 
 
-def _range(request: RangeRequest) -> Served:
-    return Served.AS_ETCD if request.serializable else Served.LINEARIZABLE
+def _range(request: RangeRequest) -> LearnerLevel:
+    return LearnerLevel.AS_ETCD if request.serializable else LearnerLevel.LINEARIZABLE
 
 
-def _range_stream(request: RangeRequest) -> Served:
-    return Served.STALE if request.serializable else Served.LINEARIZABLE
+def _range_stream(request: RangeRequest) -> LearnerLevel:
+    return LearnerLevel.STALE if request.serializable else LearnerLevel.LINEARIZABLE
 
 
-def _txn(request: TxnRequest) -> Served:
+def _txn(request: TxnRequest) -> LearnerLevel:
     if not is_read_only(request):
-        return Served.NEVER
-    return Served.STALE if is_serializable(request) else Served.LINEARIZABLE
+        return LearnerLevel.NEVER
+    return LearnerLevel.STALE if is_serializable(request) else LearnerLevel.LINEARIZABLE
 
 
-def _member_list(request: MemberListRequest) -> Served:
-    return Served.LINEARIZABLE if request.linearizable else Served.STALE
+def _member_list(request: MemberListRequest) -> LearnerLevel:
+    return LearnerLevel.LINEARIZABLE if request.linearizable else LearnerLevel.STALE
 
 
-def _always(served: Served) -> Callable[[Any], Served]:
-    return lambda request: served
+def _always(level: LearnerLevel) -> Callable[[Any], LearnerLevel]:
+    return lambda request: level
 
 
-ON_A_CLIENT: Final = ("/v3lockpb.", "/v3electionpb.")
-"""Services that etcd runs on a client of its own: of what that is refused, they keep the text only,
-and send it as Unknown."""
+_CLIENT_BACKED_SERVICES: Final = ("/v3lockpb.", "/v3electionpb.")
+"""The services that etcd implements with an internal client. Their errors keep the message but have
+the code UNKNOWN."""
 
-LEARNER_SERVES: Final[Mapping[str, Callable[[Any], Served]]] = {
+LEARNER_SERVES: Final[Mapping[str, Callable[[Any], LearnerLevel]]] = {
     rpcs.KV_RANGE.path: _range,
     rpcs.KV_RANGE_STREAM.path: _range_stream,
     rpcs.KV_TXN.path: _txn,
-    rpcs.WATCH_WATCH.path: _always(Served.STALE),
+    rpcs.WATCH_WATCH.path: _always(LearnerLevel.STALE),
     rpcs.CLUSTER_MEMBER_LIST.path: _member_list,
-    rpcs.MAINTENANCE_STATUS.path: _always(Served.AS_ETCD),
-    rpcs.MAINTENANCE_SNAPSHOT.path: _always(Served.AS_ETCD),
-    rpcs.MAINTENANCE_HASH_KV.path: _always(Served.STALE),
+    rpcs.MAINTENANCE_STATUS.path: _always(LearnerLevel.AS_ETCD),
+    rpcs.MAINTENANCE_SNAPSHOT.path: _always(LearnerLevel.AS_ETCD),
+    rpcs.MAINTENANCE_HASH_KV.path: _always(LearnerLevel.STALE),
 }
-"""What a learner serves at all; everything else is refused at every setting.
+"""The RPCs that a learner can serve. It rejects all others at every setting.
 
-A watch on a learner gets every event in order, as on any member that lags. The health service is
-left out: a balancer that asks it would then send writes, too.
+A watch on a learner gets every event in order, as on any lagging member. The health service is
+excluded, because a balancer that saw a healthy learner would also send it writes.
 """
 
 
 def guarded(
     method: Method, raft: Raft, cutoff: StreamCutoff, access: Authenticator, learner_reads: str
 ) -> Method:
-    """Return `method` behind the guard; ``learner_reads`` is the setting of that name."""
-    need = NEEDS.get(method.rpc.path, Need.NOBODY)
-    asks_user = need not in (Need.NOBODY, Need.EACH)
-    needs = LEARNER_SERVES.get(method.rpc.path, _always(Served.NEVER))
+    """Wrap `method` in the interceptor. ``learner_reads`` is the value of ``--learner-reads``."""
+    requirement = REQUIREMENTS.get(method.rpc.path, Requirement.NONE)
+    identifies_caller = requirement not in (Requirement.NONE, Requirement.PER_MESSAGE)
+    level_of = LEARNER_SERVES.get(method.rpc.path, _always(LearnerLevel.NEVER))
     serve, allowed = method.serve, LEARNER_READS[learner_reads]
-    loses_codes = method.rpc.path.startswith(ON_A_CLIENT)
+    loses_codes = method.rpc.path.startswith(_CLIENT_BACKED_SERVICES)
 
     def check(request: Any, call: Call) -> None:
         """Raise ``Refused`` if the call must not be served."""
-        if raft.is_learner and needs(request) > allowed:
+        if raft.is_learner and level_of(request) > allowed:
             raise Refused(NOT_SUPPORTED_FOR_LEARNER)
         if call.requires_leader and raft.leader == NO_MEMBER:
             raise Refused(NO_LEADER)
 
     async def identify(request: Any, call: Call) -> None:
-        """Find out who calls. Raises ``Refused`` for a user who may not."""
+        """Set ``call.user``, or raise ``Refused`` if the caller fails the requirement."""
         try:
             call.user = await access.user_of(call.metadata, call.common_name)
-            if need is Need.ROOT:
+            if requirement is Requirement.ROOT:
                 access.authorizer.check_root(call.user)
-            elif need is Need.USER:
+            elif requirement is Requirement.USER:
                 access.authorizer.check_known(call.user)
         except Refused:
             if method.check is not None and isawaitable(checking := method.check(request)):
@@ -129,51 +129,52 @@ def guarded(
 
     async def serve_stream_of_user(request: Any, call: Call) -> AsyncGenerator[Any, None]:
         await identify(request, call)
-        async with aclosing(serve(request, call)) as replies:
-            async for reply in replies:
-                yield reply
+        async with aclosing(serve(request, call)) as responses:
+            async for response in responses:
+                yield response
 
     def serve_unary(request: Any, call: Call) -> Any:
         if raft.is_learner or call.requires_leader:
             check(request, call)
-        reply = (serve_user if access.is_on and asks_user else serve)(request, call)
-        return _without_code(reply) if loses_codes else reply
+        response = (serve_user if access.is_on and identifies_caller else serve)(request, call)
+        return _without_code(response) if loses_codes else response
 
     def serve_stream(request: Any, call: Call) -> Any:
         try:
             check(request, call)
         except Refused as refused:
-            return _refusing(refused)
-        replies = (serve_stream_of_user if access.is_on and asks_user else serve)(request, call)
+            return _failing_stream(refused)
+        handler = serve_stream_of_user if access.is_on and identifies_caller else serve
+        responses = handler(request, call)
         if loses_codes:
-            replies = _stream_without_code(replies)
-        return cutoff.while_led(replies) if call.requires_leader else replies
+            responses = _stream_without_code(responses)
+        return cutoff.while_led(responses) if call.requires_leader else responses
 
     return replace(method, serve=serve_stream if method.rpc.server_streaming else serve_unary)
 
 
-async def _without_code(reply: Awaitable[Any]) -> Any:
+async def _without_code(response: Awaitable[Any]) -> Any:
     try:
-        return await reply
+        return await response
     except Refused as refused:
         raise _as_unknown(refused) from refused
 
 
-async def _stream_without_code(replies: AsyncGenerator[Any, None]) -> AsyncGenerator[Any, None]:
+async def _stream_without_code(responses: AsyncGenerator[Any, None]) -> AsyncGenerator[Any, None]:
     try:
-        async with aclosing(replies):
-            async for reply in replies:
-                yield reply
+        async with aclosing(responses):
+            async for response in responses:
+                yield response
     except Refused as refused:
         raise _as_unknown(refused) from refused
 
 
 def _as_unknown(refused: Refused) -> Refused:
-    if refused.refusal.code is Code.DEADLINE_EXCEEDED:  # Go's own error, which keeps its code
+    if refused.refusal.code is Code.DEADLINE_EXCEEDED:  # a Go context error, which keeps its code
         return refused
     return Refused(Refusal(Code.UNKNOWN, refused.refusal.text))
 
 
-async def _refusing(refused: Refused) -> AsyncGenerator[Any, None]:
+async def _failing_stream(refused: Refused) -> AsyncGenerator[Any, None]:
     raise refused
     yield  # makes it a generator

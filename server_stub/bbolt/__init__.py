@@ -1,6 +1,6 @@
-"""Files of bbolt, the B+tree that etcd keeps its store in: written and read in one go.
+"""A streaming reader and writer for bbolt, the B+tree file format of etcd's store.
 
-A file is a row of pages. Two of them say where the tree begins; its leaves have the keys in order,
-and its branches the first key of each page below. A bucket is a tree of its own, whose root is a
-value in the main one. See :mod:`.pages`, :mod:`.writer` and :mod:`.reader`.
+A file is a sequence of pages. Two meta pages point to the root. Leaf pages hold the keys in order,
+and branch pages hold the first key of each child. Each bucket is a tree whose root is a value in
+the top-level tree. See :mod:`.pages`, :mod:`.writer` and :mod:`.reader`.
 """

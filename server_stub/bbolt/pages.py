@@ -1,4 +1,4 @@
-"""The layout of pages. Source: bbolt's page.go, bucket.go and meta.go, version 2 of the format."""
+"""The page layout. Source: bbolt's page.go, bucket.go and meta.go, version 2 of the format."""
 
 from __future__ import annotations
 
@@ -6,24 +6,24 @@ import struct
 from typing import Final
 
 PAGE_BYTES: Final = 4096
-"""What this server writes; files of other machines may have larger pages."""
+"""The page size that this server writes. Files from other machines may have larger pages."""
 MAGIC: Final = 0xED0CDAED
 VERSION: Final = 2
 
 BRANCH, LEAF, META, FREELIST = 0x01, 0x02, 0x04, 0x10
-"""The kinds of pages."""
+"""The page types."""
 IS_BUCKET: Final = 1
-"""The flag of a value in a leaf that is a bucket."""
+"""The flag of a leaf element whose value is a bucket."""
 INLINE: Final = 0
-"""In place of a bucket's root: its one leaf follows in the value."""
+"""The root page of an inline bucket, whose only leaf follows its header in the value."""
 
-page_header = struct.Struct("<QHHI")  # number, kind, count of elements, further pages
-leaf_element = struct.Struct("<IIII")  # flags, place of the key, sizes of key and value
-branch_element = struct.Struct("<IIQ")  # place of the key, its size, page
+page_header = struct.Struct("<QHHI")  # page ID, type, element count, overflow pages
+leaf_element = struct.Struct("<IIII")  # flags, key offset, key size, value size
+branch_element = struct.Struct("<IIQ")  # key offset, key size, child page ID
 bucket_header = struct.Struct("<QQ")  # root page, sequence
 meta = struct.Struct("<IIIIQQQQQ")
-"""Magic, version, page size, flags, the main tree's bucket header, the page of the freelist, the
-number of pages, and the transaction."""
+"""Magic, version, page size, flags, the root bucket's header, the freelist's page ID, the page
+count and the transaction ID."""
 checksum = struct.Struct("<Q")
 
 _FNV_OFFSET: Final = 0xCBF29CE484222325

@@ -1,7 +1,7 @@
-"""Reads a bbolt file, one page at a time.
+"""A reader for bbolt files that visits one page at a time.
 
-Pages that contradict each other are an error. Damage within a key or value is not found: bbolt has
-no checksum of them, but snapshots end with one.
+Inconsistent pages raise an error. Corruption inside a key or value goes undetected, because bbolt
+has no checksums for data. A snapshot's trailing SHA-256 covers that.
 """
 
 from __future__ import annotations
@@ -35,11 +35,11 @@ Row = tuple[bytes, bytes]
 
 
 class BboltDamaged(Exception):
-    """A file that is no bbolt file, or a damaged one."""
+    """A file that is corrupt or not in bbolt format."""
 
 
 class BboltReader:
-    """A file, open for reading, for use in a ``with`` statement by one thread."""
+    """A context manager for reading a bbolt file from a single thread."""
 
     def __init__(self, path: Path) -> None:
         """Open a file. Raises ``BboltDamaged``, ``OSError``."""
@@ -72,7 +72,7 @@ class BboltReader:
         return self._pages * self._page_bytes
 
     def rows(self, bucket: bytes) -> Iterator[Row]:
-        """Yield the keys and values of a bucket in order; none if it does not exist.
+        """Yield the keys and values of a bucket in order. A missing bucket yields nothing.
 
         Raises ``BboltDamaged``.
         """
@@ -90,7 +90,7 @@ class BboltReader:
         yield from _in_order(rows, where)
 
     def _newest_meta(self) -> tuple[int, int, int]:
-        """Return page size, root page and number of pages, of the last transaction."""
+        """Return the page size, root page and page count of the latest transaction."""
         found = []
         for offset in (0, *_PAGE_SIZES):
             start = offset + page_header.size
@@ -108,21 +108,21 @@ class BboltReader:
                 raise BboltDamaged(f"it has pages of {page_bytes} bytes")
             found.append((transaction, page_bytes, root, pages))
         if not found:
-            raise BboltDamaged("it has no valid first page")
+            raise BboltDamaged("it has no valid meta page")
         _, page_bytes, root, pages = max(found)
         return page_bytes, root, pages
 
     def _elements(self, number: int, *, wanted_flags: int, depth: int = 0) -> Iterator[Row]:
-        """Yield the keys and values below a page."""
+        """Yield the keys and values of the subtree at a page."""
         start = number * self._page_bytes
         if not 2 <= number < self._pages or start + self._page_bytes > len(self._content):
             raise BboltDamaged(f"page {number} is outside the file")
-        own_number, kind, count, more = page_header.unpack_from(self._content, start)
-        end = start + (more + 1) * self._page_bytes
-        if own_number != number or kind not in (BRANCH, LEAF) or end > len(self._content):
-            raise BboltDamaged(f"page {number} is no part of a tree")
+        stored_number, kind, count, overflow = page_header.unpack_from(self._content, start)
+        end = start + (overflow + 1) * self._page_bytes
+        if stored_number != number or kind not in (BRANCH, LEAF) or end > len(self._content):
+            raise BboltDamaged(f"page {number} is not a valid branch or leaf page")
         if depth > _MAX_DEPTH:
-            raise BboltDamaged(f"page {number} is below itself")
+            raise BboltDamaged(f"page {number} is part of a cycle")
         if count == 0 and (depth or kind == BRANCH):
             raise BboltDamaged(f"page {number} is empty")
         if kind == LEAF:
@@ -130,9 +130,9 @@ class BboltReader:
             return
         first = start + page_header.size
         if first + count * branch_element.size > end:
-            raise BboltDamaged(f"page {number} has more elements than room")
-        for place in range(count):
-            element = first + place * branch_element.size
+            raise BboltDamaged(f"page {number} has more elements than fit in it")
+        for index in range(count):
+            element = first + index * branch_element.size
             _, _, child = branch_element.unpack_from(self._content, element)
             yield from self._elements(child, wanted_flags=wanted_flags, depth=depth + 1)
 
@@ -146,22 +146,22 @@ def _leaf_rows(
         first = start + page_header.size
         numbers = struct.unpack_from(f"<{4 * count}I", content, first)
     except struct.error:
-        raise BboltDamaged(f"{where} is cut short") from None
+        raise BboltDamaged(f"{where} is truncated") from None
     if kind != LEAF:
-        raise BboltDamaged(f"{where} has no leaf")
-    for place in range(count):
-        flags, key_at, key_bytes, value_bytes = numbers[4 * place : 4 * place + 4]
-        key_start = first + place * leaf_element.size + key_at
+        raise BboltDamaged(f"{where} is not a leaf page")
+    for index in range(count):
+        flags, key_at, key_bytes, value_bytes = numbers[4 * index : 4 * index + 4]
+        key_start = first + index * leaf_element.size + key_at
         value_start = key_start + key_bytes
         if value_start + value_bytes > end:
-            raise BboltDamaged(f"{where} has a value that is cut short")
+            raise BboltDamaged(f"{where} has a truncated value")
         if flags != wanted_flags:
-            raise BboltDamaged(f"{where} has an element of another kind")
+            raise BboltDamaged(f"{where} has an element with unexpected flags")
         yield content[key_start:value_start], content[value_start : value_start + value_bytes]
 
 
 def _in_order(rows: Iterator[Row], where: str) -> Iterator[Row]:
-    """Yield rows, and raise if a key does not follow the last one, as when a page comes twice."""
+    """Yield rows, and raise if a key is out of order, as when a page is referenced twice."""
     last = b""
     for row in rows:
         if row[0] <= last:

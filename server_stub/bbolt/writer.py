@@ -1,6 +1,6 @@
-"""Writes a bbolt file from buckets whose keys come in order.
+"""A writer that builds a bbolt file from buckets with sorted keys.
 
-In memory are a few pages, and one key for each hundred or so.
+It keeps only a few pages in memory, plus the first key of each branch page.
 """
 
 from __future__ import annotations
@@ -35,18 +35,18 @@ Child = tuple[bytes, int]
 
 
 class BboltWriter:
-    """Add each bucket once, in any order; then call :meth:`finish`."""
+    """A bbolt file in progress. Add each bucket once, in any order, then call :meth:`finish`."""
 
     def __init__(self, file: BinaryIO) -> None:
-        """``file`` is empty and can seek."""
+        """``file`` must be empty and seekable."""
         self._file = file
         self._next_page = 2
         self._buckets: list[Row] = []
         file.seek(2 * PAGE_BYTES)
 
     def add_bucket(self, name: bytes, rows: Iterable[Row]) -> None:
-        """Write a bucket; its keys must be in order, and differ."""
-        level = self._joined(
+        """Write a bucket. Its keys must be sorted and unique."""
+        level = self._write_parents(
             (page[0][0], self._write(LEAF, len(page), _leaf(page, flags=0)))
             for page in _leaves(rows)
         )
@@ -55,11 +55,11 @@ class BboltWriter:
             self._buckets.append((name, bucket_header.pack(INLINE, 0) + empty_leaf))
             return
         while len(level) > 1:
-            level = self._joined(level)
+            level = self._write_parents(level)
         self._buckets.append((name, bucket_header.pack(level[0][1], 0)))
 
-    def _joined(self, level: Iterable[Child]) -> list[Child]:
-        """Write the pages above a level, while that is written; return them, or its only page."""
+    def _write_parents(self, level: Iterable[Child]) -> list[Child]:
+        """Stream a level's pages into parent pages, and return those, or the level's only page."""
         return [
             children[0]
             if len(children) == 1
@@ -68,7 +68,7 @@ class BboltWriter:
         ]
 
     def finish(self) -> None:
-        """Write what leads to the buckets."""
+        """Write the root bucket, the freelist and the meta pages."""
         buckets = sorted(self._buckets)
         root = self._write(LEAF, len(buckets), _leaf(buckets, flags=IS_BUCKET))
         freelist = self._write(FREELIST, 0, b"")
@@ -84,7 +84,7 @@ class BboltWriter:
         self._file.flush()
 
     def _write(self, kind: int, count: int, body: bytes) -> int:
-        """Write a page, or several for a large body; return the number of the first."""
+        """Write a page, with overflow pages for a large body, and return its number."""
         number = self._next_page
         pages = -(-(page_header.size + len(body)) // PAGE_BYTES)
         content = page_header.pack(number, kind, count, pages - 1) + body
@@ -94,7 +94,7 @@ class BboltWriter:
 
 
 def _leaves(rows: Iterable[Row]) -> Iterator[list[Row]]:
-    """Divide rows into pages; one that is larger than a page has its own."""
+    """Group rows into leaf pages. An oversized row gets a separate page."""
     page: list[Row] = []
     size = page_header.size
     for row in rows:
@@ -109,10 +109,10 @@ def _leaves(rows: Iterable[Row]) -> Iterator[list[Row]]:
 
 
 def _branches(children: Iterable[Child]) -> Iterator[list[Child]]:
-    """Divide the pages of a level among pages above; bbolt needs at least two below each.
+    """Group the pages of a level under branch pages.
 
-    So a single one that is left over goes to the last full page. Only a level of one page yields
-    one alone.
+    bbolt requires at least two children per branch, so a single leftover child joins the previous
+    group. Only a level with one page yields a group of one.
     """
     full: list[Child] = []
     page: list[Child] = []
@@ -131,19 +131,19 @@ def _branches(children: Iterable[Child]) -> Iterator[list[Child]]:
 
 
 def _leaf(rows: Sequence[Row], *, flags: int) -> bytes:
-    """Return the elements of a leaf, and then its keys and values."""
+    """Return a leaf's body: its element headers, followed by the keys and values."""
     numbers: list[int] = []
-    place = leaf_element.size * len(rows)
+    offset = leaf_element.size * len(rows)
     for key, value in rows:
-        numbers += (flags, place, len(key), len(value))
-        place += len(key) + len(value) - leaf_element.size  # it counts from the element
+        numbers += (flags, offset, len(key), len(value))
+        offset += len(key) + len(value) - leaf_element.size  # relative to each element
     return struct.pack(f"<{len(numbers)}I", *numbers) + b"".join(chain.from_iterable(rows))
 
 
 def _branch(children: Sequence[Child]) -> bytes:
     elements = []
-    place = branch_element.size * len(children)
+    offset = branch_element.size * len(children)
     for key, page in children:
-        elements.append(branch_element.pack(place, len(key), page))
-        place += len(key) - branch_element.size
+        elements.append(branch_element.pack(offset, len(key), page))
+        offset += len(key) - branch_element.size
     return b"".join([*elements, *(key for key, _ in children)])

@@ -12,7 +12,7 @@ from .lmdb_file import BackendError, CommittedRows
 
 
 class ReadOnlyBackend(CommittedRows):
-    """A copy, open for reading, for use in a ``with`` statement by one thread. Blocks."""
+    """A context manager for blocking reads of a backend file, from a single thread."""
 
     def __init__(self, path: Path) -> None:
         """Open the copy at `path`. Raises ``BackendError``."""

@@ -1,4 +1,4 @@
-"""What is in a snapshot file, as ``etcdutl snapshot status`` reports it."""
+"""Statistics of a snapshot file, as ``etcdutl snapshot status`` reports them."""
 
 from __future__ import annotations
 
@@ -23,20 +23,20 @@ _VERSION: Final = (Bucket.META.encode(), b"storageVersion")
 
 @dataclass(frozen=True, slots=True)
 class SnapshotStatus:
-    """The contents of a snapshot in numbers."""
+    """A summary of a snapshot."""
 
     hash: int
     """CRC-32C of all buckets' names, keys and values."""
     revision: int
-    """The revision of the last change; 0: there is none."""
+    """The revision of the last change, or 0 if there is none."""
     rows: int
-    """The keys of all buckets. Each revision of a key counts."""
+    """The number of rows in all buckets. Each revision of a key is a row."""
     keys: int
-    """The keys that clients see."""
+    """The number of live keys."""
     version: str
     """The storage version, e.g. ``3.7.0``; empty before etcd 3.6."""
     size_bytes: int
-    """The size of the store, without the digest that a snapshot ends with."""
+    """The size of the store, without the snapshot's trailing digest."""
 
 
 def read_status(path: Path) -> SnapshotStatus:
@@ -69,18 +69,18 @@ def _key_of(stored: bytes) -> bytes:
     try:
         return KeyValue.FromString(stored).key
     except DecodeError as error:
-        raise BboltDamaged(f"a row that is no key: {error}") from error
+        raise BboltDamaged(f"a row of the key bucket is not a KeyValue: {error}") from error
 
 
 def _check_digest(path: Path) -> None:
-    """Raise ``BboltDamaged`` unless the SHA-256 behind the last page is that of the pages."""
-    left_bytes = path.stat().st_size - DIGEST_BYTES
-    if left_bytes < 0 or left_bytes % PAGE_BYTES:
+    """Raise ``BboltDamaged`` unless the trailing SHA-256, if any, matches the pages."""
+    remaining_bytes = path.stat().st_size - DIGEST_BYTES
+    if remaining_bytes < 0 or remaining_bytes % PAGE_BYTES:
         return
     digest = hashlib.sha256()
     with path.open("rb") as file:
-        while left_bytes and (block := file.read(min(_BLOCK_BYTES, left_bytes))):
+        while remaining_bytes and (block := file.read(min(_BLOCK_BYTES, remaining_bytes))):
             digest.update(block)
-            left_bytes -= len(block)
+            remaining_bytes -= len(block)
         if file.read() != digest.digest():
-            raise BboltDamaged("its contents do not have the SHA-256 at its end")
+            raise BboltDamaged("its contents do not match its trailing SHA-256")

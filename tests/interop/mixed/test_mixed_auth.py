@@ -30,6 +30,7 @@ pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
 
 SEED = 7
 LONG, LATIN_1 = b"n" * 32_768, b"j\xf6rg"
+UNDECIDED = ("not_decided", "3.0.0")
 SNAPSHOTS = ("--snapshot-count=5", "--snapshot-catchup-entries=1")
 
 
@@ -87,8 +88,7 @@ def test_names_passwords_and_permissions(etcd, connect):
     print("seed", SEED)
     chance = random.Random(SEED)
     with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[etcd, None]) as cluster:
-        assert wait_until(lambda: cluster_version(cluster[1]) >= "3.5", SECONDS)
-        assert wait_until(lambda: cluster_version(cluster[1]) != "not_decided", SECONDS)
+        assert wait_until(lambda: cluster_version(cluster[1]) not in UNDECIDED, SECONDS)
         theirs, ours = map(connect, cluster)
         names = [b"ann", LONG, *([] if cluster_version(cluster[1]) == "3.7.0" else [LATIN_1])]
         for name in names:

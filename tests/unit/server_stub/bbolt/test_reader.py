@@ -52,25 +52,25 @@ def test_a_bucket_that_is_not_there_has_no_rows(path: Path) -> None:
 @pytest.mark.parametrize(
     ("page", "at", "new", "reason"),
     [
-        (SECOND, 0, number(9), "page 3 is no part of a tree"),
-        (SECOND, 8, number(4, 2), "page 3 is no part of a tree"),
-        (SECOND, 12, number(100), "page 3 is no part of a tree"),
-        (SECOND, 0, bytes(PAGE), "page 3 is no part of a tree"),
+        (SECOND, 0, number(9), "page 3 is not a valid branch or leaf page"),
+        (SECOND, 8, number(4, 2), "page 3 is not a valid branch or leaf page"),
+        (SECOND, 12, number(100), "page 3 is not a valid branch or leaf page"),
+        (SECOND, 0, bytes(PAGE), "page 3 is not a valid branch or leaf page"),
         (SECOND, 10, number(0, 2), "page 3 is empty"),
-        (SECOND, 10, number(0xFFFF, 2), "page 3 is cut short"),
-        (SECOND, 10, number(20, 2), "page 3 has a value that is cut short"),
-        (SECOND, ELEMENTS + 12, number(2**32 - 1), "page 3 has a value that is cut short"),
-        (SECOND, ELEMENTS, number(1), "page 3 has an element of another kind"),
+        (SECOND, 10, number(0xFFFF, 2), "page 3 is truncated"),
+        (SECOND, 10, number(20, 2), "page 3 has a truncated value"),
+        (SECOND, ELEMENTS + 12, number(2**32 - 1), "page 3 has a truncated value"),
+        (SECOND, ELEMENTS, number(1), "page 3 has an element with unexpected flags"),
         (SECOND, ELEMENTS + 8, number(0), "bucket b'key' has key b'' after b'03'"),
         (BRANCH, 10, number(0, 2), "page 5 is empty"),
-        (BRANCH, 10, number(999, 2), "page 5 has more elements than room"),
+        (BRANCH, 10, number(999, 2), "page 5 has more elements than fit in it"),
         (BRANCH, child(0), number(99), "page 99 is outside the file"),
         (BRANCH, child(0), number(2**63, 8), f"page {2**63} is outside the file"),
-        (BRANCH, child(0), number(BRANCH), "page 5 is below itself"),
+        (BRANCH, child(0), number(BRANCH), "page 5 is part of a cycle"),
         (BRANCH, child(1), number(FIRST), "bucket b'key' has key b'00' after b'03'"),
         (ROOT, ELEMENTS + 16 + 12, number(15), "bucket b'key' has no root"),
-        (ROOT, ELEMENTS + 12, number(20), "bucket b'empty' is cut short"),
-        (ROOT, ELEMENTS, number(0), "page 6 has an element of another kind"),
+        (ROOT, ELEMENTS + 12, number(20), "bucket b'empty' is truncated"),
+        (ROOT, ELEMENTS, number(0), "page 6 has an element with unexpected flags"),
     ],
 )
 def test_damage(path: Path, page: int, at: int, new: bytes, reason: str) -> None:
@@ -83,7 +83,7 @@ def test_damage(path: Path, page: int, at: int, new: bytes, reason: str) -> None
     ("kept_bytes", "reason"),
     [
         (0, "it is empty"),
-        (50, "it has no valid first page"),
+        (50, "it has no valid meta page"),
         (PAGE, "page 6 is outside the file"),
         (ROOT * PAGE + 100, "page 6 is outside the file"),
     ],
@@ -109,7 +109,7 @@ def test_the_last_transaction_that_is_whole_counts(path: Path) -> None:
     with pytest.raises(BboltDamaged, match="page 99 is outside the file"):
         read(path)
     change(path, METAS[0] + ELEMENTS + 50, b"x")
-    with pytest.raises(BboltDamaged, match="no valid first page"):
+    with pytest.raises(BboltDamaged, match="no valid meta page"):
         read(path)
 
 

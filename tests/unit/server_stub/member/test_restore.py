@@ -220,7 +220,7 @@ def with_digest(data: bytes) -> bytes:
         (cut_at_a_page, "has no checksum"),
         (cut_like_a_digest, "is damaged: expected sha256"),
         (flipped, "is damaged: expected sha256"),
-        (bbolt, "is damaged: it has no valid first page"),
+        (bbolt, "is damaged: it has no valid meta page"),
         (nonsense, "is not a valid snapshot"),
         (another_lmdb_file, "is not a valid snapshot"),
     ],

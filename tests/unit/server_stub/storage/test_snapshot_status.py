@@ -26,7 +26,7 @@ def written(path: Path, key: bytes, version: bytes) -> Path:
 def test_a_row_that_is_no_key(tmp_path: Path) -> None:
     good = KeyValue(key=b"a").SerializeToString()
     assert read_status(written(tmp_path / "good", good, b"3.6.0")).keys == 1
-    with pytest.raises(BboltDamaged, match="a row that is no key"):
+    with pytest.raises(BboltDamaged, match="is not a KeyValue"):
         read_status(written(tmp_path / "bad", b"\xff", b"3.6.0"))
 
 
