@@ -1,8 +1,8 @@
-"""``python -m etcd_pinwheel.server_stub``: the server's command line.
+"""The server's command line, ``python -m etcd_pinwheel.server_stub``.
 
-Without a command it runs the server; ``restore`` makes a data directory from a snapshot.
+Without a command, it runs the server. ``restore`` creates a data directory from a snapshot.
 
-Exit codes: 0 stopped as told, 1 cannot start or go on, 2 the command line is wrong.
+The exit code is 0 for a clean shutdown, 1 for a failure and 2 for an invalid configuration.
 """
 
 from __future__ import annotations
@@ -15,14 +15,13 @@ EXIT_FAILED = 1
 EXIT_USAGE = 2
 RESTORE = "restore"
 _GO_NAMES = {"x86_64": "amd64", "aarch64": "arm64"}
-"""What etcd calls these machines; scripts read its line."""
+"""Go's names for these architectures. Scripts parse them from ``etcd --version``."""
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the server until it is told to stop; return the exit code.
+    """Run the command line and return the exit code.
 
-    Modules are imported only when they are needed, so that ``--version``, which scripts call often,
-    takes no longer than the start of Python.
+    Imports are lazy, so that ``--version``, which scripts call often, costs only Python's startup.
     """
     try:
         return _main(list(sys.argv[1:] if argv is None else argv))
@@ -48,10 +47,10 @@ def _main(arguments: list[str]) -> int:
         settings: Settings = parse(arguments, environ)
     except VersionRequested:
         return _print_version()
-    except HelpRequested as answer:
-        return _tell(str(answer))
+    except HelpRequested as request:
+        return _print(str(request))
     except FlagError as error:
-        return _wrong(error)
+        return _usage_error(error)
     from .process import run
 
     return EXIT_STOPPED if run(settings) else EXIT_FAILED
@@ -62,28 +61,28 @@ def _restore(arguments: Sequence[str]) -> int:
     from .config.restore_command import parse_restore
 
     try:
-        order = parse_restore(arguments)
-    except HelpRequested as answer:
-        return _tell(str(answer))
+        restore_request = parse_restore(arguments)
+    except HelpRequested as request:
+        return _print(str(request))
     except FlagError as error:
-        return _wrong(error)
+        return _usage_error(error)
     from .member.restore import run
 
-    return EXIT_STOPPED if run(order) else EXIT_FAILED
+    return EXIT_STOPPED if run(restore_request) else EXIT_FAILED
 
 
-def _tell(text: str) -> int:
-    """Print what was asked for, perhaps to a reader like ``head`` that has seen enough."""
+def _print(text: str) -> int:
+    """Print to stdout, tolerating a reader such as ``head`` that closes the pipe early."""
     import os
 
     try:
         print(text, flush=True)
-    except BrokenPipeError:  # or Python would complain when it flushes again
+    except BrokenPipeError:  # redirect stdout, or the flush at exit would fail too
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     return EXIT_STOPPED
 
 
-def _wrong(error: Exception) -> int:
+def _usage_error(error: Exception) -> int:
     print(f"{error}\nSee --help for the flags.", file=sys.stderr)
     return EXIT_USAGE
 
@@ -101,7 +100,7 @@ def _print_version() -> int:
         f"Python Version: {release}",
         f"Python OS/Arch: {sys.platform}/{_architecture()}",
     )
-    return _tell("\n".join(lines))
+    return _print("\n".join(lines))
 
 
 def _architecture() -> str:

@@ -1,4 +1,4 @@
-"""The server as a process: it starts, serves, and stops at a signal."""
+"""The server as a process, with logging, signal handling and systemd notification."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ _EXPECTED: Final = (*_CONFIG_ERRORS, *_DISK_ERRORS, *_CLUSTER_ERRORS)
 
 
 def run(settings: Settings) -> bool:
-    """Run the server until it is told to stop; return False if it cannot start or go on."""
+    """Run the server until it is stopped. Return False if it fails to start or fails later."""
     try:
         configure(
             settings.log_level,
@@ -68,15 +68,16 @@ def run(settings: Settings) -> bool:
         log.critical("%s", error)
         return False
     except Exception:
-        log.critical("stopped by a defect", exc_info=True)
+        log.critical("stopped by an internal error", exc_info=True)
         return False
     return True
 
 
 async def serve(settings: Settings) -> None:
-    """Run a server until SIGTERM or SIGINT, or until its member was removed from the cluster.
+    """Run a server until SIGTERM or SIGINT, or until its member is removed from the cluster.
 
-    Returns when everything is closed. Raises what ``Server.start`` and a failing disk raise.
+    This returns once everything is closed. It raises the errors of ``Server.start`` and any error
+    that stops the member, such as a disk failure.
     """
     stop = _stop_on_signals()
     for notice in settings.notices:
@@ -87,7 +88,7 @@ async def serve(settings: Settings) -> None:
     )
     server = Server(settings)
     if await completes(server.start(), before=stop.wait()):
-        gc.freeze()  # spares the collector the walk over a large index
+        gc.freeze()  # keeps the garbage collector from scanning a large index
         gc.set_threshold(GC_THRESHOLD)
         urls = [url.text for url in settings.listen_client_urls]
         log.info("ready to serve client requests", extra={"urls": urls})
@@ -122,7 +123,7 @@ def _log_security(settings: Settings) -> None:
 
 
 def notify_init_daemon(state: str) -> None:
-    """Report a state to systemd, if it has started this process (``Type=notify``)."""
+    """Send a state to systemd if this process is a ``Type=notify`` service."""
     address = os.environ.get("NOTIFY_SOCKET", "")
     if address:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify, suppress(OSError):
@@ -130,13 +131,15 @@ def notify_init_daemon(state: str) -> None:
 
 
 def _stop_on_signals() -> asyncio.Event:
-    """Set the event at the first SIGTERM or SIGINT; the second ends the process at once."""
+    """Return an event that the first SIGTERM or SIGINT sets. A second signal exits immediately."""
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
 
     def stop_at(number: signal.Signals) -> None:
         if stop.is_set():
-            log.warning("second signal: stopping at once", extra={"signal": number.name})
+            log.warning(
+                "received a second signal; exiting immediately", extra={"signal": number.name}
+            )
             os._exit(FORCED_EXIT_CODE)
         log.info("received signal; shutting down", extra={"signal": number.name})
         stop.set()

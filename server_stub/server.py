@@ -1,4 +1,4 @@
-"""The server as an object: a member with its client ports, in a running event loop."""
+"""The embeddable server: a member and its client ports, on a running event loop."""
 
 from __future__ import annotations
 
@@ -26,26 +26,26 @@ from .tls import Loaded, TlsError, client_port, keep_fresh
 log = logging.getLogger(__name__)
 
 GRACE_SECONDS: Final = 3.0
-"""How long calls in flight may take to finish when the server stops; a watch never does."""
+"""The time that in-flight calls get to finish at shutdown. A watch always uses all of it."""
 GRPC_PINGS: Final = (7200.0, 20.0)
-"""grpc's own interval and timeout, which etcd leaves in force when either is set to 0."""
+"""gRPC's default keepalive interval and timeout in seconds, which etcd uses if either flag is 0."""
 
 
 class StartError(Exception):
-    """The server cannot start; the text says why."""
+    """A port or certificate problem that prevents the server from starting."""
 
 
 class Server:
     """A member with its ports open.
 
-    ``async with Server(settings) as server`` starts it and stops it. Any number of them may run in
-    one event loop. Signals and logs are those of the process: see :mod:`.process`.
+    ``async with Server(settings) as server`` starts and stops it. Any number of servers can share
+    an event loop. Signals and logging are process-wide, so :mod:`.process` handles them.
     """
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.member: Member
-        """Set once the server has started."""
+        """Set by :meth:`start`."""
         self.client_addresses: list[tuple[str, int]] = []
         """The addresses bound for ``--listen-client-urls``, in that order."""
         self._listeners: list[Listener] = []
@@ -85,9 +85,9 @@ class Server:
         self._set_alpn(tls)
 
     async def stop(self, grace_seconds: float = 0.0) -> None:
-        """End all connections, calls in flight within `grace_seconds`; then stop the member.
+        """Close all connections, giving in-flight calls ``grace_seconds``, and stop the member.
 
-        Raises what :func:`.lifecycle.stop` raises.
+        This raises the errors of :func:`.lifecycle.stop`.
         """
         try:
             await self._close(grace_seconds)
@@ -95,14 +95,14 @@ class Server:
             await lifecycle.stop(self.member)
 
     async def abandon(self) -> None:
-        """End as a killed process ends: nothing more is sent or committed."""
+        """Stop like a killed process, without sending or committing anything more."""
         for listener in self._listeners:
             await listener.abort()
         self._listeners.clear()
         await lifecycle.abandon(self.member)
 
     async def failed(self) -> None:
-        """Wait forever, unless the member ends by itself; see :meth:`.member.Member.failed`."""
+        """Wait until the member fails or is removed. See :meth:`.member.Member.failed`."""
         await self.member.failed()
 
     def _tls(self) -> tuple[Loaded | None, CallerRules]:
@@ -167,7 +167,7 @@ class Server:
     async def _open(
         self, listener: Listener, urls: Sequence[Url], tls: ssl.SSLContext | None
     ) -> list[tuple[str, int]]:
-        """Open the address of each URL; one with TLS and one without may have the same."""
+        """Listen on each URL. A TLS URL and a plaintext URL may share an address."""
         bound: dict[tuple[str, int], tuple[str, int]] = {}
         for url in urls:
             if url.address not in bound:
@@ -187,19 +187,19 @@ class Server:
             raise StartError(_cannot_listen(url, error)) from error
 
     async def _close(self, grace_seconds: float) -> None:
-        """End all connections; an error there must not keep the member from stopping."""
+        """Close all connections. Errors are only logged, so that the member still stops."""
         ends = (listener.close(grace_seconds) for listener in self._listeners)
         for error in await asyncio.gather(*ends, return_exceptions=True):
             if isinstance(error, BaseException):
-                log.warning("a connection ended badly", exc_info=error)
+                log.warning("failed to close a client connection", exc_info=error)
         self._listeners.clear()
 
 
 async def _check_ports(settings: Settings) -> None:
     """Raise ``StartError`` for a port in use, before anything is read or written on disk.
 
-    Each port is opened for a moment, the same way as later: a name may have addresses that cannot
-    be bound, such as ``::1`` where IPv6 is off.
+    Each port is bound briefly with the same code that binds it later, because a host name can have
+    unusable addresses, such as ``::1`` when IPv6 is disabled.
     """
     urls = (
         *settings.listen_client_urls,
@@ -220,7 +220,7 @@ def _cannot_listen(url: Url, error: OSError) -> str:
 
 
 def limits_of(settings: Settings) -> Limits:
-    """Return the limits that the settings give clients."""
+    """Return the listener limits for these settings."""
     pings = settings.grpc_keepalive_interval_seconds, settings.grpc_keepalive_timeout_seconds
     interval_seconds, timeout_seconds = pings if all(pings) else GRPC_PINGS
     return Limits(

@@ -1,6 +1,6 @@
-"""The services of one member, as plain async methods that know nothing of what carries them.
+"""A member's services, as plain async methods that are independent of the transport.
 
-Begin with call.py: what a service is, and what it is given.
+Start with call.py, which defines a service and the context that it receives.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ if TYPE_CHECKING:
     from ..member.member import Member
     from .call import ClientBytes, HttpHandler, Method
 
-# The services are imported when they are made: the front needs :mod:`.call` alone.
+# The services are imported lazily, because the listener needs only the call module.
 
 
 def services(member: Member) -> Mapping[str, Method]:
-    """Return every RPC that the member serves, by its path, each behind the guard."""
+    """Return the member's RPCs by path, each wrapped in the server interceptor."""
     from .auth import Auth
     from .cluster import Cluster
     from .downgrades import Downgrades
@@ -44,7 +44,7 @@ def services(member: Member) -> Mapping[str, Method]:
     pauses = settings.not_serving_during_defragment
     health = Health(proposals, member.failed, pauses_for_defragment=pauses)
     member.fence.subscribe(health.fence)
-    made = (
+    instances = (
         kv,
         watch,
         lease,
@@ -70,7 +70,7 @@ def services(member: Member) -> Mapping[str, Method]:
         health,
     )
     guard = member.raft, member.stream_cutoff, access, settings.learner_reads
-    methods = [method for service in made for method in service.methods()]
+    methods = [method for service in instances for method in service.methods()]
     return {method.rpc.path: guarded(method, *guard) for method in methods}
 
 
@@ -90,7 +90,7 @@ def http_routes(
 
 
 def debug_routes(member: Member) -> Mapping[str, HttpHandler]:
-    """Return the HTTP path that shows the state of Raft, for finding faults."""
+    """Return the handler for ``/debug/vars``, by path."""
     from .debug_vars import routes
 
     return routes(member.raft)

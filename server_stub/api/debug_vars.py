@@ -1,4 +1,4 @@
-"""``/debug/vars``: the command line and the state of Raft, as programs expect them of etcd."""
+"""The ``/debug/vars`` endpoint, with the command line and the Raft status in etcd's format."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ PATH: Final = "/debug/vars"
 
 
 def routes(raft: Raft) -> Mapping[str, HttpHandler]:
-    """Return the handler by its path."""
+    """Return the handler, by path."""
 
-    async def answer(request: HttpRequest) -> HttpResponse:
+    async def handle(request: HttpRequest) -> HttpResponse:
         if request.method != "GET":
             return NOT_ALLOWED
         variables = {
@@ -33,11 +33,11 @@ def routes(raft: Raft) -> Mapping[str, HttpHandler]:
         body = "{\n" + ",\n".join(lines) + "\n}\n"
         return HttpResponse(200, body.encode(), "application/json; charset=utf-8")
 
-    return {PATH: answer}
+    return {PATH: handle}
 
 
 def status_of(raft: Raft) -> Mapping[str, Any]:
-    """Describe the state of Raft; ids are hexadecimal. Only a leader knows how far others are."""
+    """Return the Raft status with hexadecimal IDs. Only a leader reports follower progress."""
     progress = {
         f"{member:x}": {
             "match": each.match,

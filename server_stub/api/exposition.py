@@ -1,7 +1,7 @@
-"""Prometheus' text format, written as Go's library does: programs read etcd's pages with it.
+"""The Prometheus text format as the Go client writes it, which tools that scrape etcd rely on.
 
-Whole numbers have no ``.0``, labels and metrics are in the order of their names, and a counter may
-have any name.
+Whole numbers have no ``.0``, labels and metrics are sorted by name, and a counter's name does not
+have to end in ``_total``.
 """
 
 from __future__ import annotations
@@ -22,26 +22,26 @@ Labels = Mapping[str, str]
 
 @dataclass(slots=True)
 class Family:
-    """One metric, with a sample for each of its labels."""
+    """A metric family, with one sample per label set."""
 
     name: str
     help: str
     kind: Literal["counter", "gauge", "histogram"]
     samples: list[tuple[str, float]] = field(default_factory=list)
-    """Each with its name and labels, as they are written."""
+    """The samples, each as its formatted name and labels, and its value."""
 
     def add(self, value: float, **labels: str) -> Family:
-        """Add a value; return the family itself."""
-        self.samples.append((self.name + _written(labels), value))
+        """Add a sample and return ``self``."""
+        self.samples.append((self.name + _format_labels(labels), value))
         return self
 
     def add_durations(self, durations: Latencies, **labels: str) -> Family:
-        """Add the buckets of a histogram, their sum and their count; return the family itself."""
+        """Add a histogram's buckets, sum and count, and return ``self``."""
         count = 0.0
         for bound, count in durations.buckets():
-            written = _written(labels, f'le="{bound}"')
+            written = _format_labels(labels, f'le="{bound}"')
             self.samples.append((f"{self.name}_bucket{written}", count))
-        written = _written(labels)
+        written = _format_labels(labels)
         self.samples.append((f"{self.name}_sum{written}", durations.total_seconds))
         self.samples.append((f"{self.name}_count{written}", count))
         return self
@@ -57,13 +57,13 @@ def page(families: Iterable[Family]) -> bytes:
     return "\n".join([*lines, ""]).encode()
 
 
-def _written(labels: Labels, *last: str) -> str:
+def _format_labels(labels: Labels, *last: str) -> str:
     pairs = [f'{name}="{labels[name].translate(_ESCAPES)}"' for name in sorted(labels)]
     return f"{{{','.join([*pairs, *last])}}}" if pairs or last else ""
 
 
 def _number(value: float) -> str:
-    """Write a value so that programs that parse integers can read whole numbers of any size."""
+    """Format a value. Whole numbers have no exponent, so that integer parsers can read them."""
     if abs(value) < _WHOLE_BELOW and value == int(value):
         return str(int(value))
     return go_number(value)

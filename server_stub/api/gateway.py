@@ -1,7 +1,7 @@
-"""The JSON gateway: every RPC as an HTTP request with a JSON body, ``POST /v3/kv/range``.
+"""The JSON gateway, which serves RPCs as HTTP requests such as ``POST /v3/kv/range``.
 
-Bytes are Base64, 64-bit numbers are strings, and fields without a value are left out. A stream's
-replies come one a line. The paths and the form of errors are etcd's.
+Bytes are Base64, 64-bit integers are strings, and unset fields are omitted. A stream has one
+response per line. The paths and the error format are etcd's.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _log = logging.getLogger(__name__)
 
 Result = TypeVar("Result")
 
-FOLDER: Final = "/v3/"
+_PREFIX: Final = "/v3/"
 
 PATHS: Final[Mapping[str, Rpc[Any, Any]]] = {
     "/v3/auth/authenticate": rpcs.AUTH_AUTHENTICATE,
@@ -93,7 +93,7 @@ PATHS: Final[Mapping[str, Rpc[Any, Any]]] = {
     "/v3/maintenance/transfer-leadership": rpcs.MAINTENANCE_MOVE_LEADER,
     "/v3/watch": rpcs.WATCH_WATCH,
 }
-"""All but RangeStream, which etcd has only as gRPC."""
+"""Every RPC except RangeStream, which etcd serves only over gRPC."""
 
 _STATUS: Final[Mapping[Code, int]] = {
     Code.CANCELLED: 499,
@@ -110,23 +110,23 @@ _STATUS: Final[Mapping[Code, int]] = {
     Code.UNIMPLEMENTED: 501,
     Code.UNAVAILABLE: 503,
 }
-"""500 for all others."""
+"""The HTTP status for each gRPC code. All other codes map to 500."""
 _NOT_ALLOWED: Final = Refusal(Code.UNIMPLEMENTED, "Method Not Allowed")
 _NOT_FOUND: Final = Refusal(Code.NOT_FOUND, "Not Found")
-_TOO_LATE: Final = Refusal(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
+_DEADLINE_EXCEEDED: Final = Refusal(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
 _FAILED: Final = Refusal(Code.INTERNAL, "internal error; the server's log says more")
 _CERTIFICATE_IGNORED: Final = Refusal(
     Code.INVALID_ARGUMENT,
     "CommonName of client sending a request against gateway will be ignored and not used as"
     " expected",
 )
-"""etcd's words: its gateway calls with a certificate of its own."""
+"""etcd's message. Its gateway connects to the gRPC server with the server's own certificate."""
 _METADATA: Final = "grpc-metadata-"
-"""How the names of headers begin that are passed on as metadata."""
+"""The prefix of the headers that are forwarded as metadata."""
 _LARGE_BYTES: Final = 64 * 1024
-"""JSON from this size on is read and written in a thread."""
+"""JSON of at least this size is parsed and serialized in a thread."""
 _MAX_VALUES: Final = 100_000
-"""In one body: reading them takes about a second, which a txn of 10,000 operations stays below."""
+"""The limit per body, which takes about a second to parse and fits a 10,000-operation txn."""
 _MALFORMED: Final = (
     ValueError,
     ParseError,
@@ -136,76 +136,76 @@ _MALFORMED: Final = (
     TypeError,
     SystemError,
 )
-"""What protobuf's parser raises for JSON that does not fit."""
+"""The errors that protobuf's parser raises for JSON that does not match the message."""
 _REASONS: Final = {
     RecursionError: "it is nested too deeply",
-    SystemError: "it has half a surrogate pair",
+    SystemError: "it contains an unpaired surrogate",
 }
 _SPACE: Final = re.compile(r"[ \t\r\n]+")
 _STANDARD: Final = str.maketrans("-_", "+/", "\r\n=")
 _BASE64: Final = re.compile(r"([A-Za-z0-9+/\r\n]*|[A-Za-z0-9_\r\n-]*)(={1,2}[\r\n]*)?")
-"""In lines, too, as many programs write it."""
+"""Base64 with optional line breaks, which many tools insert."""
 
 
 class Gateway:
-    """Serves the RPCs of a member as JSON."""
+    """The HTTP handlers that serve a member's RPCs as JSON."""
 
     def __init__(
         self,
         methods: Mapping[str, Method],
-        refuses_common_names: Callable[[], bool],
+        rejects_common_names: Callable[[], bool],
         is_ready: Callable[[], bool] = lambda: True,
     ) -> None:
         """Create the gateway.
 
         Args:
             methods: The RPCs, by gRPC path.
-            refuses_common_names: Whether a client certificate would identify the user over gRPC.
+            rejects_common_names: Whether a client certificate would identify the user over gRPC.
                 The gateway rejects such requests, as etcd's does.
             is_ready: Whether the member has joined its cluster.
         """
         self._methods = methods
         self._is_ready = is_ready
-        self._refuses_common_names = refuses_common_names
+        self._rejects_common_names = rejects_common_names
 
     def routes(self) -> Mapping[str, HttpHandler]:
-        """Return the handlers by path; the one of the folder answers for all other paths in it."""
-        made = {path: self._handler(self._methods[rpc.path]) for path, rpc in PATHS.items()}
-        return {**made, FOLDER: _unknown}
+        """Return the handlers by path. The handler for the prefix catches all unknown paths."""
+        handlers = {path: self._handler(self._methods[rpc.path]) for path, rpc in PATHS.items()}
+        return {**handlers, _PREFIX: _unknown}
 
     def _handler(self, method: Method) -> HttpHandler:
         async def handle(request: HttpRequest) -> HttpResponse:
             if request.method != "POST":
-                return _refused(_NOT_ALLOWED)
+                return _error_response(_NOT_ALLOWED)
             if not self._is_ready():
-                return _refused(STARTING)
-            if request.common_name and self._refuses_common_names():
-                return _refused(_CERTIFICATE_IGNORED)
+                return _error_response(STARTING)
+            if request.common_name and self._rejects_common_names():
+                return _error_response(_CERTIFICATE_IGNORED)
             try:
                 return await _serve(method, request)
             except Refused as refused:
-                return _refused(refused.refusal)
+                return _error_response(refused.refusal)
 
         return handle
 
 
 async def _serve(method: Method, request: HttpRequest) -> HttpResponse:
-    """Call a method with the messages in a request's body. Raises ``Refused``."""
+    """Call a method with the messages in a request's body. May raise ``Refused``."""
     rpc = method.rpc
-    messages = await _unless_small(len(request.body), lambda: _parsed(rpc, request.body))
+    messages = await _offload_if_large(len(request.body), lambda: _parse_body(rpc, request.body))
     call = _call(request)
     if not rpc.server_streaming:
-        reply = await _in_time(method.serve(messages[0], call), call)
-        return HttpResponse(200, await _written(rpc, reply))
+        reply = await _with_deadline(method.serve(messages[0], call), call)
+        return HttpResponse(200, await _serialize(rpc, reply))
     replies = method.serve(_each(messages) if rpc.client_streaming else messages[0], call)
-    first = await _in_time(anext(replies, None), call)
+    first = await _with_deadline(anext(replies, None), call)
     if first is None:
         return HttpResponse(200, b"")
     return HttpResponse(200, b"", more=_lines(rpc, first, replies, call))
 
 
-async def _in_time(work: Awaitable[Result], call: Call) -> Result:
-    """Wait for a reply until the caller's deadline. Raises ``Refused``."""
+async def _with_deadline(work: Awaitable[Result], call: Call) -> Result:
+    """Await ``work``, or raise ``Refused`` when the caller's deadline expires."""
     seconds = None if call.deadline is None else call.deadline - time.monotonic()
     deadline = asyncio.timeout(seconds)
     try:
@@ -214,11 +214,11 @@ async def _in_time(work: Awaitable[Result], call: Call) -> Result:
     except TimeoutError:
         if not deadline.expired():
             raise
-        raise Refused(_TOO_LATE) from None
+        raise Refused(_DEADLINE_EXCEEDED) from None
 
 
 def _call(request: HttpRequest) -> Call:
-    """Return what a method gets to know of its call."""
+    """Build the call context from the request's headers."""
     metadata: dict[str, str | bytes] = {
         name.removeprefix(_METADATA): value
         for name, value in request.headers.items()
@@ -242,17 +242,17 @@ async def _each(messages: Sequence[Message]) -> AsyncIterator[Message]:
 async def _lines(
     rpc: Rpc[Any, Any], first: Any, replies: AsyncGenerator[Any, None], call: Call
 ) -> AsyncGenerator[bytes, None]:
-    """Yield each reply as a line; a refusal in between is the last one."""
+    """Yield each response as a line. An error becomes the last line."""
     reply = first
     try:
         while reply is not None:
-            yield b'{"result":' + await _written(rpc, reply) + b"}\n"
-            reply = await _in_time(anext(replies, None), call)
+            yield b'{"result":' + await _serialize(rpc, reply) + b"}\n"
+            reply = await _with_deadline(anext(replies, None), call)
     except Refused as refused:
-        yield b'{"error":' + _described(refused.refusal) + b"}\n"
+        yield b'{"error":' + _error_json(refused.refusal) + b"}\n"
     except Exception:
         _log.exception("%s failed for %s", rpc.path, call.peer)
-        yield b'{"error":' + _described(_FAILED) + b"}\n"
+        yield b'{"error":' + _error_json(_FAILED) + b"}\n"
     finally:
         await replies.aclose()
 
@@ -260,13 +260,13 @@ async def _lines(
 # JSON
 
 
-async def _unless_small(size_bytes: int, work: Callable[[], Result]) -> Result:
-    """Do some work: in a thread if it is large, so that heartbeats go on."""
+async def _offload_if_large(size_bytes: int, work: Callable[[], Result]) -> Result:
+    """Run ``work``, in a thread if its input is large, so that heartbeats are not delayed."""
     return work() if size_bytes < _LARGE_BYTES else await asyncio.to_thread(work)
 
 
-def _parsed(rpc: Rpc[Any, Any], body: bytes) -> list[Message]:
-    """Return the messages in a body; one without a field for an empty body. Raises ``Refused``."""
+def _parse_body(rpc: Rpc[Any, Any], body: bytes) -> list[Message]:
+    """Parse a body's messages, or raise ``Refused``. An empty body is one empty message."""
     try:
         if body.count(b",") + body.count(b"{") > _MAX_VALUES:
             raise ValueError(f"it has more than {_MAX_VALUES:,} values")
@@ -281,12 +281,12 @@ def _parsed(rpc: Rpc[Any, Any], body: bytes) -> list[Message]:
         return [ParseDict(each, rpc.request(), ignore_unknown_fields=True) for each in documents]
     except _MALFORMED as error:
         reason = _REASONS.get(type(error)) or str(error)
-        text = f"the body is no JSON of {rpc.request.DESCRIPTOR.full_name}: {reason}"
+        text = f"the body is not valid JSON for {rpc.request.DESCRIPTOR.full_name}: {reason}"
         raise Refused(Refusal(Code.INVALID_ARGUMENT, text)) from None
 
 
 def _documents(text: str) -> Iterator[Any]:
-    """Yield the JSON values of a text, one after the other."""
+    """Yield each of the concatenated JSON objects in ``text``."""
     decoder, start = json.JSONDecoder(), 0
     while (start := _end_of_space(text, start)) < len(text):
         document, start = decoder.raw_decode(text, start)
@@ -301,44 +301,46 @@ def _end_of_space(text: str, start: int) -> int:
 
 
 def _prepare(document: Any, descriptor: Any) -> None:
-    """Write Base64 in the one form that protobuf's parser reads alike with every Python.
+    """Normalize Base64 to the URL-safe alphabet, and raise ``ValueError`` for invalid values.
 
-    Elsewhere it skips what is not in the URL-safe alphabet, from a later Python on also ``+`` and
-    ``/``: a key would become another one. It skips unknown names of an enum's values, too: a
-    condition on a misspelled target would become one on the version. Both are a ``ValueError``.
+    protobuf's parser silently skips other characters, which on newer Pythons include ``+`` and
+    ``/``, so it would read a different key. It also skips unknown enum names, so a comparison with
+    a misspelled target would compare the version.
     """
     for name, value in document.items():
         field = descriptor.fields_by_name.get(name) or descriptor.fields_by_camelcase_name.get(name)
         if field is None or value is None:
             continue
-        if field.type == field.TYPE_BYTES:  # no request has a list of them
+        if field.type == field.TYPE_BYTES:  # no request has a repeated bytes field
             document[name] = urlsafe_b64encode(_bytes_of(name, value)).decode()
             continue
         for each in value if isinstance(value, list) else [value]:
             if field.enum_type is not None and each is not None and type(each) is not int:
                 names = field.enum_type.values_by_name
                 if not isinstance(each, str) or each not in names:
-                    raise ValueError(f"{name}: {str(each)[:40]!r} is none of {', '.join(names)}")
+                    raise ValueError(
+                        f"{name} must be one of {', '.join(names)}; got {str(each)[:40]!r}"
+                    )
             elif field.message_type is not None and isinstance(each, dict):
                 _prepare(each, field.message_type)
 
 
 def _bytes_of(name: str, text: Any) -> bytes:
-    """Read Base64 in either alphabet, in lines or in one, with padding or without."""
+    """Decode Base64 in either alphabet, with optional line breaks and padding."""
     if isinstance(text, str) and _BASE64.fullmatch(text) is not None:
         digits = text.translate(_STANDARD)
         if len(digits) % 4 != 1:
             return b64decode(digits + "=" * (-len(digits) % 4))
-    raise ValueError(f"{name}: {str(text)[:40]!r} is no Base64")
+    raise ValueError(f"{name} must be Base64; got {str(text)[:40]!r}")
 
 
-async def _written(rpc: Rpc[Any, Any], reply: Any) -> bytes:
-    """Return a reply as JSON."""
+async def _serialize(rpc: Rpc[Any, Any], reply: Any) -> bytes:
+    """Serialize a response as JSON."""
     if isinstance(reply, Pieces):
-        return await _unless_small(
+        return await _offload_if_large(
             reply.size_bytes, lambda: _json_of(rpc.reply.FromString(reply.joined()))
         )
-    return await _unless_small(reply.ByteSize(), lambda: _json_of(reply))
+    return await _offload_if_large(reply.ByteSize(), lambda: _json_of(reply))
 
 
 def _json_of(message: Message) -> bytes:
@@ -347,15 +349,15 @@ def _json_of(message: Message) -> bytes:
 
 
 async def _unknown(request: HttpRequest) -> HttpResponse:
-    return _refused(_NOT_FOUND)
+    return _error_response(_NOT_FOUND)
 
 
-def _refused(refusal: Refusal) -> HttpResponse:
-    return HttpResponse(_STATUS.get(refusal.wire_code, 500), _described(refusal))
+def _error_response(refusal: Refusal) -> HttpResponse:
+    return HttpResponse(_STATUS.get(refusal.wire_code, 500), _error_json(refusal))
 
 
-def _described(refusal: Refusal) -> bytes:
-    """Describe a refusal for clients of every release: up to 3.5 they read ``error``."""
+def _error_json(refusal: Refusal) -> bytes:
+    """Serialize an error for clients of any release. Clients up to 3.5 read ``error``."""
     code, text = int(refusal.wire_code), refusal.text
     fields = {"error": text, "code": code, "message": text, "details": []}
     return json.dumps(fields, separators=(",", ":")).encode()

@@ -1,4 +1,4 @@
-"""grpc.health.v1: load balancers and clients ask it whether a member serves."""
+"""The ``grpc.health.v1`` service, for load balancers and clients."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ log = logging.getLogger(__name__)
 
 UNKNOWN_SERVICE: Final = Refusal(Code.NOT_FOUND, "unknown service")
 WHOLE_SERVER: Final = ""
-"""The one service that etcd answers for."""
+"""The only service name that etcd reports on."""
 
 
 class Health:
-    """SERVING for the whole server, as long as it runs.
+    """The health service, which reports SERVING for as long as the server runs.
 
-    ``StopGRPCServiceOnDefrag`` has it say NOT_SERVING during a defragmentation, too.
+    With ``StopGRPCServiceOnDefrag``, it reports NOT_SERVING during defragmentation.
     """
 
     def __init__(
@@ -33,8 +33,8 @@ class Health:
         *,
         pauses_for_defragment: bool = False,
     ) -> None:
-        """``failed`` is :meth:`.Member.failed`."""
-        from grpc_health.v1 import health_pb2  # not before a server is made: it imports slowly
+        """Create the service. ``failed`` is :meth:`.Member.failed`."""
+        from grpc_health.v1 import health_pb2  # imported lazily, because it is slow to load
 
         self._proposals = proposals
         self._failed = failed
@@ -42,18 +42,18 @@ class Health:
         self._is_paused = False
         self._is_fenced = False
         self._changed = asyncio.Event()
-        """Set, and replaced by a new one, when the server stops or resumes serving."""
+        """Set and then replaced whenever the server pauses or resumes serving."""
         self._messages: Any = health_pb2
 
     def methods(self) -> tuple[Method, ...]:
-        """The RPCs of the service."""
+        """Return the service's RPCs."""
         pb = self._messages
         path = "/grpc.health.v1.Health/"
         check: Rpc[Any, Any] = Rpc(path + "Check", pb.HealthCheckRequest, pb.HealthCheckResponse)
         watch: Rpc[Any, Any] = Rpc(
             path + "Watch", pb.HealthCheckRequest, pb.HealthCheckResponse, server_streaming=True
         )
-        # Older releases of the package with the messages lack the two of List; the request is empty
+        # Older grpcio-health-checking releases lack List's messages. Its request is empty.
         list_all: Rpc[Any, Any] = Rpc(path + "List", pb.HealthCheckRequest, pb.HealthCheckResponse)
         return (Method(check, self.Check), Method(list_all, self.List), Method(watch, self.Watch))
 
@@ -65,7 +65,7 @@ class Health:
 
     @contextmanager
     def defragmenting(self) -> Iterator[None]:
-        """Mark a defragmentation, which lasts as long as the block."""
+        """Mark the duration of the block as a defragmentation."""
         self._pause(self._pauses_for_defragment)
         try:
             yield
@@ -73,18 +73,18 @@ class Health:
             self._pause(False)
 
     async def Check(self, request: Any, call: Call) -> Any:
-        """Answer whether the server serves."""
+        """Return the serving status."""
         if request.service != WHOLE_SERVER:
             raise Refused(UNKNOWN_SERVICE)
         return self._messages.HealthCheckResponse(status=self._status())
 
     async def List(self, request: Any, call: Call) -> Pieces:
-        """Answer the same for each service, which is the whole server."""
+        """Return the status of every service. The only entry is the whole server."""
         status = self._messages.HealthCheckResponse(status=self._status()).SerializeToString()
         return Pieces([_field(1, _field(1, WHOLE_SERVER.encode()) + _field(2, status))])
 
     async def Watch(self, request: Any, call: Call) -> AsyncIterator[Any]:
-        """Answer whether the server serves, now and whenever that changes."""
+        """Stream the current serving status and every change to it."""
         if request.service != WHOLE_SERVER:
             status = self._messages.HealthCheckResponse.SERVICE_UNKNOWN
             yield self._messages.HealthCheckResponse(status=status)
@@ -93,7 +93,7 @@ class Health:
         try:
             sent = None
             while True:
-                changed = self._changed  # before the status: what changes after it is not missed
+                changed = self._changed  # read before the status, so that no change is missed
                 if (status := self._status()) == sent:
                     await self._either(changed, failed)
                 else:
@@ -103,7 +103,7 @@ class Health:
             failed.cancel()
 
     async def _either(self, changed: asyncio.Event, failed: asyncio.Future[None]) -> None:
-        """Wait for something after which the answer may be another one."""
+        """Wait for an event that may change the status."""
         change = asyncio.ensure_future(changed.wait())
         try:
             waits: list[asyncio.Future[Any]] = [change, *([] if failed.done() else [failed])]
@@ -138,5 +138,5 @@ class Health:
 
 
 def _field(number: int, value: bytes) -> bytes:
-    """Return a short field of a serialized message."""
+    """Serialize a length-delimited protobuf field of up to 127 bytes."""
     return bytes([number << 3 | 2, len(value)]) + value

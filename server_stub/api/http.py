@@ -1,4 +1,4 @@
-"""Plain HTTP on the client port: health, version, metrics."""
+"""The HTTP endpoints for health, version and metrics."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PLAIN_TEXT: Final = probes.PLAIN_TEXT
 
 
 class Http:
-    """The routes and what they answer."""
+    """The handlers for a member's monitoring endpoints."""
 
     def __init__(
         self,
@@ -49,7 +49,7 @@ class Http:
 
     @cached_property
     def _metrics(self) -> Metrics:
-        """Made when they are first asked for: Prometheus' library takes long to load."""
+        """The metrics, created on first use because ``prometheus_client`` is slow to import."""
         from .metrics import Metrics
 
         return Metrics(
@@ -71,9 +71,9 @@ class Http:
         }
 
     async def health(self, request: HttpRequest) -> HttpResponse:
-        """Answer whether the member can serve: 200, or 503 with a reason.
+        """Respond with 200 if the member can serve requests, or with 503 and the reason.
 
-        ``exclude=NOSPACE`` overlooks an alarm, ``serializable=true`` asks for no leader.
+        ``exclude=NOSPACE`` ignores that alarm, and ``serializable=true`` does not require a leader.
         """
         serializable = request.query.get("serializable") == ["true"]
         reason = await self._problem(set(request.query.get("exclude", ())), serializable)
@@ -81,10 +81,10 @@ class Http:
         health = _json({"health": "false" if reason else "true", "reason": reason})
         if reason:
             return HttpResponse(503, health + b"\n", _PLAIN_TEXT)
-        return HttpResponse(200, health, _PLAIN_TEXT)  # JSON, but etcd calls it plain text
+        return HttpResponse(200, health, _PLAIN_TEXT)  # etcd labels this JSON as plain text
 
     async def _problem(self, excluded: set[str], serializable: bool) -> str:
-        """Return why the member cannot serve; empty if it can."""
+        """Return why the member cannot serve requests, or an empty string if it can."""
         if self._proposals.is_fenced:
             return "ALARM CORRUPT"
         for alarm in self._applier.alarms.raised():
@@ -94,16 +94,16 @@ class Http:
             return "RAFT NO LEADER"
         if not self._proposals.is_open:
             return "SERVER STOPPED"
-        wrong = await self._checks.read(serializable=serializable)
-        return f"RANGE ERROR:{wrong}" if wrong else ""
+        failure = await self._checks.read(serializable=serializable)
+        return f"RANGE ERROR:{failure}" if failure else ""
 
     async def version(self, request: HttpRequest) -> HttpResponse:
-        """Answer the versions of server, cluster and storage."""
+        """Respond with the server, cluster and storage versions."""
         versions = versions_of(self._member.version, self._applier.membership.version)
         return HttpResponse(200, _json(versions))
 
     async def metrics(self, request: HttpRequest) -> HttpResponse:
-        """Expose the metrics in Prometheus' text format."""
+        """Respond with the metrics in the Prometheus text format."""
         return HttpResponse(200, self._metrics.expose(), self._metrics.content_type)
 
 

@@ -1,4 +1,4 @@
-"""Which number each metric reads, under etcd's names."""
+"""Tables that map etcd's metric names to the values that they report."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ..raft.messages import NO_MEMBER
 
 
 class Reading(NamedTuple):
-    """One metric, and how to read it."""
+    """A metric and the function that reads its value."""
 
     name: str
     help: str
@@ -230,7 +230,7 @@ COUNTERS: Final = (
 
 
 class HistogramReading(NamedTuple):
-    """One histogram, and where it is kept."""
+    """A histogram and the function that returns its latencies."""
 
     name: str
     help: str
@@ -287,7 +287,7 @@ HISTOGRAMS: Final = (
 
 
 class PeerReading(NamedTuple):
-    """One metric with a value for each other member, whose id is in the label."""
+    """A metric with one value per peer, labeled with the peer's ID."""
 
     name: str
     help: str
@@ -363,7 +363,7 @@ PEER_READINGS: Final = (
 
 
 class PeerHistogramReading(NamedTuple):
-    """One histogram for each other member, whose id is in the label."""
+    """A histogram per peer, labeled with the peer's ID."""
 
     name: str
     help: str

@@ -1,7 +1,7 @@
-"""The metrics of a member, under etcd's names.
+"""A member's metrics, under etcd's names.
 
-The parts of a member keep plain numbers. They are read here when the metrics are requested, so that
-metrics cost a request next to nothing.
+The member's components keep plain counters, which this module reads on each scrape. That keeps the
+cost of metrics off the request path.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ _REASONS: Final = {
     MEMBER_NOT_FOUND.text: "membership: ID not found",
     NOT_A_LEARNER.text: "membership: can only promote a learner member",
 }
-"""Refusals that have other words in etcd's metric than in its answers."""
-_TRAFFIC_OF_THE_SYSTEM: Final = Path("/proc/self/net/netstat")
+"""The errors that etcd words differently in its metric label and in its responses."""
+_NETSTAT: Final = Path("/proc/self/net/netstat")
 
 
 class Metrics:
-    """The metrics of one member; nothing of it is global."""
+    """The metrics of one member. They use no global registry."""
 
     content_type: Final = CONTENT_TYPE
 
@@ -55,7 +55,7 @@ class Metrics:
         self._process = ProcessCollector(registry=None)
 
     def expose(self) -> bytes:
-        """Return everything in Prometheus' text format."""
+        """Return all metrics in the Prometheus text format."""
         return page(self._families())
 
     def _families(self) -> Iterator[Family]:
@@ -66,16 +66,16 @@ class Metrics:
             yield Family(counter.name, counter.help, "counter").add(counter.read(member))
         for name, text, read in HISTOGRAMS:
             yield Family(name, text, "histogram").add_durations(read(member))
-        yield from self._of_the_disk()
-        yield from self._of_requests()
-        yield from self._of_peers()
-        yield from self._of_the_cluster()
-        yield from self._of_checks()
-        yield from self._of_this_release()
-        yield from self._of_the_process()
+        yield from self._disk_metrics()
+        yield from self._request_metrics()
+        yield from self._peer_metrics()
+        yield from self._cluster_metrics()
+        yield from self._health_metrics()
+        yield from self._version_metrics()
+        yield from self._process_metrics()
         yield from call_metrics(self._methods.values(), self._traffic)
 
-    def _of_the_disk(self) -> Iterator[Family]:
+    def _disk_metrics(self) -> Iterator[Family]:
         for name, text, latencies in (
             (
                 "etcd_disk_wal_fsync_duration_seconds",
@@ -90,7 +90,7 @@ class Metrics:
         ):
             yield Family(name, text, "histogram").add_durations(latencies)
 
-    def _of_requests(self) -> Iterator[Family]:
+    def _request_metrics(self) -> Iterator[Family]:
         member = self._member
         applies = Family(
             "etcd_server_apply_duration_seconds",
@@ -117,8 +117,8 @@ class Metrics:
             ranges.add_durations(latencies, success=success)
         yield ranges
 
-    def _of_peers(self) -> Iterator[Family]:
-        """Yield the traffic with each other member, and which are connected."""
+    def _peer_metrics(self) -> Iterator[Family]:
+        """Yield the traffic and connection state of each peer."""
         member = self._member
         for reading in PEER_READINGS:
             family = Family(reading.name, reading.help, reading.kind)
@@ -141,13 +141,13 @@ class Metrics:
         )
         for other in member.membership.cluster.members:
             ends = {"Local": f"{member.id:x}", "Remote": f"{other.id:x}"}
-            known.add(1, **ends)  # in etcd a member knows itself, too
+            known.add(1, **ends)  # etcd counts the member itself as a known peer
             if other.id != member.id:
                 active.add(member.peers.connected_since(other.id) is not None, **ends)
                 lost.add(member.peers.traffic[other.id].disconnections, **ends)
         yield from (known, active, lost)
 
-    def _of_the_cluster(self) -> Iterator[Family]:
+    def _cluster_metrics(self) -> Iterator[Family]:
         member = self._member
         failures = Family(
             "etcd_server_learner_promote_failures",
@@ -167,7 +167,7 @@ class Metrics:
         version = Family("etcd_cluster_version", "Which version is running.", "gauge")
         yield version.add(1, cluster_version=member.membership.version[:3])
 
-    def _of_checks(self) -> Iterator[Family]:
+    def _health_metrics(self) -> Iterator[Family]:
         for ok, result, text in (
             (True, "success", "successful"),
             (False, "failures", "failed"),
@@ -190,7 +190,7 @@ class Metrics:
             total.add(count, type=probe, name=name, status="success" if ok else "error")
         yield total
 
-    def _of_this_release(self) -> Iterator[Family]:
+    def _version_metrics(self) -> Iterator[Family]:
         member = self._member
         version = Family("etcd_server_version", "Which version is running.", "gauge")
         yield version.add(1, server_version=member.version)
@@ -204,7 +204,7 @@ class Metrics:
             features.add(name in on, name=name, stage=gate.stage.upper())
         yield features
 
-    def _of_the_process(self) -> Iterator[Family]:
+    def _process_metrics(self) -> Iterator[Family]:
         for metric in self._process.collect():
             counts = metric.type == "counter"
             family = Family(
@@ -222,18 +222,18 @@ class Metrics:
 
 
 def _by_kind(durations: LatenciesByKind) -> Iterator[tuple[str, str, Latencies]]:
-    """Yield the kind as etcd writes it, whether the requests succeeded, and their durations."""
+    """Yield the request type as etcd spells it, the ``success`` label and the latencies."""
     for (kind, succeeded), latencies in durations.found.items():
         name = "".join(word[:1].upper() + word[1:] for word in kind.split("_"))
         yield name, str(succeeded).lower(), latencies
 
 
 def _octets() -> tuple[int, ...]:
-    """Return the bytes received and sent in this network namespace; nothing if no system tells."""
+    """Return the bytes received and sent in this network namespace, or () if unavailable."""
     try:
-        lines = _TRAFFIC_OF_THE_SYSTEM.read_text().splitlines()
+        lines = _NETSTAT.read_text().splitlines()
         names, numbers = (line.split() for line in lines if line.startswith("IpExt:"))
         found = dict(zip(names, numbers, strict=True))
         return int(found["InOctets"]), int(found["OutOctets"])
-    except (OSError, ValueError, KeyError):  # not Linux, or a sandbox with less in its files
+    except (OSError, ValueError, KeyError):  # not Linux, or a sandbox that omits these counters
         return ()

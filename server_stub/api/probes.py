@@ -1,7 +1,9 @@
-"""``/livez`` and ``/readyz``: must the process be restarted, can it be sent requests.
+"""The liveness and readiness probes, ``/livez`` and ``/readyz``.
 
-As in etcd 3.6 a probe is a list of named checks. Each has its own path, ``?exclude=name`` leaves
-one out, and ``?verbose`` lists all; failed ones are always listed.
+As in etcd 3.6, a probe is a list of named checks, and each check also has its own path.
+``?exclude=name`` skips a check. The response lists the checks on failure or with ``?verbose``.
+
+``/livez`` must not depend on a quorum, because restarting a member does not bring one back.
 """
 
 from __future__ import annotations
@@ -28,11 +30,11 @@ LIVEZ: Final = ("serializable_read",)
 READYZ: Final = ("data_corruption", "serializable_read", "linearizable_read", "non_learner")
 
 Check = Callable[[], Awaitable[str]]
-"""Returns what is wrong; empty if nothing is."""
+"""A check, which returns the reason for its failure or an empty string."""
 
 
 class Checks:
-    """The checks of a member, by name."""
+    """A member's health checks, by name."""
 
     def __init__(
         self,
@@ -57,7 +59,7 @@ class Checks:
         }
 
     async def read(self, *, serializable: bool) -> str:
-        """Read a key; return why that failed, or an empty text."""
+        """Read a key, and return the reason for a failure or an empty string."""
         if not self._proposals.is_open:
             return STOPPED.text
         if not serializable and not self._is_ready():
@@ -85,44 +87,44 @@ class Checks:
 
 
 class Results:
-    """What the checks have found so far, for the metrics."""
+    """The results of past checks, for the metrics."""
 
     def __init__(self) -> None:
         self.health: Counter[bool] = Counter()
-        """Answers of ``/health``, by whether the member could serve."""
+        """The number of ``/health`` responses, by whether the member was healthy."""
         self.newest: dict[tuple[str, str], bool] = {}
-        """Whether each check of a probe succeeded the last time."""
+        """The latest result, by probe and check."""
         self.counts: Counter[tuple[str, str, bool]] = Counter()
-        """How often each succeeded and failed."""
+        """The number of runs, by probe, check and result."""
 
     def add(self, probe: str, name: str, *, ok: bool) -> None:
-        """Add the result of one check of a probe."""
+        """Record the result of a check."""
         self.newest[probe, name] = ok
         self.counts[probe, name, ok] += 1
 
 
 def routes(checks: Checks, results: Results) -> Mapping[str, HttpHandler]:
     """Return the handlers of the probes and of each of their checks, by path."""
-    made: dict[str, HttpHandler] = {}
+    handlers: dict[str, HttpHandler] = {}
     for probe, names in (("livez", LIVEZ), ("readyz", READYZ)):
-        made[f"/{probe}"] = _handler(probe, names, checks, results)
+        handlers[f"/{probe}"] = _handler(probe, names, checks, results)
         for name in names:
-            made[f"/{probe}/{name}"] = _handler(probe, (name,), checks, results)
-    return made
+            handlers[f"/{probe}/{name}"] = _handler(probe, (name,), checks, results)
+    return handlers
 
 
 def _handler(probe: str, names: Iterable[str], checks: Checks, results: Results) -> HttpHandler:
-    async def answer(request: HttpRequest) -> HttpResponse:
+    async def handle(request: HttpRequest) -> HttpResponse:
         if request.method != "GET":
             return NOT_ALLOWED
         excluded, lines, ok = set(request.query.get("exclude", ())), [], True
         for name in names:
             if name in excluded:
                 continue
-            wrong = await checks.by_name[name]()
-            results.add(probe, name, ok=not wrong)
-            lines.append(f"[-]{name} failed: {wrong}\n" if wrong else f"[+]{name} ok\n")
-            ok = ok and not wrong
+            failure = await checks.by_name[name]()
+            results.add(probe, name, ok=not failure)
+            lines.append(f"[-]{name} failed: {failure}\n" if failure else f"[+]{name} ok\n")
+            ok = ok and not failure
         listed = "".join(lines)
         if not ok:
             return HttpResponse(503, (listed + "\n").encode(), PLAIN_TEXT)
@@ -130,4 +132,4 @@ def _handler(probe: str, names: Iterable[str], checks: Checks, results: Results)
             200, ((listed if "verbose" in request.query else "") + "ok\n").encode(), PLAIN_TEXT
         )
 
-    return answer
+    return handle

@@ -1,8 +1,8 @@
-"""Reads etcd's flags and ``ETCD_*`` variables into :class:`.Settings`.
+"""Parsing of etcd's flags, ``ETCD_*`` variables and configuration file into :class:`.Settings`.
 
-Begin with :func:`parse`. Each field of ``Settings`` has its flag beside it. As in etcd, the command
-line takes precedence over the environment. Mistakes raise ``FlagError`` before any file or port is
-opened.
+The entry point is :func:`parse`. Each field of ``Settings`` is declared with its flag. As in etcd,
+the command line overrides the environment, and a configuration file replaces both. Invalid settings
+raise ``FlagError`` before the server opens its data directory or any port.
 """
 
 from __future__ import annotations
@@ -40,16 +40,19 @@ _CLIENT_PREFIX: Final = "ETCD_PINWHEEL_"
 
 
 def parse(argv: Sequence[str], environ: Mapping[str, str]) -> Settings:
-    """Read the command line (without the program's name) and the environment.
+    """Parse the command line, without the program name, and the environment.
 
-    Raises ``FlagError``, ``HelpRequested`` or ``VersionRequested``.
+    Raises:
+        FlagError: A setting is invalid or unsupported.
+        HelpRequested: ``--help`` was passed.
+        VersionRequested: ``--version`` was passed.
     """
     given = dict(_from_command_line(argv))
     notices: list[str] = []
     file = given.get("config-file", ("", ""))[1] or environ.get("ETCD_CONFIG_FILE")
     if file:
         if given.keys() - {"config-file"} or _is_any_set(environ):
-            notices.append(f"only {file} counts: flags and ETCD_* variables are ignored")
+            notices.append(f"flags and ETCD_* variables are ignored because {file} is used")
         given = read_file(Path(file), notices)
     else:
         given = {**_from_environment(environ, given, notices), **given}
@@ -63,7 +66,7 @@ def parse(argv: Sequence[str], environ: Mapping[str, str]) -> Settings:
         if value != values[name] and not flag.deprecation:
             _accept(flag, spelled, notices)
         values[name] = value
-        if not file:  # where a file leaves an address out, its default stays
+        if not file:  # a file may set the listen URLs and keep the default advertised URLs
             explicit.add(name)
     return _settings(values, explicit, notices)
 
@@ -83,7 +86,7 @@ def usage() -> str:
             if flag.section == section:
                 lines += flag.usage()
         lines.append("")
-    lines.append("Every flag is also an environment variable: --max-txn-ops, ETCD_MAX_TXN_OPS.")
+    lines.append("Each flag has an environment variable, such as ETCD_MAX_TXN_OPS.")
     return "\n".join(lines)
 
 
@@ -97,7 +100,7 @@ _IS_SWITCH: Final = {
 
 
 def _from_command_line(argv: Sequence[str]) -> Iterator[tuple[str, tuple[str, str]]]:
-    """Read the command line; yields (name, (name as written, text of the value))."""
+    """Yield (flag name, (name as written, value text)) for each flag on the command line."""
     for name, text in split(argv, _IS_SWITCH):
         if name in ("h", "help"):
             raise HelpRequested(usage())
@@ -111,7 +114,7 @@ def _from_command_line(argv: Sequence[str]) -> Iterator[tuple[str, tuple[str, st
 def _from_environment(
     environ: Mapping[str, str], given: Mapping[str, object], notices: list[str]
 ) -> dict[str, tuple[str, str]]:
-    """Read the variables; those that the command line overrides are only noted."""
+    """Read the ``ETCD_*`` variables, and warn about those that the command line overrides."""
     found: dict[str, tuple[str, str]] = {}
     by_variable = {
         _ENVIRONMENT_PREFIX + name.upper().replace("-", "_"): flag
@@ -132,7 +135,7 @@ def _from_environment(
 
 
 def _is_any_set(environ: Mapping[str, str]) -> bool:
-    """Whether a variable is set that would count without a file."""
+    """Return whether any variable is set that would apply without a configuration file."""
     return any(
         variable.startswith(_ENVIRONMENT_PREFIX)
         and not variable.startswith((_CLIENT_PREFIX, "ETCD_CONFIG_FILE"))
@@ -142,14 +145,14 @@ def _is_any_set(environ: Mapping[str, str]) -> bool:
 
 
 def _accept(flag: Flag[Any], spelled: str, notices: list[str]) -> None:
-    """Refuse a flag that is not supported, or note that it has no effect."""
-    if flag.support is Support.REFUSED:
+    """Reject an unsupported flag, or warn that an ignored flag has no effect."""
+    if flag.support is Support.REJECTED:
         raise FlagError(f"{spelled} is not supported: {flag.reason}")
     if flag.support is Support.IGNORED:
         notices.append(f"{spelled} has no effect: {flag.reason}")
 
 
-# Checking values that depend on each other
+# Checks across flags
 
 
 def _settings(values: Mapping[str, Any], explicit: set[str], notices: list[str]) -> Settings:
@@ -185,7 +188,7 @@ def _settings(values: Mapping[str, Any], explicit: set[str], notices: list[str])
 
 
 def _gates_of_flags(values: Mapping[str, Any]) -> dict[str, bool]:
-    """Return the feature gates that are turned on by the flags that they replace."""
+    """Return the feature gates that are enabled through their legacy flags."""
     return {
         flag.gate: True
         for flag in FLAGS.values()
@@ -194,18 +197,18 @@ def _gates_of_flags(values: Mapping[str, Any]) -> dict[str, bool]:
 
 
 def _rotation(values: Mapping[str, Any]) -> tuple[int, int]:
-    """Return the size of a log file and how many old ones to keep; zeros: it is never full."""
+    """Return the maximum log file size in bytes and the number of backups, or zeros if disabled."""
     if not values["enable-log-rotation"]:
         return 0, 0
     files = [each for each in values["log-outputs"] if each not in ("default", "stderr", "stdout")]
     if len(files) != 1:
-        raise FlagError("--enable-log-rotation needs one file in --log-outputs")
+        raise FlagError("--enable-log-rotation requires exactly one file in --log-outputs")
     rotation: tuple[int, int] = values["log-rotation-config-json"]
     return rotation
 
 
 def _local_address(values: Mapping[str, Any], notices: list[str]) -> str:
-    """Return the first address in ``--initial-advertise-peer-urls`` that other machines reach."""
+    """Return the first address in ``--initial-advertise-peer-urls`` that is routable."""
     for text in values["initial-advertise-peer-urls"]:
         try:
             address = ip_address(url(text).host)
@@ -249,12 +252,12 @@ def _check_learners(values: Mapping[str, Any]) -> None:
         return
     if values["learner-auto-promote"]:
         raise FlagError(
-            "--learner-auto-promote and --standby-failover exclude each other: the first promotes"
-            " every learner, the second keeps learners in reserve"
+            "--learner-auto-promote and --standby-failover are mutually exclusive: the first"
+            " promotes every learner, and the second keeps learners on standby"
         )
     if standby_seconds * 1000 < 2 * election_ms:
         raise FlagError(
-            f"--standby-failover[{standby_seconds:g}s] should be at least twice as long as"
+            f"--standby-failover[{standby_seconds:g}s] must be at least twice as long as"
             f" --election-timeout[{election_ms}ms], the time to detect an unreachable voter"
         )
 

@@ -1,4 +1,4 @@
-"""Cipher suites by the names that etcd's flag takes, which are those of the standard."""
+"""Translation of the IANA cipher suite names in ``--cipher-suites`` to OpenSSL's names."""
 
 from __future__ import annotations
 
@@ -14,20 +14,21 @@ _CIPHERS: Final = {
     "CHACHA20_POLY1305": "CHACHA20-POLY1305",
     "CHACHA20_POLY1305_SHA256": "CHACHA20-POLY1305",
 }
-_OF_TLS_1_3: Final = frozenset(
+_TLS_1_3_SUITES: Final = frozenset(
     {"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"}
 )
-"""These are always on: neither Go nor Python lets a program choose."""
+"""These suites are always enabled, because neither Go nor Python lets an application choose."""
 
 
 def cipher_suites(value: str) -> tuple[str, ...]:
-    """Suites of TLS 1.2 such as ``TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256``, comma-separated.
+    """Parse comma-separated TLS 1.2 suites, such as ``TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256``.
 
-    Returns their names in OpenSSL, in this order; empty: its own choice.
+    Returns:
+        The OpenSSL names, in the same order. An empty result selects OpenSSL's defaults.
     """
     chosen = []
     for name in filter(None, (part.strip() for part in value.split(","))):
-        if name in _OF_TLS_1_3:
+        if name in _TLS_1_3_SUITES:
             continue
         key_exchange, _, cipher = name.removeprefix("TLS_").partition("_WITH_")
         is_known = key_exchange in _KEY_EXCHANGES and cipher in _CIPHERS

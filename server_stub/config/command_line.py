@@ -1,4 +1,4 @@
-"""Parses command lines like Go's flag package."""
+"""A command-line parser that follows Go's flag package."""
 
 from __future__ import annotations
 
@@ -8,20 +8,25 @@ from .flag import FlagError
 
 
 class HelpRequested(Exception):
-    """``--help`` was given; the exception's text is the help."""
+    """A request for ``--help``. The message is the help text."""
 
 
 class VersionRequested(Exception):
-    """``--version`` was given."""
+    """A request for ``--version``."""
 
 
 def split(
     argv: Sequence[str], is_switch: Mapping[str, bool], operands: list[str] | None = None
 ) -> Iterator[tuple[str, str]]:
-    """Yield the flags of a command line as (name, text of the value).
+    """Yield the name and value text of each flag on a command line.
 
-    ``is_switch`` has all known flags, and whether each means true without a value. Arguments that
-    are not flags are added to ``operands``, or refused if it is None. Raises ``FlagError``.
+    Args:
+        argv: The arguments, without the program name.
+        is_switch: For every known flag, whether it means true when it has no value.
+        operands: Receives the arguments that are not flags. If None, they are rejected.
+
+    Raises:
+        FlagError: An argument is malformed or unknown.
     """
     arguments = iter(argv)
     for argument in arguments:

@@ -1,4 +1,4 @@
-"""The feature gates of etcd 3.7: which there are, and what they change here."""
+"""The feature gates of etcd 3.7 and their effect on the bundled server."""
 
 from __future__ import annotations
 
@@ -15,20 +15,19 @@ class Gate:
 
     stage: Literal["alpha", "beta"]
     default: bool = False
-    same: str = ""
-    """Why changing it makes no difference here, as the second half of a sentence; empty: it does
-    what it says."""
+    no_effect_reason: str = ""
+    """Why the gate has no effect, as a clause that follows a colon. Empty if it has one."""
 
 
 GATES: Final[Mapping[str, Gate]] = {
     "AllAlpha": Gate("alpha"),
     "AllBeta": Gate("beta"),
     "CompactHashCheck": Gate("alpha"),
-    "FastLeaseKeepAlive": Gate("beta", True, "leases are always renewed in the fast way"),
+    "FastLeaseKeepAlive": Gate("beta", True, "lease renewals always take the fast path"),
     "InitialCorruptCheck": Gate("alpha"),
     "LeaseCheckpoint": Gate("alpha"),
-    "LeaseCheckpointPersist": Gate("alpha", False, "checkpoints are always kept"),
-    "PriorityRequest": Gate("alpha", False, "requests that end leases always have priority"),
+    "LeaseCheckpointPersist": Gate("alpha", False, "checkpoints are always persisted"),
+    "PriorityRequest": Gate("alpha", False, "lease revocations always have priority"),
     "SetMemberLocalAddr": Gate("alpha"),
     "StopGRPCServiceOnDefrag": Gate("alpha"),
     "TxnModeWriteWithSharedBuffer": Gate("beta", True, "it only applies to the Go implementation"),
@@ -36,20 +35,19 @@ GATES: Final[Mapping[str, Gate]] = {
 _GROUPS: Final = {"AllAlpha": "alpha", "AllBeta": "beta"}
 
 Chosen = Mapping[str, bool]
-"""Gates that were set, to their default or not."""
+"""The gates that were set explicitly, even if to their defaults."""
 
 
 def feature_gates(value: str) -> Chosen:
-    """Read ``Gate=true,Gate=false``; of two for one gate, the last one counts.
+    """Parse ``Gate=true,Gate=false``, or raise ``ValueError``. A gate's last value wins.
 
-    ``AllAlpha`` and ``AllBeta`` set those that are not named. Raises ``ValueError`` for unknown
-    gates.
+    ``AllAlpha`` and ``AllBeta`` set the gates of their stage that are not listed.
     """
     chosen: dict[str, bool] = {}
     for part in filter(None, words(value)):
         name, equals, setting = (text.strip() for text in part.partition("="))
         if name not in GATES:
-            raise ValueError(f"unrecognized feature gate: {name}; there are {', '.join(GATES)}")
+            raise ValueError(f"unrecognized feature gate: {name}; the gates are {', '.join(GATES)}")
         if not equals:
             raise ValueError(f"missing bool value for {name}")
         try:
@@ -64,13 +62,13 @@ def feature_gates(value: str) -> Chosen:
 
 
 def enabled(chosen: Chosen) -> frozenset[str]:
-    """Return the gates that are on."""
+    """Return the gates that are enabled."""
     return frozenset(name for name, gate in GATES.items() if chosen.get(name, gate.default))
 
 
 def without_effect(chosen: Chosen) -> Iterator[str]:
-    """Yield what to say in the log about gates whose change makes no difference."""
+    """Yield a warning for each changed gate that has no effect."""
     for name, setting in chosen.items():
         gate = GATES[name]
-        if gate.same and setting != gate.default:
-            yield f"--feature-gates: {name}={str(setting).lower()} has no effect: {gate.same}"
+        if (reason := gate.no_effect_reason) and setting != gate.default:
+            yield f"--feature-gates: {name}={str(setting).lower()} has no effect: {reason}"

@@ -1,4 +1,4 @@
-"""What a flag is, and how a class of settings says which flag sets a field."""
+"""The ``Flag`` class, which describes a flag and binds it to a field of a settings dataclass."""
 
 from __future__ import annotations
 
@@ -23,29 +23,29 @@ TUNING: Final = "Tuning"
 UNSAFE: Final = "Unsafe"
 BEYOND_ETCD: Final = "Beyond etcd"
 CONFIG_FILE: Final = "Configuration file"
-FORMER: Final = "Of former releases"
+LEGACY: Final = "Legacy"
 SECTIONS: Final = (
     *(MEMBER, CLUSTERING, SECURITY, AUTH, MONITORING, LOGGING, TUNING, UNSAFE),
-    *(BEYOND_ETCD, CONFIG_FILE, FORMER),
+    *(BEYOND_ETCD, CONFIG_FILE, LEGACY),
 )
-"""The headings in the text of ``--help``: etcd's, and a few more."""
+"""The headings in ``--help``, which are etcd's plus a few more."""
 
 
 class FlagError(Exception):
-    """A wrong or unsupported flag or variable; the text names it."""
+    """An invalid or unsupported flag, environment variable or file setting."""
 
 
 class Support(Enum):
-    """What happens if a flag is set to another value than its default."""
+    """The server's treatment of a flag that has a non-default value."""
 
     SUPPORTED = auto()
     IGNORED = auto()
-    REFUSED = auto()
+    REJECTED = auto()
 
 
 @dataclass(frozen=True, slots=True)
 class Flag(Generic[T]):
-    """A flag of the server."""
+    """A server flag."""
 
     section: str
     """One of ``SECTIONS``."""
@@ -55,24 +55,24 @@ class Flag(Generic[T]):
     help: str
     support: Support = Support.SUPPORTED
     reason: str = ""
-    """Why it is ignored or refused, as the second half of a sentence."""
+    """Why the flag is ignored or rejected, as a clause that follows a colon."""
     old_name: str = ""
-    """Its name in etcd 3.5."""
+    """The flag's name in etcd 3.5."""
     gate: str = ""
-    """The feature gate that replaces it since etcd 3.6."""
+    """The feature gate that replaces the flag since etcd 3.6."""
     deprecation: str = ""
-    """What etcd says when it is set, because a later release will not have it."""
+    """etcd's deprecation warning for the flag."""
     zero: T | None = None
-    """What 0 stands for. None: for itself."""
+    """The value that replaces 0, if any."""
 
     @overload
     def field(self) -> T: ...
     @overload
     def field(self, default: U) -> U: ...
     def field(self, default: Any = None) -> Any:
-        """Return a field of a dataclass that this flag sets; type checkers see its value.
+        """Return a dataclass field that this flag sets, typed as the flag's value.
 
-        ``default`` is for settings that are not made from flags, where the flag's does not fit.
+        ``default`` replaces the flag's default in settings that are constructed directly.
         """
         value = self.value(self.default, self.name) if default is None else default
         return dataclasses.field(default=value, metadata={"flag": self})
@@ -95,7 +95,7 @@ class Flag(Generic[T]):
         return self.read is values.duration
 
     def value(self, text: str, spelled: str) -> T:
-        """Read a value; raises ``FlagError``, which names the flag as ``spelled``."""
+        """Parse a value, or raise a ``FlagError`` that refers to the flag as ``spelled``."""
         try:
             value = self.read(text)
         except ValueError as error:
@@ -103,9 +103,9 @@ class Flag(Generic[T]):
         return value if value or self.zero is None else self.zero
 
     def warning(self, spelled: str) -> str:
-        """Return what etcd says of a flag that it gives up; empty: nothing.
+        """Return etcd's deprecation warning for the flag, or an empty string.
 
-        ``spelled`` is how it was set: on the command line, as a variable or in a file.
+        ``spelled`` is the name as written on the command line, in the environment or in a file.
         """
         if not self.old_name or self.old_name not in spelled.lower().replace("_", "-"):
             return self.deprecation
@@ -116,13 +116,13 @@ class Flag(Generic[T]):
         )
 
     def usage(self) -> list[str]:
-        """Return its lines in the text of ``--help``, for a terminal of 80 columns."""
+        """Return the flag's lines in ``--help``, wrapped at 80 columns."""
         from textwrap import TextWrapper  # only help needs it
 
-        if self.support is Support.REFUSED:
-            about = f"Refused: {self.reason}."
+        if self.support is Support.REJECTED:
+            about = f"Not supported: {self.reason}."
         elif self.support is Support.IGNORED:
-            about = f"{self.help} (without effect: {self.reason})."
+            about = f"{self.help} (no effect: {self.reason})."
         else:
             about = f"{self.help}."
         text = TextWrapper(80, subsequent_indent="    ", break_on_hyphens=False)
@@ -134,7 +134,7 @@ def ignored(
     name: str,
     default: str,
     reader: Callable[[str], Any],
-    help: str,  # noqa: A002 - the word of the table's column
+    help: str,  # noqa: A002 - named after the Flag field
     reason: str,
     **more: str,
 ) -> Flag[Any]:
@@ -142,15 +142,15 @@ def ignored(
     return Flag(section, name, default, reader, help, Support.IGNORED, reason, **more)
 
 
-def refused(
+def rejected(
     section: str, name: str, default: str, reader: Callable[[str], Any], reason: str
 ) -> Flag[Any]:
-    """Return a flag that is refused unless it has its default."""
-    return Flag(section, name, default, reader, reason, Support.REFUSED, reason)
+    """Return a flag that is rejected unless it has its default value."""
+    return Flag(section, name, default, reader, reason, Support.REJECTED, reason)
 
 
 def flags_of(settings: type) -> dict[str, Flag[Any]]:
-    """Return the flags that set the fields of a dataclass, by the names of the fields."""
+    """Return the flags that set the fields of a dataclass, by field name."""
     return {
         each.name: each.metadata["flag"]
         for each in dataclasses.fields(settings)
@@ -159,7 +159,7 @@ def flags_of(settings: type) -> dict[str, Flag[Any]]:
 
 
 def fields_of(settings: type, by_flag: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the fields whose flags are among these values, which are by the names of the flags."""
+    """Convert values keyed by flag name to the fields of a dataclass, skipping absent flags."""
     return {
         name: by_flag[flag.name]
         for name, flag in flags_of(settings).items()

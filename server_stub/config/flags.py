@@ -1,8 +1,8 @@
-"""The table of flags: all of etcd's, and a few more.
+"""The table of all flags: etcd's, plus a few more.
 
-Most are beside the setting that they set, in ``settings`` and ``security``. Here are the others:
-those that work together, and those that are ignored (with a warning when they are set) or refused.
-No flag is ignored silently.
+Most flags are declared next to their settings, in ``settings`` and ``security``. This module
+declares the rest, which have no dedicated field, are ignored, or are rejected. Setting an
+ignored flag always logs a warning.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from . import values as read
 from .flag import (
     CLUSTERING,
     CONFIG_FILE,
-    FORMER,
+    LEGACY,
     LOGGING,
     MEMBER,
     MONITORING,
@@ -23,16 +23,16 @@ from .flag import (
     Flag,
     flags_of,
     ignored,
-    refused,
+    rejected,
 )
 from .security import TLS_FLAGS
 from .settings import Settings
 
 NO_DISCOVERY: Final = "discovery is not implemented; list the members in --initial-cluster"
 _NO_V2 = "the v2 API is not supported"
-_NO_TRACING = "the server sends no traces; its log names those of its callers"
-_NO_OWN_CALLS = "the server does not call itself"
-_OWN_TIMEOUTS = "connections between members have their own timeouts"
+_NO_TRACING = "the server does not export traces, but it logs its clients' trace IDs"
+_NO_SELF_CONNECTIONS = "the server never connects to itself"
+_OWN_TIMEOUTS = "peer connections use their own timeouts"
 _GO_ONLY = "it only applies to the Go implementation"
 
 _SUPPORTED: Final = (
@@ -41,28 +41,28 @@ _SUPPORTED: Final = (
         "logger",
         "zap",
         read.one_of("zap"),
-        "accepts etcd's only value; logs with structlog",
+        "accepted for compatibility; the server logs with structlog",
     ),
     Flag(
         LOGGING,
         "enable-log-rotation",
         "false",
         read.boolean,
-        "begin a new log file when one is full",
+        "rotate the log file when it reaches its maximum size",
     ),
     Flag(
         LOGGING,
         "log-rotation-config-json",
         '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
         read.log_rotation,
-        "size of a log file in MB, and how many old ones to keep (0: 1000); the rest has no effect",
+        "maxsize in MB and maxbackups (0: 1000) for log rotation; other keys have no effect",
     ),
     Flag(
         CONFIG_FILE,
         "config-file",
         "",
         read.text,
-        "YAML file with all settings; no flag or variable counts then",
+        "YAML configuration file; if set, other flags and environment variables are ignored",
     ),
 )
 
@@ -72,7 +72,7 @@ _UNSUPPORTED: Final = (
         "backend-bbolt-freelist-type",
         "map",
         read.text,
-        "bbolt's freelist",
+        "bbolt freelist type",
         _GO_ONLY,
         old_name="experimental-backend-bbolt-freelist-type",
     ),
@@ -82,7 +82,7 @@ _UNSUPPORTED: Final = (
         "false",
         read.boolean,
         "SO_REUSEPORT",
-        "a port is never shared",
+        "ports are never shared",
     ),
     ignored(
         MEMBER,
@@ -101,31 +101,31 @@ _UNSUPPORTED: Final = (
         "pages are not locked",
         old_name="experimental-memory-mlock",
     ),
-    refused(CLUSTERING, "discovery", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery", "", read.text, NO_DISCOVERY),
     ignored(
         CLUSTERING,
         "discovery-fallback",
         "exit",
         read.one_of("exit", "proxy"),
-        "what to do if discovery fails",
+        "action if discovery fails",
         NO_DISCOVERY,
     ),
-    refused(CLUSTERING, "discovery-proxy", "", read.text, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-srv", "", read.text, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-srv-name", "", read.text, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-token", "", read.text, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-endpoints", "", read.words, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-dial-timeout", "2s", read.duration, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-request-timeout", "5s", read.duration, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-keepalive-time", "2s", read.duration, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-keepalive-timeout", "6s", read.duration, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-insecure-transport", "true", read.boolean, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-insecure-skip-tls-verify", "false", read.boolean, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-cert", "", read.text, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-key", "", read.text, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-cacert", "", read.text, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-user", "", read.text, NO_DISCOVERY),
-    refused(CLUSTERING, "discovery-password", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-proxy", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-srv", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-srv-name", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-token", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-endpoints", "", read.words, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-dial-timeout", "2s", read.duration, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-request-timeout", "5s", read.duration, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-keepalive-time", "2s", read.duration, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-keepalive-timeout", "6s", read.duration, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-insecure-transport", "true", read.boolean, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-insecure-skip-tls-verify", "false", read.boolean, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-cert", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-key", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-cacert", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-user", "", read.text, NO_DISCOVERY),
+    rejected(CLUSTERING, "discovery-password", "", read.text, NO_DISCOVERY),
     ignored(CLUSTERING, "enable-v2", "false", read.boolean, "etcd's v2 API", _NO_V2),
     ignored(
         CLUSTERING,
@@ -140,12 +140,12 @@ _UNSUPPORTED: Final = (
         "v2-deprecation",
         "not-yet",
         read.text,
-        "phase of the v2 store",
+        "deprecation phase of the v2 store",
         _NO_V2,
         deprecation="--v2-deprecation is deprecated and scheduled for removal in v3.8."
         " The default value is enforced, ignoring user input.",
     ),
-    refused(CLUSTERING, "proxy", "off", read.text, "the v2 proxy is not supported"),
+    rejected(CLUSTERING, "proxy", "off", read.text, "the v2 proxy is not supported"),
     ignored(CLUSTERING, "proxy-failure-wait", "5000", read.unsigned, "v2 proxy", _NO_V2),
     ignored(CLUSTERING, "proxy-refresh-interval", "30000", read.unsigned, "v2 proxy", _NO_V2),
     ignored(CLUSTERING, "proxy-dial-timeout", "1000", read.unsigned, "v2 proxy", _NO_V2),
@@ -156,17 +156,24 @@ _UNSUPPORTED: Final = (
         "client-cert-file",
         "",
         read.text,
-        "certificate of the server's calls",
-        _NO_OWN_CALLS,
+        "certificate for the server's connections to itself",
+        _NO_SELF_CONNECTIONS,
     ),
-    ignored(SECURITY, "client-key-file", "", read.text, "its private key", _NO_OWN_CALLS),
+    ignored(
+        SECURITY,
+        "client-key-file",
+        "",
+        read.text,
+        "private key for --client-cert-file",
+        _NO_SELF_CONNECTIONS,
+    ),
     ignored(
         SECURITY,
         "peer-skip-client-san-verification",
         "false",
         read.boolean,
-        "do not compare peers' addresses with their certificates",
-        "they are never compared",
+        "skip checking a peer's address against its certificate",
+        "peer addresses are never checked",
         old_name="experimental-peer-skip-client-san-verification",
     ),
     ignored(MONITORING, "enable-pprof", "false", read.boolean, "Go's profiler", _GO_ONLY),
@@ -184,7 +191,7 @@ _UNSUPPORTED: Final = (
         "distributed-tracing-address",
         "localhost:4317",
         read.text,
-        "collector",
+        "collector address",
         _NO_TRACING,
         old_name="experimental-distributed-tracing-address",
     ),
@@ -202,7 +209,7 @@ _UNSUPPORTED: Final = (
         "distributed-tracing-instance-id",
         "",
         read.text,
-        "instance id",
+        "instance ID",
         _NO_TRACING,
         old_name="experimental-distributed-tracing-instance-id",
     ),
@@ -216,14 +223,19 @@ _UNSUPPORTED: Final = (
         old_name="experimental-distributed-tracing-sampling-rate",
     ),
     ignored(
-        LOGGING, "disable-log-sampling", "false", read.boolean, "log all", "nothing is left out"
+        LOGGING,
+        "disable-log-sampling",
+        "false",
+        read.boolean,
+        "disable log sampling",
+        "logs are never sampled",
     ),
     ignored(
         TUNING,
         "compaction-batch-limit",
         "1000",
         read.unsigned,
-        "revisions deleted in one batch of a compaction",
+        "number of revisions deleted per compaction batch",
         "a batch always has 1000 revisions",
         old_name="experimental-compaction-batch-limit",
     ),
@@ -232,8 +244,8 @@ _UNSUPPORTED: Final = (
         "enable-lease-checkpoint-persist",
         "false",
         read.boolean,
-        "keep lease checkpoints after a restart",
-        "they are always kept",
+        "persist lease checkpoints across restarts",
+        "checkpoints are always persisted",
         old_name="experimental-enable-lease-checkpoint-persist",
         gate="LeaseCheckpointPersist",
     ),
@@ -242,18 +254,20 @@ _UNSUPPORTED: Final = (
         "txn-mode-write-with-shared-buffer",
         "true",
         read.boolean,
-        "how transactions read",
+        "use a shared read buffer in write transactions",
         _GO_ONLY,
         old_name="experimental-txn-mode-write-with-shared-buffer",
         gate="TxnModeWriteWithSharedBuffer",
     ),
-    ignored(FORMER, "debug", "false", read.boolean, "debug logs", "use --log-level=debug"),
-    ignored(FORMER, "log-package-levels", "", read.text, "levels by package", "use --log-level"),
-    ignored(FORMER, "log-output", "default", read.text, "where logs go", "use --log-outputs"),
-    ignored(FORMER, "raft-read-timeout", "5s", read.duration, "timeout of peers", _OWN_TIMEOUTS),
-    ignored(FORMER, "raft-write-timeout", "5s", read.duration, "timeout of peers", _OWN_TIMEOUTS),
+    ignored(LEGACY, "debug", "false", read.boolean, "debug logs", "use --log-level=debug"),
+    ignored(
+        LEGACY, "log-package-levels", "", read.text, "log levels per package", "use --log-level"
+    ),
+    ignored(LEGACY, "log-output", "default", read.text, "log destination", "use --log-outputs"),
+    ignored(LEGACY, "raft-read-timeout", "5s", read.duration, "peer read timeout", _OWN_TIMEOUTS),
+    ignored(LEGACY, "raft-write-timeout", "5s", read.duration, "peer write timeout", _OWN_TIMEOUTS),
     *(
-        ignored(FORMER, name, "", read.text, "a flag of etcd 2", "etcd ignores it, too")
+        ignored(LEGACY, name, "", read.text, "etcd 2 flag", "etcd also ignores it")
         for name in (
             "cluster-active-size",
             "cluster-remove-delay",

@@ -19,7 +19,7 @@ _MARK_COMPACTED: Final = Flag(
     "mark-compacted",
     "false",
     boolean,
-    "tell clients that older revisions are compacted; needed with --bump-revision",
+    "mark all earlier revisions as compacted; required with --bump-revision",
 )
 
 
@@ -29,7 +29,7 @@ class RestoreRequest:
 
     file: Path
     settings: Settings
-    """Of the member that will use the restored data."""
+    """The settings of the member that will use the restored data."""
     skip_hash_check: bool = Flag(
         _RESTORE,
         "skip-hash-check",
@@ -42,12 +42,12 @@ class RestoreRequest:
         "bump-revision",
         "0",
         between(0, 1 << 62),
-        "add this to the revision, so that it is not lower than what clients have seen",
+        "amount to add to the revision, so that clients never see it decrease",
     ).field()
-    """The store is compacted up to there."""
+    """The store is compacted up to the resulting revision."""
 
 
-_OF_THE_MEMBER: Final = (
+_MEMBER_FLAGS: Final = (
     "name",
     "data-dir",
     "wal-dir",
@@ -56,13 +56,13 @@ _OF_THE_MEMBER: Final = (
     "initial-cluster-token",
 )
 _FLAGS: Final[dict[str, Flag[Any]]] = {
-    **{name: FLAGS[name] for name in _OF_THE_MEMBER},
+    **{name: FLAGS[name] for name in _MEMBER_FLAGS},
     **{flag.name: flag for flag in (*flags_of(RestoreRequest).values(), _MARK_COMPACTED)},
 }
 
 
 def parse_restore(argv: Sequence[str]) -> RestoreRequest:
-    """Read the command line after ``restore``. Raises ``FlagError`` or ``HelpRequested``."""
+    """Parse the arguments after ``restore``, or raise ``FlagError`` or ``HelpRequested``."""
     operands: list[str] = []
     values = {name: flag.value(flag.default, "") for name, flag in _FLAGS.items()}
     is_switch = {**{name: flag.is_switch for name, flag in _FLAGS.items()}, "h": True, "help": True}
@@ -71,9 +71,9 @@ def parse_restore(argv: Sequence[str]) -> RestoreRequest:
             raise HelpRequested(_usage())
         values[name] = _FLAGS[name].value(text, f"--{name}")
     if len(operands) != 1:
-        raise FlagError(f"restore needs one file, not {len(operands)}")
+        raise FlagError(f"restore takes exactly one snapshot file; got {len(operands)}")
     if bool(values["bump-revision"]) != values["mark-compacted"]:
-        raise FlagError("--bump-revision and --mark-compacted need each other")
+        raise FlagError("--bump-revision and --mark-compacted must be set together")
     settings = {
         **fields_of(Settings, values),
         "data_dir": data_dir(values["data-dir"], values["name"]),
@@ -85,7 +85,7 @@ def parse_restore(argv: Sequence[str]) -> RestoreRequest:
 
 def _usage() -> str:
     lines = [
-        "Create the data directory of a member of a new cluster from a snapshot.",
+        "Restore a snapshot into the data directory of a new cluster's member.",
         "",
         "Usage:",
         "  etcd-pinwheel-server restore FILE [flags]",

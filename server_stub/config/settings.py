@@ -1,4 +1,4 @@
-"""The server's settings, typed and checked: each with the flag that sets it."""
+"""The server's typed settings, each declared with the flag that sets it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from .values import Url
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
-    """All settings of the server, with etcd's defaults. Names include the unit."""
+    """The server's settings, with etcd's defaults. Field names include their units."""
 
     name: str = Flag(MEMBER, "name", "default", read.text, "name of this member").field()
     data_dir: Path = Flag(
@@ -36,14 +36,14 @@ class Settings:
         "wal-dir",
         "",
         read.path,
-        "directory of the write-ahead log ('': <data-dir>/member/wal)",
+        "write-ahead log directory ('': <data-dir>/member/wal)",
     ).field()
     snapshot_count: int = Flag(
         MEMBER,
         "snapshot-count",
         "10000",
         read.unsigned,
-        "applied entries between snapshots (0: 10000)",
+        "number of applied entries between snapshots (0: 10000)",
         zero=10_000,
     ).field()
     snapshot_catchup_entries: int = Flag(
@@ -51,7 +51,7 @@ class Settings:
         "snapshot-catchup-entries",
         "5000",
         read.unsigned,
-        "log entries kept after a snapshot for slow members (0: 5000)",
+        "number of log entries to keep after a snapshot, for slow followers (0: 5000)",
         old_name="experimental-snapshot-catchup-entries",
         zero=5000,
     ).field()
@@ -60,14 +60,14 @@ class Settings:
         "heartbeat-interval",
         "100",
         read.between(1, 50_000),
-        "time between the leader's heartbeats, in milliseconds",
+        "heartbeat interval, in milliseconds",
     ).field()
     election_timeout_ms: int = Flag(
         MEMBER,
         "election-timeout",
         "1000",
         read.between(1, 50_000),
-        "time without a heartbeat before an election, in milliseconds",
+        "time without a heartbeat before a follower starts an election, in milliseconds",
     ).field()
     initial_election_tick_advance: bool = Flag(
         MEMBER,
@@ -81,48 +81,48 @@ class Settings:
         "listen-peer-urls",
         "http://localhost:2380",
         read.required_bind_urls,
-        "URLs to listen on for other members",
+        "URLs to listen on for peer traffic",
     ).field(())
-    """Empty: no other members."""
+    """Empty for a member that has no peers."""
     listen_client_urls: tuple[Url, ...] = Flag(
         MEMBER,
         "listen-client-urls",
         "http://localhost:2379",
         read.required_bind_urls,
-        "URLs to listen on for clients",
+        "URLs to listen on for client traffic",
     ).field()
     listen_client_http_urls: tuple[Url, ...] = Flag(
         MEMBER,
         "listen-client-http-urls",
         "",
         read.bind_urls,
-        "URLs for HTTP without gRPC ('': the client URLs serve both)",
+        "URLs to listen on for HTTP only ('': the client URLs serve both HTTP and gRPC)",
     ).field()
     max_snapshots: int = Flag(
         MEMBER,
         "max-snapshots",
         "5",
         read.unsigned,
-        "snapshot files to keep (0: all)",
+        "number of snapshot files to keep (0: all)",
         deprecation="--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.",
     ).field()
     max_wals: int = Flag(
-        MEMBER, "max-wals", "5", read.unsigned, "write-ahead log files to keep (0: all)"
+        MEMBER, "max-wals", "5", read.unsigned, "number of WAL files to keep (0: all)"
     ).field()
     quota_backend_bytes: int = Flag(
         MEMBER,
         "quota-backend-bytes",
         "0",
         read.quota,
-        "size of the store in bytes that raises the NOSPACE alarm (0: 2 GiB, negative: none)",
+        "store size in bytes that raises the NOSPACE alarm (0: 2 GiB; negative: no quota)",
     ).field()
-    """0: no quota."""
+    """0 means no quota."""
     backend_batch_interval_seconds: float = Flag(
         MEMBER,
         "backend-batch-interval",
         "0s",
         read.duration,
-        "longest time to a commit (0: 100ms)",
+        "maximum time between backend commits (0: 100ms)",
         zero=0.1,
     ).field()
     backend_batch_limit: int = Flag(
@@ -130,18 +130,18 @@ class Settings:
         "backend-batch-limit",
         "0",
         read.unsigned,
-        "most operations in one commit (0: 10000)",
+        "maximum number of operations per backend commit (0: 10000)",
         zero=10_000,
     ).field()
     max_txn_ops: int = Flag(
-        MEMBER, "max-txn-ops", "128", read.unsigned, "most operations in one transaction"
+        MEMBER, "max-txn-ops", "128", read.unsigned, "maximum number of operations per transaction"
     ).field()
     max_request_bytes: int = Flag(
         MEMBER,
         "max-request-bytes",
         "1572864",
         read.unsigned,
-        "largest request in bytes; above 63 MiB it must be the same on every member",
+        "maximum request size in bytes; above 63 MiB, it must match on all members",
     ).field()
     max_concurrent_streams: int = Flag(
         MEMBER,
@@ -156,63 +156,79 @@ class Settings:
         "grpc-keepalive-min-time",
         "5s",
         read.duration,
-        "least time between a client's pings",
+        "minimum interval between a client's keepalive pings",
     ).field()
     grpc_keepalive_interval_seconds: float = Flag(
-        MEMBER, "grpc-keepalive-interval", "2h", read.duration, "silence before a ping (0: 2h)"
+        MEMBER,
+        "grpc-keepalive-interval",
+        "2h",
+        read.duration,
+        "idle time before the server pings a client (0: 2h)",
     ).field()
     grpc_keepalive_timeout_seconds: float = Flag(
-        MEMBER, "grpc-keepalive-timeout", "20s", read.duration, "time to answer that ping (0: 20s)"
+        MEMBER,
+        "grpc-keepalive-timeout",
+        "20s",
+        read.duration,
+        "timeout for the response to a keepalive ping (0: 20s)",
     ).field()
     initial_advertise_peer_urls: tuple[str, ...] = Flag(
         CLUSTERING,
         "initial-advertise-peer-urls",
         "http://localhost:2380",
         read.advertised_urls,
-        "this member's peer URLs for the others; its id is derived from them",
+        "peer URLs to advertise to other members; the member ID is derived from them",
     ).field()
     initial_cluster: tuple[tuple[str, tuple[str, ...]], ...] = Flag(
-        CLUSTERING, "initial-cluster", "", read.initial_cluster, "first members: name=peer-url,..."
+        CLUSTERING,
+        "initial-cluster",
+        "",
+        read.initial_cluster,
+        "initial members, as name=peer-url,...",
     ).field()
-    """Names and peer URLs. Empty: only this member."""
+    """The members' names and peer URLs. Empty for a single-member cluster."""
     initial_cluster_state: str = Flag(
         CLUSTERING,
         "initial-cluster-state",
         "new",
         read.one_of("new", "existing"),
-        "start a new cluster, or join an existing one",
+        "whether to start a new cluster (new) or join one (existing)",
     ).field()
-    """Like ``initial_cluster`` and its token, used on the first start only."""
+    """Used only on the first start, like ``initial_cluster`` and ``initial_cluster_token``."""
     initial_cluster_token: str = Flag(
         CLUSTERING,
         "initial-cluster-token",
         "etcd-cluster",
         read.text,
-        "makes the ids of this cluster differ from those of others",
+        "token that makes the cluster and member IDs unique",
     ).field()
     advertise_client_urls: tuple[str, ...] = Flag(
         CLUSTERING,
         "advertise-client-urls",
         "http://localhost:2379",
         read.advertised_urls,
-        "this member's URLs for clients",
+        "client URLs to advertise",
     ).field()
     strict_reconfig_check: bool = Flag(
         CLUSTERING,
         "strict-reconfig-check",
         "true",
         read.boolean,
-        "refuse membership changes that would lose the quorum",
+        "reject membership changes that would cause a loss of quorum",
     ).field()
     pre_vote: bool = Flag(
-        CLUSTERING, "pre-vote", "true", read.boolean, "start an election only if it can be won"
+        CLUSTERING,
+        "pre-vote",
+        "true",
+        read.boolean,
+        "start an election only if this member can win it",
     ).field()
     max_learners: int = Flag(
         CLUSTERING,
         "max-learners",
         "1",
         read.unsigned,
-        "most learners in the cluster; must be the same on every member",
+        "maximum number of learners; must match on all members",
         old_name="experimental-max-learners",
     ).field()
     auto_compaction_mode: str = Flag(
@@ -220,36 +236,36 @@ class Settings:
         "auto-compaction-mode",
         "periodic",
         read.one_of("periodic", "revision"),
-        "keep history by time (periodic) or by number of revisions (revision)",
+        "retain history by age (periodic) or by number of revisions (revision)",
     ).field()
     auto_compaction_period_seconds: float = Flag(
         CLUSTERING,
         "auto-compaction-retention",
         "0",
         read.text,
-        "history to keep: a duration or hours (periodic), or revisions; 0: all",
+        "history to retain: a duration or a number of hours, or in revision mode a count (0: all)",
     ).field(0.0)
-    """For the mode "periodic"; 0: all history is kept."""
+    """The retention in periodic mode. 0 disables automatic compaction."""
     auto_compaction_revisions: int = 0
-    """For the mode "revision"; 0: all history is kept."""
+    """The retention in revision mode. 0 disables automatic compaction."""
     cors: frozenset[str] = Flag(
-        SECURITY, "cors", "*", read.word_set, "origins whose web pages may read answers (*: all)"
+        SECURITY, "cors", "*", read.word_set, "origins allowed by CORS (*: all)"
     ).field()
     host_whitelist: frozenset[str] = Flag(
         SECURITY,
         "host-whitelist",
         "*",
         read.word_set,
-        "host names that HTTP requests without TLS may give this server (*: all)",
+        "allowed Host headers for plaintext HTTP requests (*: all)",
     ).field()
     jwt: JwtSettings | None = Flag(
         AUTH,
         "auth-token",
         "simple",
         auth_token,
-        "tokens of users: simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m",
+        "token type: simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m",
     ).field()
-    """None: simple tokens, which every member keeps in memory."""
+    """None selects simple tokens, which every member keeps in memory."""
     auth_token_ttl_seconds: float = Flag(
         AUTH,
         "auth-token-ttl",
@@ -259,47 +275,51 @@ class Settings:
         zero=300,
     ).field()
     bcrypt_cost: int = Flag(
-        AUTH, "bcrypt-cost", "10", read.between(4, 31), "cost of hashing a password"
+        AUTH, "bcrypt-cost", "10", read.between(4, 31), "bcrypt cost factor for password hashes"
     ).field()
     measures_calls: bool = Flag(
         MONITORING,
         "metrics",
         "basic",
         read.meaning({"basic": False, "extensive": True}),
-        "extensive: also how long calls take",
+        "basic, or extensive to add gRPC latency histograms",
     ).field()
-    """Whether metrics have the durations of calls."""
+    """Whether the metrics include gRPC latency histograms."""
     listen_metrics_urls: tuple[Url, ...] = Flag(
         MONITORING,
         "listen-metrics-urls",
         "",
         read.bind_urls,
-        "additional URLs for /metrics and /health",
+        "additional URLs to listen on for /metrics, /health, /livez and /readyz",
     ).field()
     json_gateway: bool = Flag(
         MONITORING,
         "enable-grpc-gateway",
         "true",
         read.boolean,
-        "serve all calls as HTTP with JSON, too",
+        "enable the JSON gateway",
     ).field()
     log_outputs: tuple[str, ...] = Flag(
         LOGGING,
         "log-outputs",
         "default",
         read.log_outputs,
-        "default (stderr), stderr, stdout or files, comma-separated",
+        "comma-separated log destinations: default (stderr), stderr, stdout or file paths",
     ).field()
     log_level: str = Flag(
-        LOGGING, "log-level", "info", read.log_level, "least severe level to log"
+        LOGGING,
+        "log-level",
+        "info",
+        read.log_level,
+        "minimum log level: debug, info, warn, error, panic or fatal",
     ).field()
     log_format: str = Flag(
-        LOGGING, "log-format", "json", read.one_of("json", "console"), "format of the logs"
+        LOGGING, "log-format", "json", read.one_of("json", "console"), "log format: json or console"
     ).field()
     log_file_bytes: int = 0
-    """When the log begins a new file; 0: never."""
+    """The size at which the log file is rotated. 0 disables rotation."""
     log_backups: int = 0
-    """How many full log files are kept; 0: 1000."""
+    """The number of rotated log files to keep. 0 means 1000."""
     compaction_sleep_interval_seconds: float = Flag(
         TUNING,
         "compaction-sleep-interval",
@@ -323,7 +343,7 @@ class Settings:
         "warning-apply-duration",
         "100ms",
         read.duration,
-        "requests that take longer to be applied are logged",
+        "log requests that take longer than this to apply",
         old_name="experimental-warning-apply-duration",
     ).field()
     slow_request_seconds: float = Flag(
@@ -335,7 +355,7 @@ class Settings:
         zero=0.3,
         old_name="experimental-warning-unary-request-duration",
     ).field()
-    """For unary calls, from their first byte to their answer."""
+    """Measured from a unary request's first byte to its response."""
     initial_corrupt_check: bool = Flag(
         TUNING,
         "initial-corrupt-check",
@@ -350,7 +370,7 @@ class Settings:
         "corrupt-check-time",
         "0s",
         read.duration,
-        "time between comparisons of all members' stores (0: none)",
+        "interval between corruption checks across members (0: disabled)",
         old_name="experimental-corrupt-check-time",
     ).field()
     compact_hash_check: bool = Flag(
@@ -358,7 +378,7 @@ class Settings:
         "compact-hash-check-enabled",
         "false",
         read.boolean,
-        "compare what compactions have left, too",
+        "compare the members' hashes after compactions",
         old_name="experimental-compact-hash-check-enabled",
         gate="CompactHashCheck",
     ).field()
@@ -385,7 +405,7 @@ class Settings:
         "enable-lease-checkpoint",
         "false",
         read.boolean,
-        "keep the remaining time of long leases when the leader changes",
+        "preserve the remaining TTL of long leases across leader changes",
         old_name="experimental-enable-lease-checkpoint",
         gate="LeaseCheckpoint",
     ).field()
@@ -394,7 +414,7 @@ class Settings:
         "bootstrap-defrag-threshold-megabytes",
         "0",
         read.unsigned,
-        "defragment the store at the start if that frees as much (0: never)",
+        "defragment at startup if that frees at least this many megabytes (0: never)",
         old_name="experimental-bootstrap-defrag-threshold-megabytes",
     ).field()
     not_serving_during_defragment: bool = Flag(
@@ -402,7 +422,7 @@ class Settings:
         "stop-grpc-service-on-defrag",
         "false",
         read.boolean,
-        "say NOT_SERVING to health checks over gRPC during a defragmentation",
+        "report NOT_SERVING to gRPC health checks during defragmentation",
         old_name="experimental-stop-grpc-service-on-defrag",
         gate="StopGRPCServiceOnDefrag",
     ).field()
@@ -411,53 +431,53 @@ class Settings:
         "feature-gates",
         "",
         feature_gates,
-        "Gate=true,Gate=false for features of etcd 3.7; AllAlpha and AllBeta set all others",
+        "etcd 3.7 feature gates, as Gate=true,Gate=false; AllAlpha and AllBeta set the rest",
     ).field(())
-    """The gates that were set. Those that change something here have a field of their own, too."""
+    """The gates that were set explicitly. Each gate that has an effect also has its own field."""
     force_new_cluster: bool = Flag(
         UNSAFE,
         "force-new-cluster",
         "false",
         read.boolean,
-        "keep the data and remove all other members, after losing the quorum permanently",
+        "keep the data and remove all other members, to recover from a permanent loss of quorum",
     ).field()
     unsafe_no_fsync: bool = Flag(
-        UNSAFE, "unsafe-no-fsync", "false", read.boolean, "do not sync files: may lose data"
+        UNSAFE, "unsafe-no-fsync", "false", read.boolean, "disable fsync, which can lose data"
     ).field()
     learner_by_default: bool = Flag(
         BEYOND_ETCD,
         "learner-by-default",
         "false",
         read.boolean,
-        "add members as learners, also when a voter was requested",
+        "add every member as a learner, even if a voter was requested",
     ).field()
     learner_auto_promote: bool = Flag(
         BEYOND_ETCD,
         "learner-auto-promote",
         "false",
         read.boolean,
-        "promote learners that keep up with the leader",
+        "automatically promote learners that have caught up",
     ).field()
     learner_promote_max_lag: int = Flag(
         BEYOND_ETCD,
         "learner-promote-max-lag",
         "1000",
         read.unsigned,
-        "entries that a learner may be behind the leader and still keep up",
+        "maximum lag, in entries, at which a learner counts as caught up",
     ).field()
     learner_promote_healthy_seconds: float = Flag(
         BEYOND_ETCD,
         "learner-promote-healthy",
         "10s",
         read.duration,
-        "time that it must have kept up",
+        "how long a learner must stay caught up before it is promoted",
     ).field()
     standby_failover_seconds: float = Flag(
         BEYOND_ETCD,
         "standby-failover",
         "0s",
         read.duration,
-        "replace a voter that is unreachable for this time with a learner that keeps up (0: never)",
+        "replace a voter with a caught-up learner after it is unreachable this long (0: never)",
     ).field()
     divergence_check_seconds: float = Flag(
         BEYOND_ETCD,
@@ -471,16 +491,16 @@ class Settings:
         "learner-reads",
         "none",
         read.one_of("none", "stale", "linearizable"),
-        "what learners serve beyond etcd's: nothing, their own state, or also linearizable reads",
+        "reads that learners serve in addition to etcd's: none, stale or linearizable",
     ).field()
-    """"linearizable" includes "stale"."""
+    """``linearizable`` includes ``stale``."""
 
     tls: TlsSettings | None = None
     peer_tls: PeerTlsSettings | None = None
     local_address: str = ""
-    """Where connections to other members come from; empty: what the system chooses."""
+    """The source address of peer connections. If empty, the operating system chooses."""
     notices: tuple[str, ...] = ()
-    """Warnings about flags and variables, to be logged at the start."""
+    """Configuration warnings to log at startup."""
 
     @property
     def wal_path(self) -> Path:
@@ -489,10 +509,10 @@ class Settings:
 
     @property
     def snap_path(self) -> Path:
-        """The directory of the snapshots and of the store."""
+        """The directory that holds the store and the Raft snapshot files."""
         return self.data_dir / "member" / "snap"
 
     @property
     def request_timeout_seconds(self) -> float:
-        """How long a request may take until it is applied."""
+        """The time that a request may take to be committed and applied."""
         return 5.0 + 2 * self.election_timeout_ms / 1000

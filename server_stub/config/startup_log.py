@@ -1,4 +1,4 @@
-"""All settings as the log has them at the start, under the names of etcd's own line."""
+"""The fields of the startup log line, which lists all settings under etcd's field names."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ..go_syntax import duration_text
 from .security import JwtSettings, PeerTlsSettings, TlsSettings
 from .settings import Settings
 
-_TOLD: Final = frozenset(
+_ETCD_FIELDS: Final = frozenset(
     {
         "name",
         "data_dir",
@@ -51,11 +51,11 @@ _TOLD: Final = frozenset(
         "notices",
     }
 )
-"""Fields that etcd's line has, or that are logged on their own."""
+"""The settings that appear in etcd's line or are logged separately."""
 
 
 def start_line(settings: Settings) -> dict[str, Any]:
-    """Return the fields of the line. None is secret: of keys and certificates it has the paths."""
+    """Return the log line's fields. They hold no secrets, only paths to keys and certificates."""
     retention = duration_text(settings.auto_compaction_period_seconds)
     if settings.auto_compaction_mode == "revision":
         retention = str(settings.auto_compaction_revisions)
@@ -107,16 +107,16 @@ def start_line(settings: Settings) -> dict[str, Any]:
 
 
 def _others(settings: Settings) -> dict[str, Any]:
-    """Return what etcd's line leaves out, or etcd does not have, by the names of the fields."""
+    """Return the settings that etcd's line does not include, by field name."""
     return {
         field.name.replace("_", "-"): _plain(getattr(settings, field.name))
         for field in fields(settings)
-        if field.name not in _TOLD
+        if field.name not in _ETCD_FIELDS
     }
 
 
 def _plain(value: Any) -> Any:
-    """Return a value as JSON can have it."""
+    """Convert a value to a JSON-compatible type."""
     if isinstance(value, TlsSettings | PeerTlsSettings | JwtSettings):
         return {
             each.name.replace("_", "-"): _plain(getattr(value, each.name)) for each in fields(value)

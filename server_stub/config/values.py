@@ -1,7 +1,7 @@
-"""Readers for the values of flags, which accept what Go's flag package and etcd accept.
+"""Parsers for flag values, which accept what Go's flag package and etcd accept.
 
-Each takes the text of a value and returns it typed, or raises ``ValueError`` with the reason, to
-which the caller adds the name of the flag.
+Each parser converts text to a typed value or raises ``ValueError`` with the reason. The caller adds
+the flag's name to the error.
 """
 
 from __future__ import annotations
@@ -26,27 +26,27 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Url:
-    """An address to listen on or to advertise; ``str`` returns it as it was written."""
+    """A URL to listen on or to advertise. ``str()`` returns it as written."""
 
     scheme: str
     host: str
-    """For a unix socket, its file."""
+    """The host, or the path of a Unix socket."""
     port: int
     text: str
 
     @property
     def address(self) -> tuple[str, int]:
-        """What is listened on, with TLS or without."""
+        """The host and port, without the scheme."""
         return self.host, self.port
 
     @property
     def is_socket(self) -> bool:
-        """Whether it is the file of a unix socket."""
+        """Whether the URL refers to a Unix socket."""
         return self.scheme in ("unix", "unixs")
 
     @property
     def is_secure(self) -> bool:
-        """Whether it means TLS."""
+        """Whether the URL uses TLS."""
         return self.scheme in ("https", "unixs")
 
     def __str__(self) -> str:
@@ -54,17 +54,17 @@ class Url:
 
 
 def text(value: str) -> str:
-    """Any text."""
+    """Return the text unchanged."""
     return value
 
 
 def path(value: str) -> Path | None:
-    """A file or directory; empty: none."""
+    """Parse a path, or return None for an empty string."""
     return Path(value) if value else None
 
 
 def data_dir(value: str, member: str) -> Path:
-    """The data directory; empty: it is named for the member."""
+    """Return the data directory, which defaults to ``<member>.etcd``."""
     return Path(value or f"{member}.etcd")
 
 
@@ -97,15 +97,15 @@ def _whole_number(value: str) -> int:
 
 
 def quota(value: str) -> int:
-    """The largest size of the store in bytes, as etcd takes it: 0 is its default, less is none.
+    """Parse the quota in bytes, and return 0 for no quota.
 
-    For none, returns 0.
+    As in etcd, a value of 0 selects the default and a negative value disables the quota.
     """
     return max(integer(value) or _DEFAULT_QUOTA_BYTES, 0)
 
 
 def between(low: int, high: int) -> Callable[[str], int]:
-    """Return a reader of integers from ``low`` to ``high``."""
+    """Return a parser for integers from ``low`` to ``high``."""
 
     def bounded(value: str) -> int:
         number = integer(value)
@@ -117,36 +117,36 @@ def between(low: int, high: int) -> Callable[[str], int]:
 
 
 def meaning(meanings: Mapping[str, T]) -> Callable[[str], T]:
-    """Return a reader that accepts only these words, and returns what they stand for."""
+    """Return a parser that accepts only the keys of ``meanings``, and returns their values."""
 
-    def meant(value: str) -> T:
+    def parse(value: str) -> T:
         if value not in meanings:
             raise ValueError("must be one of " + ", ".join(map(repr, meanings)))
         return meanings[value]
 
-    return meant
+    return parse
 
 
 def one_of(*choices: str) -> Callable[[str], str]:
-    """Return a reader that accepts only these words."""
+    """Return a parser that accepts only ``choices``."""
     return meaning({choice: choice for choice in choices})
 
 
 def words(value: str) -> tuple[str, ...]:
-    """A comma-separated list; empty: none."""
+    """Parse a comma-separated list, which may be empty."""
     return tuple(word.strip() for word in value.split(",")) if value else ()
 
 
 def word_set(value: str) -> frozenset[str]:
-    """A comma-separated list whose order does not matter."""
+    """Parse a comma-separated set."""
     return frozenset(words(value))
 
 
 def log_outputs(value: str) -> tuple[str, ...]:
-    """Where logs go; empty: the default."""
+    """Parse the log destinations. An empty string selects the default."""
     found = words(value) or ("default",)
     if "systemd/journal" in found:
-        raise ValueError("use stderr, which systemd writes to its journal")
+        raise ValueError("use stderr, which systemd forwards to the journal")
     return found
 
 
@@ -156,24 +156,24 @@ def log_level(value: str) -> str:
 
 
 def log_rotation(value: str) -> tuple[int, int]:
-    """The largest size of a log file in bytes and the number of old ones to keep, from JSON."""
+    """Parse the rotation JSON into the maximum file size in bytes and the number of backups."""
     try:
         options = json.loads(value)
         size_mb, backups = int(options.get("maxsize") or 100), int(options.get("maxbackups") or 0)
     except (ValueError, TypeError, AttributeError, OverflowError):
         raise ValueError('expected JSON like {"maxsize": 100, "maxbackups": 5}') from None
     if size_mb < 1 or backups < 0:
-        raise ValueError("maxsize must be positive, and maxbackups not negative")
+        raise ValueError("maxsize must be positive, and maxbackups must not be negative")
     return size_mb * 1_000_000, backups
 
 
 def urls(value: str) -> tuple[Url, ...]:
-    """A comma-separated list of URLs, each taken once; empty: none."""
+    """Parse a comma-separated list of URLs, dropping duplicates."""
     return tuple(dict.fromkeys(url(part) for part in words(value)))
 
 
 def url(value: str) -> Url:
-    """One URL of the form scheme://host:port, or unix://file."""
+    """Parse a URL of the form ``scheme://host:port`` or ``unix://path``."""
     try:
         parts = urlsplit(value)
     except ValueError as error:
@@ -199,7 +199,7 @@ def _port(parts: SplitResult, value: str) -> int:
 
 
 def bind_urls(value: str) -> tuple[Url, ...]:
-    """URLs to listen on, whose host is ``localhost`` or an IP address."""
+    """Parse listen URLs, whose hosts must be ``localhost`` or IP addresses."""
     parsed = urls(value)
     for each in parsed:
         if each.host == "localhost" or each.is_socket:
@@ -212,12 +212,12 @@ def bind_urls(value: str) -> tuple[Url, ...]:
 
 
 def required_bind_urls(value: str) -> tuple[Url, ...]:
-    """At least one URL to listen on."""
+    """Parse one or more listen URLs."""
     return bind_urls(value) or _none_given()
 
 
 def advertised_urls(value: str) -> tuple[str, ...]:
-    """At least one URL, for others to read."""
+    """Parse one or more URLs to advertise."""
     return tuple(each.text for each in urls(value) or _none_given())
 
 
@@ -226,7 +226,7 @@ def _none_given() -> tuple[Url, ...]:
 
 
 def initial_cluster(value: str) -> tuple[tuple[str, tuple[str, ...]], ...]:
-    """Names of members and their peer URLs, from ``name=url,name=url,...``; names may repeat."""
+    """Parse ``name=url,name=url,...`` into names and peer URLs. A name may repeat."""
     members: dict[str, tuple[str, ...]] = {}
     for part in words(value):
         name, equals, peer_url = part.partition("=")

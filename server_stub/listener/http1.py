@@ -30,7 +30,7 @@ _CONTINUE: Final = h11.InformationalResponse(status_code=100, headers=[], reason
 
 
 class _Rejected(Exception):
-    """A request that is refused before its handler runs; ends the connection."""
+    """A request that is rejected before its handler runs, which closes the connection."""
 
     def __init__(self, response: HttpResponse) -> None:
         super().__init__(response.body.decode().strip())
@@ -38,11 +38,11 @@ class _Rejected(Exception):
 
 
 class Http1Connection(asyncio.Protocol):
-    """One client over HTTP/1.1: one request at a time, each with a time limit.
+    """An HTTP/1.1 connection, which serves one request at a time and has a timeout for each phase.
 
-    It does not serve while the client does not read, so it buffers at most one request and one
-    response. A response may take for ever, such as that of a lock: meanwhile it reads a little, to
-    notice that the client is gone.
+    It stops serving while the client is not reading, so it buffers at most one request and one
+    response. A handler may block indefinitely, as a lock does. The connection keeps reading a
+    limited amount meanwhile, to detect a disconnect.
     """
 
     def __init__(self, context: FrontContext) -> None:
@@ -65,9 +65,9 @@ class Http1Connection(asyncio.Protocol):
         self._ended = False
         """Whether further data is dropped."""
         self._is_streaming = False
-        """Whether the current response comes in pieces."""
+        """Whether the current response is streamed."""
         self._early_bytes = 0
-        """Received since the last request."""
+        """The bytes received since the end of the current request."""
         self._writable = asyncio.Event()
         self._writable.set()
         self._lost = asyncio.Event()
@@ -93,10 +93,10 @@ class Http1Connection(asyncio.Protocol):
         else:
             self._early_bytes += len(data)
             if self._early_bytes > self._context.limits.max_header_list_bytes:
-                self._hold_back()
+                self._apply_backpressure()
 
-    def _hold_back(self) -> None:
-        """Stop a client that sends much more while its request is served."""
+    def _apply_backpressure(self) -> None:
+        """Apply backpressure to a client that keeps sending, or drop it during a stream."""
         assert self._transport is not None
         if self._is_streaming:
             self.abort()
@@ -104,9 +104,10 @@ class Http1Connection(asyncio.Protocol):
             self._transport.pause_reading()
 
     def eof_received(self) -> bool:
-        """Return whether the client still gets a response: it may be gone, or only have sent all.
+        """Return whether to keep the connection open for a response.
 
-        So one that has not begun yet has little time left.
+        The client may be gone or may only have half-closed, so a response that has not started
+        gets a short timeout.
         """
         assert self._transport is not None
         if self._is_streaming:
@@ -114,7 +115,9 @@ class Http1Connection(asyncio.Protocol):
         if not self._ended:
             self._h11.receive_data(b"")
             self._advance()
-        if self._handler_task is None or not self._transport.can_write_eof():  # TLS ends both ways
+        if (
+            self._handler_task is None or not self._transport.can_write_eof()
+        ):  # TLS cannot half-close
             return False
         if self._h11.our_state is h11.SEND_RESPONSE:
             self._set_timeout(self._context.limits.linger_seconds)
@@ -137,7 +140,7 @@ class Http1Connection(asyncio.Protocol):
             self._handler_task.cancel()
 
     async def close(self, grace_seconds: float) -> None:
-        """Close an idle connection at once, a busy one after its response or the grace period."""
+        """Close the connection after the current response, if any, or after the grace period."""
         self._closing = True
         if self._handler_task is None and self._transport is not None:
             self._transport.close()
@@ -149,7 +152,7 @@ class Http1Connection(asyncio.Protocol):
                 self._transport.abort()
 
     def abort(self) -> None:
-        """Close at once."""
+        """Close the connection immediately."""
         if self._transport is not None:
             self._transport.abort()
 
@@ -172,7 +175,7 @@ class Http1Connection(asyncio.Protocol):
                 event = self._next_event()
                 if event is h11.NEED_DATA or event is h11.PAUSED:
                     return
-                self._take(event)
+                self._handle_event(event)
         except h11.RemoteProtocolError as error:
             self._reject(plain_text(error.error_status_hint, str(error)))
         except _Rejected as rejected:
@@ -194,7 +197,7 @@ class Http1Connection(asyncio.Protocol):
             raise _Rejected(HEADERS_TOO_LARGE)
         return event
 
-    def _take(self, event: object) -> None:
+    def _handle_event(self, event: object) -> None:
         assert self._transport is not None
         match event:
             case h11.Request():
@@ -239,7 +242,7 @@ class Http1Connection(asyncio.Protocol):
         self._next_request()
 
     async def _send_more(self, more: AsyncGenerator[bytes, None]) -> None:
-        """Send pieces as they come; the client has a time limit for each to be taken."""
+        """Stream a response body. The client must read each chunk within the body timeout."""
         assert self._transport is not None
         self._is_streaming = True
         self._transport.resume_reading()
@@ -255,11 +258,11 @@ class Http1Connection(asyncio.Protocol):
 
     def _respond(self, response: HttpResponse) -> None:
         assert self._transport is not None
-        asked = {} if self._request is None else _text_of(self._request.headers)
+        request_headers = {} if self._request is None else _text_of(self._request.headers)
         headers = [
             ("content-type", response.content_type),
             ("date", formatdate(usegmt=True)),
-            *self._context.origins.headers_for(asked),
+            *self._context.origins.headers_for(request_headers),
         ]
         if response.more is None:
             headers.append(("content-length", str(len(response.body))))
@@ -290,7 +293,7 @@ class Http1Connection(asyncio.Protocol):
         self._advance()
 
     def _reject(self, response: HttpResponse) -> None:
-        """Refuse a request, if a response is still possible, and close the connection."""
+        """Send an error response if that is still possible, and close the connection."""
         _log.info("%s: rejected: %s", self._peer, response.body.decode().strip())
         if self._h11.our_state in (h11.IDLE, h11.SEND_RESPONSE):
             self._respond(response)
@@ -305,7 +308,7 @@ class Http1Connection(asyncio.Protocol):
 
 
 def _text_of(headers: Iterable[tuple[bytes, bytes]]) -> Mapping[str, str]:
-    """Return the headers of a request as text; of those with the same name, the last one."""
+    """Decode a request's headers. For a repeated name, the last value wins."""
     return {name.decode("latin-1"): value.decode("latin-1") for name, value in headers}
 
 

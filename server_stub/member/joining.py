@@ -1,11 +1,11 @@
-"""The first start of a member: it founds a cluster, joins one, or is refused.
+"""A member's first start, at which it bootstraps a new cluster, joins a cluster or is rejected.
 
-A member's identity is in its data directory. A member that starts with an empty directory, under an
-id that has voted and acknowledged before, has forgotten both, and could make its cluster lose
-acknowledged writes. So before it takes an id it asks the other members that it can reach.
+A member's identity is stored in its data directory. If a member starts with an empty directory
+under an ID that has run before, it has forgotten its votes and acknowledgments, and the cluster can
+lose acknowledged writes. A member therefore checks with the reachable peers before it takes an ID.
 
-This is for the first start only. A restart takes the identity from the directory and ignores the
-flags, as in etcd.
+A restart reads the identity from the data directory and ignores the ``--initial-*`` flags, as etcd
+does.
 """
 
 from __future__ import annotations
@@ -27,22 +27,22 @@ from ..version import OLDEST_PEER_VERSION, SERVER_VERSION, UNDECIDED_VERSION, re
 log = logging.getLogger(__name__)
 
 FOUNDING_FETCH_SECONDS: Final = 1.0
-"""How long a founder asks the others whether the cluster exists; most are not up yet."""
+"""The timeout for asking peers whether a new cluster already exists. Most are not up yet."""
 JOINING_FETCH_SECONDS: Final = 10.0
 ASK_AGAIN_SECONDS: Final = 0.5
 REMOVED: Final = "the member has been permanently removed from the cluster"
 
 Fetch = Callable[[Sequence[str], float], Awaitable[ClusterInfo]]
-"""Asks a member, at its peer URLs, to describe its cluster: (URLs, timeout in seconds).
+"""A function that fetches a peer's cluster information, given its URLs and a timeout in seconds.
 
-The first URL that answers counts. Raises ``PeerUnreachable``.
+It uses the first URL that responds, or raises ``PeerUnreachable``.
 """
 Resolve = Callable[[Iterable[str]], Awaitable[Mapping[str, str]]]
-"""Returns each URL with its host as an address, so that two spellings can be compared."""
+"""A function that resolves the host of each URL, so that different spellings compare equal."""
 
 
 class JoinRefused(Exception):
-    """The member must not start; the text says why, and names the wrong flag."""
+    """A reason why the member must not start, usually with the flag to correct."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,19 +51,19 @@ class FirstStart:
 
     own_id: int
     cluster: Cluster
-    """The members to connect to until the log has them."""
+    """The members to connect to until the log provides the membership."""
     is_founding: bool
-    """Whether the log begins with the cluster's ``bootstrap_entries``; else it begins empty."""
+    """Whether the log starts with the cluster's ``bootstrap_entries`` instead of empty."""
 
 
 async def first_start(settings: Settings, fetch: Fetch) -> FirstStart:
-    """Found or join a cluster, as ``--initial-cluster-state`` says. Raises ``JoinRefused``."""
+    """Bootstrap or join a cluster, per ``--initial-cluster-state``. May raise ``JoinRefused``."""
     if settings.initial_cluster_state == "existing":
         return await _join(settings, fetch)
-    return await _found(settings, fetch)
+    return await _bootstrap(settings, fetch)
 
 
-async def _found(settings: Settings, fetch: Fetch) -> FirstStart:
+async def _bootstrap(settings: Settings, fetch: Fetch) -> FirstStart:
     own = await check_founding(settings, resolve)
     cluster = Cluster.initial(settings)
     others = [member.peer_urls for member in cluster.members if member != own]
@@ -77,7 +77,7 @@ async def _found(settings: Settings, fetch: Fetch) -> FirstStart:
 async def _join(settings: Settings, fetch: Fetch) -> FirstStart:
     wanted = Cluster.initial(settings)
     own = _own(wanted, settings)
-    _refuse_shared_urls(wanted)
+    _reject_duplicate_urls(wanted)
     others = [member.peer_urls for member in wanted.members if member != own]
     infos = await _ask(others, fetch, JOINING_FETCH_SECONDS)
     if not infos:
@@ -93,43 +93,45 @@ async def _join(settings: Settings, fetch: Fetch) -> FirstStart:
 
 
 async def find_cluster(settings: Settings, cluster_id: int, fetch: Fetch) -> Cluster:
-    """Ask for the members of a cluster that this member has joined, but got no entry from yet.
+    """Fetch the membership of a cluster that this member joined but has no log entries from.
 
-    For a restart right after the first start, while the log is still empty. Asks until a member
-    answers. Raises ``JoinRefused`` if ``--initial-cluster`` names no other member.
+    This covers a restart right after the first start. It retries until a peer responds.
+
+    Raises:
+        JoinRefused: ``--initial-cluster`` lists no other member.
     """
     others = [urls for name, urls in settings.initial_cluster if name != settings.name]
     if not others:
-        raise JoinRefused(
-            "the directory does not have the cluster's members yet: give --initial-cluster again"
-        )
+        raise JoinRefused("the data directory has no member list yet; pass --initial-cluster again")
     while True:
         for info in await _ask(others, fetch, JOINING_FETCH_SECONDS):
             if info.cluster_id == cluster_id:
                 return Cluster(info.cluster_id, info.members)
-        log.warning("no member of --initial-cluster has described the cluster yet; asking again")
+        log.warning("no member of --initial-cluster has returned the member list yet; retrying")
         await asyncio.sleep(ASK_AGAIN_SECONDS)
 
 
 async def confirm_founding(cluster: Cluster, own_id: int, fetch: Fetch) -> None:
-    """Return once enough others have confirmed that this member is new: a quorum, with itself.
+    """Wait until a quorum, counting this member, confirms that the member is new.
 
-    At the first start there may have been no member to ask, as when all start at once, one of them
-    with an empty directory because its disk was lost. Waiting costs nothing, as a cluster needs a
-    quorum anyway. Raises ``JoinRefused``.
+    No peer may have been reachable at the first start, for example if all members start at once and
+    one of them has lost its disk. The wait costs nothing, since the cluster needs a quorum anyway.
+
+    Raises:
+        JoinRefused: The member has run before or was removed.
     """
     own = cluster.member(own_id)
-    assert own is not None, "a founder is in its own log"
-    answers: asyncio.Queue[ClusterInfo] = asyncio.Queue()
+    assert own is not None, "an initial member is in its own log"
+    responses: asyncio.Queue[ClusterInfo] = asyncio.Queue()
     asking = [
-        asyncio.create_task(_ask_until_in(cluster, member, fetch, answers))
+        asyncio.create_task(_poll_until_in_cluster(cluster, member, fetch, responses))
         for member in cluster.members
         if member.id != own_id
     ]
     confirmed = 0
     try:
         while confirmed < len(cluster.members) // 2:
-            info = await answers.get()
+            info = await responses.get()
             refuse_founding_twice(cluster, own, info)
             confirmed += info.cluster_id == cluster.id
     finally:
@@ -139,31 +141,31 @@ async def confirm_founding(cluster: Cluster, own_id: int, fetch: Fetch) -> None:
             await asyncio.wait(asking)
 
 
-async def _ask_until_in(
-    cluster: Cluster, member: ClusterMember, fetch: Fetch, answers: asyncio.Queue[ClusterInfo]
+async def _poll_until_in_cluster(
+    cluster: Cluster, member: ClusterMember, fetch: Fetch, responses: asyncio.Queue[ClusterInfo]
 ) -> None:
-    """Ask a member until it is in `cluster`; of other clusters, pass each on once.
+    """Poll a peer until it reports ``cluster``, and queue each new cluster that it reports.
 
-    A server of another cluster may still be at its address, and be replaced.
+    A server from another cluster may still occupy the peer's address and be replaced later.
     """
-    pause_seconds, newest = ASK_AGAIN_SECONDS / 32, None
+    delay_seconds, newest = ASK_AGAIN_SECONDS / 32, None
     while newest != cluster.id:
         infos = []
-        with suppress(JoinRefused):  # of an earlier version: the transport logs that
+        with suppress(JoinRefused):  # an old peer protocol, which the transport logs
             infos = await _ask([member.peer_urls], fetch, FOUNDING_FETCH_SECONDS)
         for info in infos:
             if info.cluster_id != newest:
                 newest = info.cluster_id
-                answers.put_nowait(info)
+                responses.put_nowait(info)
                 if newest != cluster.id:
                     _log_other_cluster(cluster, member, newest)
         if newest != cluster.id:
-            await asyncio.sleep(pause_seconds)
-            pause_seconds = min(2 * pause_seconds, ASK_AGAIN_SECONDS)
+            await asyncio.sleep(delay_seconds)
+            delay_seconds = min(2 * delay_seconds, ASK_AGAIN_SECONDS)
 
 
 def _log_other_cluster(cluster: Cluster, member: ClusterMember, other: int) -> None:
-    """Say why nothing happens, in etcd's words."""
+    """Log etcd's cluster ID mismatch warning, which explains why the member is waiting."""
     log.warning(
         "request sent was ignored by remote peer due to cluster ID mismatch",
         extra={
@@ -172,16 +174,18 @@ def _log_other_cluster(cluster: Cluster, member: ClusterMember, other: int) -> N
             "remote-peer-cluster-id": f"{other:x}",
             "local-member-cluster-id": f"{cluster.id:x}",
             "advice": "waiting for the other members of --initial-cluster; to join that cluster"
-            " instead, add this member to it and give --initial-cluster-state=existing",
+            " instead, add this member to it and set --initial-cluster-state=existing",
         },
     )
 
 
 async def _ask(members: Sequence[Sequence[str]], fetch: Fetch, seconds: float) -> list[ClusterInfo]:
-    """Ask all members at the same time; return the answers.
+    """Query all members concurrently and return their responses.
 
-    A member that has joined and does not know its cluster yet does not count. Raises
-    ``JoinRefused`` for one that speaks the protocol of earlier versions.
+    A response without members is dropped. It comes from a peer that has only just joined.
+
+    Raises:
+        JoinRefused: A peer speaks the protocol of an earlier release.
     """
 
     async def ask(urls: Sequence[str]) -> ClusterInfo | None:
@@ -190,25 +194,25 @@ async def _ask(members: Sequence[Sequence[str]], fetch: Fetch, seconds: float) -
         except LegacyProtocol as error:
             raise JoinRefused(f"cannot join the member at {error}") from None
         except PeerUnreachable as error:
-            log.debug("no answer from a peer", extra={"urls": urls, "reason": str(error)})
+            log.debug("no response from a peer", extra={"urls": urls, "reason": str(error)})
             return None
 
-    answers = await asyncio.gather(*map(ask, members), return_exceptions=True)
-    for answer in answers:
-        if isinstance(answer, BaseException):
-            raise answer
-    return [info for info in answers if isinstance(info, ClusterInfo) and info.members]
+    responses = await asyncio.gather(*map(ask, members), return_exceptions=True)
+    for response in responses:
+        if isinstance(response, BaseException):
+            raise response
+    return [info for info in responses if isinstance(info, ClusterInfo) and info.members]
 
 
 def check_versions(info: ClusterInfo) -> None:
-    """Raise ``JoinRefused`` if this server must not be in the cluster that a member describes."""
+    """Raise ``JoinRefused`` if the cluster's version is too old or too new for this server."""
     if info.etcd_version:
         decided = [info.version] if info.version not in ("", UNDECIDED_VERSION) else []
         oldest = min([info.etcd_version, *decided], key=release_of)
         if release_of(oldest) < release_of(OLDEST_PEER_VERSION):
             raise JoinRefused(
-                f"the cluster has etcd {oldest}, whose members would die of the first entry of this"
-                f" one: upgrade all of them to {OLDEST_PEER_VERSION} or later first"
+                f"the cluster has etcd {oldest}, whose members would crash on this server's first"
+                f" log entry; upgrade all of them to {OLDEST_PEER_VERSION} or later first"
             )
     if info.version and release_of(info.version) > release_of(SERVER_VERSION):
         raise JoinRefused(
@@ -216,17 +220,18 @@ def check_versions(info: ClusterInfo) -> None:
         )
 
 
-# Founding
+# Bootstrapping a new cluster
 
 
 async def check_founding(settings: Settings, resolve: Resolve) -> ClusterMember:
-    """Check ``--initial-cluster`` against the other flags; return this member as it has it.
+    """Check ``--initial-cluster`` against the other flags, and return this member's entry.
 
-    Raises ``JoinRefused``.
+    Raises:
+        JoinRefused: The flags contradict each other.
     """
     cluster = Cluster.initial(settings)
     own = _own(cluster, settings)
-    _refuse_shared_urls(cluster)
+    _reject_duplicate_urls(cluster)
     given, advertised = set(own.peer_urls), set(settings.initial_advertise_peer_urls)
     if given != advertised:
         resolved = await resolve(given | advertised)
@@ -245,7 +250,7 @@ def _own(cluster: Cluster, settings: Settings) -> ClusterMember:
     return own
 
 
-def _refuse_shared_urls(cluster: Cluster) -> None:
+def _reject_duplicate_urls(cluster: Cluster) -> None:
     urls = [url for member in cluster.members for url in member.peer_urls]
     if len(set(urls)) < len(urls):
         given = ",".join(f"{each.name}={url}" for each in cluster.members for url in each.peer_urls)
@@ -266,14 +271,13 @@ def _mismatch(name: str, given: set[str], advertised: set[str]) -> str:
 
 
 def refuse_founding_twice(cluster: Cluster, own: ClusterMember, info: ClusterInfo) -> None:
-    """Raise ``JoinRefused`` if another member knows that this is not the first start of `own`.
+    """Raise ``JoinRefused`` if a peer's ``info`` shows that ``own`` has run before or was removed.
 
-    `info` is that member's description of its cluster. A member of another one only knows that if
-    `own` has run there.
+    A peer in a different cluster counts only if ``own`` has run in that cluster.
     """
     known = next((member for member in info.members if member.id == own.id), None)
     if known is not None:
-        _refuse_lost_data(known)
+        _reject_lost_data(known)
     elif info.cluster_id == cluster.id:
         raise JoinRefused(f"member {own.id:x}: {REMOVED}")
 
@@ -287,32 +291,32 @@ def take_identity(
     infos: Sequence[ClusterInfo],
     resolved: Mapping[str, str],
 ) -> FirstStart:
-    """Find `own` among the members of a running cluster. Raises ``JoinRefused``.
+    """Find ``own`` among the members of a running cluster, or raise ``JoinRefused``.
 
-    ``--initial-cluster``, as `wanted`, must name exactly the members that there are. A member that
-    lags may not know of this one yet, so one answer that has it is enough.
+    ``wanted``, from ``--initial-cluster``, must list exactly the current members. A lagging peer
+    may not know the new member yet, so one matching response is enough.
     """
-    refusals = []
+    rejections = []
     for info in infos:
         try:
             found = _match(wanted, own, info, resolved)
         except JoinRefused as refused:
-            refusals.append(refused)
+            rejections.append(refused)
         else:
-            _refuse_lost_data(found)
+            _reject_lost_data(found)
             return FirstStart(found.id, Cluster(info.cluster_id, info.members), is_founding=False)
-    raise refusals[0]
+    raise rejections[0]
 
 
 def _match(
     wanted: Cluster, own: ClusterMember, info: ClusterInfo, resolved: Mapping[str, str]
 ) -> ClusterMember:
-    """Match every member with one of `wanted`, by peer URLs; return the match of `own`."""
-    there = ", ".join(f"{each.id:x}={'|'.join(each.peer_urls)}" for each in info.members)
+    """Match the members to ``wanted`` by peer URLs, and return the match for ``own``."""
+    listing = ", ".join(f"{each.id:x}={'|'.join(each.peer_urls)}" for each in info.members)
     if len(info.members) != len(wanted.members):
         raise JoinRefused(
             f"error validating peerURLs: member count is unequal: --initial-cluster names"
-            f" {len(wanted.members)}, the cluster has {len(info.members)} ({there})"
+            f" {len(wanted.members)}, the cluster has {len(info.members)} ({listing})"
         )
     pairs = {}
     for member in info.members:
@@ -321,13 +325,13 @@ def _match(
         if pair is None:
             raise JoinRefused(
                 "error validating peerURLs: --initial-cluster has no match for existing member"
-                f" {member.id:x} ({', '.join(member.peer_urls)}); the cluster is {there}"
+                f" {member.id:x} ({', '.join(member.peer_urls)}); the cluster is {listing}"
             )
         pairs[pair.id] = member
     if own.id not in pairs:
         raise JoinRefused(
-            "error validating peerURLs: --initial-cluster has other URLs for this member than the"
-            f" cluster, which is {there}"
+            "error validating peerURLs: --initial-cluster and the cluster have different URLs for"
+            f" this member; the cluster is {listing}"
         )
     return pairs[own.id]
 
@@ -336,17 +340,18 @@ def _addresses(member: ClusterMember, resolved: Mapping[str, str]) -> frozenset[
     return frozenset(resolved[url] for url in member.peer_urls)
 
 
-def _refuse_lost_data(found: ClusterMember) -> None:
-    """Raise if others know a member's client URLs: it has published them, so it has run before."""
+def _reject_lost_data(found: ClusterMember) -> None:
+    """Raise ``JoinRefused`` if the member has published client URLs, and so has run before."""
     if found.client_urls:
         raise JoinRefused(
             f"member {found.id:x} has already been bootstrapped: it has run before, with data that"
-            " is not in --data-dir; remove it from the cluster and add it again"
+            " is not in --data-dir. Check --data-dir and --wal-dir. If the data is lost, remove the"
+            " member from the cluster and add it again"
         )
 
 
 async def resolve(urls: Iterable[str]) -> dict[str, str]:
-    """Replace the hosts by their addresses; a host that cannot be found stays as it is."""
+    """Replace each URL's host with its address. A host that does not resolve is left as is."""
     loop = asyncio.get_running_loop()
 
     async def one(url: str) -> str:

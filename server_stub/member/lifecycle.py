@@ -1,4 +1,4 @@
-"""The life of a member, from start to stop."""
+"""Startup and shutdown of a member."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ from .publishing import publish
 log = logging.getLogger(__name__)
 
 _LAST_PROPOSALS_SECONDS: Final = 1.0
-"""How long a member of several waits for its proposals when it stops."""
+"""The shutdown timeout for in-flight proposals in a multi-member cluster."""
 
 
 class MemberRemoved(Exception):
-    """This member was removed from its cluster, and cannot start any more."""
+    """An attempt to start a member that was removed from its cluster."""
 
     def __init__(self) -> None:
         super().__init__("the member has been permanently removed from the cluster")
 
 
 class CannotListen(Exception):
-    """A peer URL cannot be listened on; the text says which and why."""
+    """A failure to bind a peer URL."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +137,7 @@ async def _start_consensus(member: Member, first: FirstStart | None, tls: PeerTl
 
 
 async def _defragment(backend: LmdbBackend, threshold_bytes: int) -> None:
-    """Defragment the store before anyone is served, if it is worth it; 0: never."""
+    """Defragment the store at startup if that frees ``threshold_bytes``. 0 disables this."""
     if not threshold_bytes:
         return
     size, in_use = backend.size_bytes, backend.size_in_use_bytes
@@ -214,8 +214,8 @@ def _start_corruption_checks(member: Member) -> None:
 
 
 async def _publish(member: Member) -> None:
-    """Write to the log who this is; the first leader also sets the cluster's version."""
-    # A state that is installed meanwhile may have the entry, which is never applied here then
+    """Publish the member's attributes. The first leader also sets the cluster version."""
+    # A snapshot installed meanwhile may include the entry, which is then never applied here.
     while not await completes(
         publish(member.id, member.settings, member.proposals, marker=member.rules_upgrade.marker),
         before=member.state_transfer.installed.wait(),
@@ -225,10 +225,11 @@ async def _publish(member: Member) -> None:
 
 
 async def stop(member: Member) -> None:
-    """Answer open proposals, transfer the leadership, make everything durable, close all files.
+    """Finish in-flight proposals, transfer leadership, flush to disk and close all files.
 
-    Raises ``WalFailed`` or ``BackendError`` if that cannot be done, unless the member had failed
-    before: then :meth:`.Member.failed` has the reason.
+    Raises:
+        WalFailed, BackendError: The flush failed. These are suppressed if the member had already
+            failed, in which case :meth:`.Member.failed` raises the original error.
     """
     consensus, proposals = member.consensus, member.proposals
     proposals.close()
@@ -256,7 +257,7 @@ async def stop(member: Member) -> None:
 
 
 async def abandon(member: Member) -> None:
-    """End as a killed process ends: nothing more is answered, transferred or committed."""
+    """Stop like a killed process, without responding, transferring leadership or committing."""
     member.backend.abandon()
     if not member.consensus.failure.done():
         member.consensus.failure.set_result(None)
@@ -264,7 +265,7 @@ async def abandon(member: Member) -> None:
 
 
 def _fetch_by(tls: PeerTls, settings: Settings) -> Fetch:
-    """Return what asks other members for their cluster, as a member without an id does."""
+    """Return a function that fetches a peer's cluster information without sending a member ID."""
     limits = PeerLimits(local_address=settings.local_address)
 
     async def fetch(urls: Sequence[str], timeout_seconds: float) -> ClusterInfo:

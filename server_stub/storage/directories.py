@@ -1,4 +1,4 @@
-"""Directories of a member: their modes, locks and durable file names."""
+"""File modes, directory locks and directory fsync."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ DIRECTORY_MODE: Final = 0o700
 
 
 def sync_directory(directory: Path) -> None:
-    """Make the file names in a directory durable."""
+    """Fsync a directory, which makes its entries durable."""
     descriptor = os.open(directory, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -21,10 +21,13 @@ def sync_directory(directory: Path) -> None:
 
 
 def lock_directory(directory: Path) -> int:
-    """Lock a directory against other processes; return a descriptor that holds the lock.
+    """Lock a directory against other processes, and return the descriptor that holds the lock.
 
-    The lock leaves no file behind, and ends with the process. Raises ``BlockingIOError`` if another
-    process has the lock, and any other ``OSError``.
+    The lock leaves no file behind and ends with the process.
+
+    Raises:
+        BlockingIOError: Another process holds the lock.
+        OSError: The directory cannot be opened or locked.
     """
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:

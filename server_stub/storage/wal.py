@@ -1,8 +1,8 @@
-"""The write-ahead log. A member sends no promise to others before it is durable here.
+"""The write-ahead log (WAL). A member acknowledges an entry or a vote only once it is durable here.
 
-Format, files and order of records are etcd's, so etcd's tools read this log and this reader reads
-etcd's. See :mod:`.record` for the framing, :mod:`.segment` for the files and :mod:`.wal_reader` for
-reading.
+The format, the file names and the record order are etcd's, so etcd's tools can read this log and
+this module can read etcd's. See :mod:`.record` for the framing, :mod:`.segment` for the files and
+:mod:`.wal_reader` for reading.
 """
 
 from __future__ import annotations
@@ -47,12 +47,11 @@ KEPT_SEGMENTS: Final = 5
 
 
 class WalFailed(Exception):
-    """The log could not be written. This process does not write to it again.
+    """A failure to write the WAL, with its ``path`` and ``reason``. The member must stop.
 
-    After a failed write or fsync the contents of the disk are unknown: the kernel may have dropped
-    the pages and report success on the next call. So the member stops. Everything that it has
-    acknowledged is durable, and the next start reads what is really there. ``path`` and ``reason``
-    say where and why.
+    After a failed write or fsync, the contents of the disk are unknown, because the kernel may drop
+    the dirty pages and report success on the next call. Everything that the member acknowledged is
+    durable, and the next start reads what is really on disk.
     """
 
     def __init__(self, path: Path, reason: str) -> None:
@@ -62,9 +61,9 @@ class WalFailed(Exception):
 
 
 class Wal:
-    """The log, open for appending.
+    """A WAL that is open for appending.
 
-    It has one owner, which makes one call at a time, from any thread.
+    Any thread may call it, but calls must not overlap.
 
     Invariant: everything up to the last ``save`` that returned is on disk, and ``open`` returns it
     after any crash or power loss.
@@ -82,15 +81,15 @@ class Wal:
         self.directory = directory
         self.metadata = metadata
         self.written_bytes = 0
-        """Bytes written since this object was created; for metrics."""
+        """The bytes written since the WAL was opened, for the metrics."""
         self.on_sync: Callable[[float], None] = lambda _seconds: None
-        """Called with the duration in seconds of each fsync of ``save``; for metrics."""
+        """Receives the duration in seconds of each fsync in ``save``, for the metrics."""
         self.write_durations = Latencies(DISK_BOUNDS_SECONDS)
         self._segment_bytes = segment_bytes
         self._segment_type = segment_type
         self._fsync = fsync
         self.large = LargeEntries()
-        """Where the large entries are in the files."""
+        """The file positions of the large entries."""
         self._encoder = RecordEncoder()
         self._state = raftpb.HardState()
         self._last_index = 0
@@ -100,7 +99,7 @@ class Wal:
 
     @property
     def hard_state(self) -> raftpb.HardState:
-        """The hard state saved last, as a copy."""
+        """A copy of the most recently saved hard state."""
         state = raftpb.HardState()
         state.CopyFrom(self._state)
         return state
@@ -118,16 +117,25 @@ class Wal:
         segment_type: type[Segment] = Segment,
         fsync: bool = True,
     ) -> Self:
-        """Create a log in ``directory``, which must not exist or must hold no log.
+        """Create a WAL atomically.
 
-        The first file gets its name when it is complete, so a crash leaves a whole log or none; and
-        the directory stays the one that its owner has locked. ``metadata`` is a serialized
-        ``etcdserverpb.Metadata``. ``entries`` are committed from the start, in the term of the last
-        one. ``fsync=False`` can lose everything and is for ``--unsafe-no-fsync``. Raises
-        ``FileExistsError``, or ``WalFailed`` if the log cannot be written.
+        The first segment is renamed into place once it is complete, so a crash leaves a whole log
+        or none. The directory is never replaced, because the caller holds a lock on it.
+
+        Args:
+            directory: The WAL directory, which is created if necessary.
+            metadata: A serialized ``etcdserverpb.Metadata``.
+            entries: Initial entries, which are recorded as committed in the last entry's term.
+            segment_bytes: The size at which a new segment starts.
+            segment_type: The class that writes segments.
+            fsync: False for ``--unsafe-no-fsync``, which can lose everything.
+
+        Raises:
+            FileExistsError: The directory already holds a WAL.
+            WalFailed: The WAL cannot be written.
         """
         if directory.exists() and segments_of(directory):
-            raise FileExistsError(f"{directory} holds a log")
+            raise FileExistsError(f"{directory} already holds a write-ahead log")
         wal = cls(
             directory,
             metadata,
@@ -136,18 +144,18 @@ class Wal:
             fsync=fsync,
         )
         is_new = not directory.exists()
-        unnamed = directory / "0.tmp"
+        temporary = directory / "0.tmp"
         try:
             if is_new:
                 directory.mkdir(parents=True, mode=DIRECTORY_MODE, exist_ok=True)
                 sync_directory(directory.parent)
-            wal._segment = segment_type.create(unnamed, segment_bytes)
+            wal._segment = segment_type.create(temporary, segment_bytes)
             wal._write_first_records(wal._segment, entries)
         except BaseException as error:
             if wal._segment is not None:
                 wal._segment.close()
             with suppress(OSError):  # a leftover file is overwritten by the next attempt
-                unnamed.unlink(missing_ok=True)
+                temporary.unlink(missing_ok=True)
                 if is_new:
                     directory.rmdir()
             if isinstance(error, OSError):
@@ -156,7 +164,7 @@ class Wal:
         return wal
 
     def _write_first_records(self, segment: Segment, entries: Sequence[raftpb.Entry]) -> None:
-        """Write the first records of a new log, then give the file its name."""
+        """Write the first records of a new log, and then rename the segment into place."""
         segment.append(self._opening_records() + self._encoder.frame(RecordType.SNAPSHOT, b""))
         if entries:
             datas = [entry.SerializeToString() for entry in entries]
@@ -181,9 +189,13 @@ class Wal:
     ) -> tuple[Self, WalContents]:
         """Read the log after ``snapshot`` (index, term) and open it for appending.
 
-        ``found`` is a fresh result of ``read_whole_wal``, which saves reading the log again. A torn
-        tail is truncated on disk; ``WalContents.torn`` describes it, for the caller to log. Raises
-        ``WalCorrupt`` (the log is left as it is), ``FileNotFoundError``, ``WalFailed``.
+        Pass a fresh result of ``read_whole_wal`` as ``found`` to avoid reading the log twice. A
+        torn tail is truncated on disk and reported in ``WalContents.torn``, for the caller to log.
+
+        Raises:
+            WalCorrupt: The log is damaged. It is left unchanged.
+            FileNotFoundError: The directory holds no WAL.
+            WalFailed: The last segment cannot be opened for writing.
         """
         if found is None:
             found = read_wal(directory, snapshot)
@@ -217,9 +229,10 @@ class Wal:
         return wal, contents
 
     def close(self) -> None:
-        """Sync and close the file. Closing again does nothing.
+        """Sync and close the current segment. This is idempotent.
 
-        Raises ``WalFailed`` if the sync fails; the file is closed anyway.
+        Raises:
+            WalFailed: The sync failed. The segment is closed anyway.
         """
         segment, self._segment = self._segment, None
         if segment is None:
@@ -239,10 +252,12 @@ class Wal:
     ) -> None:
         """Append entries, and the hard state if it has changed.
 
-        Entries, a new term and a new vote are durable on return. A commit index alone is not
-        fsynced: it is only a hint. Save a commit index after the entries that it covers, not with
-        them: on reading, it proves that they were durable. Raises ``WalFailed``, after which
-        nothing can be saved.
+        Entries, a new term and a new vote are durable on return. A commit index alone is only a
+        hint, so it is not fsynced. Save a commit index in a later call than the entries that it
+        covers, because the reader takes it as proof that they were durable.
+
+        Raises:
+            WalFailed: The write failed. All later saves fail too.
         """
         state = self._state
         changed = hard_state is not None and hard_state != state
@@ -262,9 +277,9 @@ class Wal:
         self._append(b"".join(frames), sync=must_sync, good_end=good_end)
 
     def _append_entries(self, segment: Segment, entries: Sequence[raftpb.Entry]) -> list[bytes]:
-        """Write `entries` up to the last large one, one large entry at a time; frame the rest.
+        """Write ``entries`` up to the last large one, and return the frames of the rest.
 
-        This avoids a second copy in memory of a whole batch of large entries.
+        Writing large entries one at a time avoids a second copy of the whole batch in memory.
         """
         encoder, good_end = self._encoder, segment.end
         self.large.cut(entries[0].Index)
@@ -291,7 +306,7 @@ class Wal:
         self._append(frame, sync=True)
 
     def save_commit(self, index: int) -> None:
-        """Record, without fsync, that the entries up to `index`, saved before, are committed."""
+        """Record, without fsync, that the saved entries up to ``index`` are committed."""
         if index > self._state.commit:
             state = self._state
             self.save(raftpb.HardState(term=state.term, vote=state.vote, commit=index))
@@ -305,11 +320,15 @@ class Wal:
     ) -> None:
         """Record durably that the log continues after a snapshot received from another member.
 
-        The snapshot replaces every earlier entry, including uncommitted ones after `index`. So the
-        log continues in a new file, which begins with a hard state (None: the last one) whose
-        commit index covers the snapshot. After a crash the log is either as before or begins here.
-        The snapshot's data must be on disk, though not yet in its final place. Raises
-        ``WalFailed``.
+        The snapshot replaces every earlier entry, including uncommitted entries after ``index``.
+        The log therefore continues in a new segment, which starts with a hard state whose commit
+        index covers the snapshot. If ``hard_state`` is None, the last saved state is used. After a
+        crash, the log is either unchanged or starts here.
+
+        The snapshot's data must be on disk, but not yet in its final place.
+
+        Raises:
+            WalFailed: The write failed.
         """
         segment = self._writable_segment()
         state = self._state if hard_state is None else hard_state
@@ -323,10 +342,12 @@ class Wal:
             self._fail(segment, error)
 
     def release_to(self, index: int, keep: int = KEPT_SEGMENTS) -> list[Path]:
-        """Delete the oldest files that have no entry after ``index``; leave at least ``keep``.
+        """Delete the oldest segments that have no entry after ``index``, and return their paths.
 
-        Files with large entries that may still be read are kept too. Returns the deleted files.
-        Raises ``OSError``; the log stays usable.
+        At least ``keep`` segments remain, as do segments with large entries that may still be read.
+
+        Raises:
+            OSError: A segment cannot be deleted. The log remains usable.
         """
         wanted = self.large.first_index
         index = index if wanted is None else min(index, wanted)
@@ -339,7 +360,7 @@ class Wal:
         return deleted
 
     def _append(self, data: bytes, *, sync: bool, good_end: int | None = None) -> None:
-        """Write the last part of a save; `good_end` is where the save began."""
+        """Write the last part of a save that started at the offset ``good_end``."""
         segment = self._writable_segment()
         self._write(segment, (data,), segment.end if good_end is None else good_end)
         try:
@@ -353,7 +374,7 @@ class Wal:
             self._fail(segment, error)
 
     def _write(self, segment: Segment, frames: Iterable[bytes], good_end: int) -> None:
-        """Write frames; on failure, undo everything after `good_end`."""
+        """Write frames. On failure, truncate the segment to ``good_end``."""
         data = b"".join(frames)
         try:
             if data:
@@ -371,7 +392,7 @@ class Wal:
         return self._segment
 
     def _fail(self, segment: Segment, error: OSError, good_end: int | None = None) -> None:
-        """Fail permanently; undo a partial write if the disk still allows it."""
+        """Fail permanently, and undo a partial write if the disk still allows it."""
         self._failed = WalFailed(segment.path, _reason(error))
         if good_end is not None:
             segment.end = good_end
@@ -379,10 +400,10 @@ class Wal:
                 segment.truncate()
         raise self._failed from error
 
-    # Cutting: the next file gets its name once its opening records are durable.
+    # Segment rotation. A new segment is renamed into place once its opening records are durable.
 
     def _opening_records(self) -> bytes:
-        """Return the records that open a file: checksum so far, metadata, hard state."""
+        """Return a segment's opening records: the running checksum, metadata and hard state."""
         opening = self._encoder.frame_crc()
         opening += self._encoder.frame(RecordType.METADATA, self.metadata)
         if self._state != raftpb.HardState():
@@ -390,11 +411,11 @@ class Wal:
         return opening
 
     def _cut(self, full: Segment, first_index: int, snapshot: walpb.Snapshot | None = None) -> None:
-        """Continue in a new file, which may begin with a snapshot."""
+        """Start a new segment, optionally with a snapshot record."""
         full.finish()
         self._sequence += 1
-        unnamed = self.directory / f"{self._sequence % 2}.tmp"
-        segment = self._segment_type.create(unnamed, self._segment_bytes)
+        temporary = self.directory / f"{self._sequence % 2}.tmp"
+        segment = self._segment_type.create(temporary, self._segment_bytes)
         self._segment = segment
         segment.append(self._opening_records())
         if snapshot is not None:

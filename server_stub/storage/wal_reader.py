@@ -1,12 +1,12 @@
-"""Reading a write-ahead log: its contents, its end, and whether it is intact.
+"""The WAL reader, which returns a log's contents and end position and checks its integrity.
 
-A log that ends in the middle of a write is normal after a kill or a power loss. The torn write was
-never acknowledged, so it is dropped. Any other damage means that acknowledged data is lost, and
-starting the member would be worse than refusing to: ``WalCorrupt``.
+A log that ends in the middle of a write is normal after a kill or a power loss. That torn write was
+never acknowledged, so it is dropped. Any other damage may have lost acknowledged data, so the
+reader raises ``WalCorrupt`` and the member does not start.
 
-In etcd's format a record's checksum does not cover its type. So records are also checked against
-the rules of a Raft log: terms and commit indexes never decrease, indexes have no gaps, and no
-committed entry is overwritten.
+In etcd's format, a record's checksum does not cover its type. The reader therefore also checks
+Raft's invariants: terms and commit indexes never decrease, indexes have no gaps, and no committed
+entry is overwritten.
 """
 
 from __future__ import annotations
@@ -39,9 +39,9 @@ WAL_RECOVERY: Final = (
 """The safe ways to recover from a damaged or incomplete WAL."""
 
 _IMPLAUSIBLE_TERMS: Final = 1 << 32
-"""A larger difference between consecutive terms is a misread member id, not elections."""
+"""A larger jump between consecutive terms indicates a member ID that was misread as a term."""
 _ANY_TERM: Final = -1
-"""The term of a start that need not be a snapshot."""
+"""The term for a start position that does not have to be a snapshot."""
 _RECORD_START: Final = re.compile(rb"\x08[\x01-\x05]\x10")
 _READ_BUFFER_BYTES: Final = 1 << 20
 _ZEROS: Final = bytes(_READ_BUFFER_BYTES)
@@ -79,10 +79,10 @@ class WalContents:
     hard_state: raftpb.HardState = field(default_factory=raftpb.HardState)
     """All zeros if none was saved."""
     entries: list[raftpb.Entry] = field(default_factory=list)
-    """The entries after the snapshot, without gaps. Those in ``large`` lack their data."""
+    """The entries after the snapshot, without gaps. Entries in ``large`` have no data here."""
     large: LargeEntries = field(default_factory=LargeEntries)
     snapshots: list[walpb.Snapshot] = field(default_factory=list)
-    """Every snapshot recorded in the files that were read, oldest first; also later ones."""
+    """Every snapshot record in the segments that were read, oldest first."""
     torn: TornTail | None = None
 
     def committed_snapshots(self) -> list[tuple[int, int]]:
@@ -96,7 +96,7 @@ class WalContents:
         return bool(self.entries) and self.entries[0].Index == 1
 
     def start_after(self, index: int) -> None:
-        """Drop the entries up to `index`, which a snapshot covers."""
+        """Drop the entries up to ``index``, which a snapshot covers."""
         self.entries = [entry for entry in self.entries if entry.Index > index]
         self.large.forget_to(index)
 
@@ -114,8 +114,10 @@ class WalEnd:
 def read_wal(directory: Path, snapshot: tuple[int, int] = (0, 0)) -> tuple[WalContents, WalEnd]:
     """Read the log after ``snapshot`` (index, term) without changing the disk.
 
-    Raises ``WalCorrupt``, ``FileNotFoundError`` if there is no log in ``directory``, and other
-    ``OSError``.
+    Raises:
+        WalCorrupt: The log is damaged.
+        FileNotFoundError: The directory holds no WAL.
+        OSError: A segment cannot be read.
     """
     files = _files_from(directory, snapshot[0])
     replay = _Replay(snapshot)
@@ -131,9 +133,9 @@ def read_wal(directory: Path, snapshot: tuple[int, int] = (0, 0)) -> tuple[WalCo
 
 
 def read_whole_wal(directory: Path) -> tuple[WalContents, WalEnd]:
-    """Read the whole log that is left; raises as :func:`read_wal` does.
+    """Read all remaining segments, with the same errors as :func:`read_wal`.
 
-    For a start, which first has to learn which snapshots there are.
+    A starting member uses this because it does not know yet which snapshots exist.
     """
     files = segments_of(directory)
     return read_wal(directory, (files[0][0].first_index if files else 0, _ANY_TERM))
@@ -157,7 +159,7 @@ def _files_from(directory: Path, index: int) -> list[tuple[SegmentName, Path]]:
 def _read_segment(
     path: Path, file: BinaryIO, crc: int, replay: _Replay, *, last: bool
 ) -> tuple[int, int]:
-    """Read one file; return the end of its good records and the checksum there."""
+    """Read a segment, and return the offset and running checksum after its last valid record."""
     size = path.stat().st_size
     decoder = RecordDecoder(file, size, crc)
     bad = None
@@ -196,8 +198,7 @@ def _data_after(file: BinaryIO, offset: int) -> BadRecord | None:
 def _next_written(descriptor: int, offset: int) -> int:
     """Return the next offset that may have data, according to the file system.
 
-    Most of the last file is space that was never written. Reading it would take most of the
-    start-up time.
+    Most of the last segment is preallocated and unwritten. Reading it would dominate startup time.
     """
     if not hasattr(os, "SEEK_DATA"):
         return offset
@@ -215,10 +216,9 @@ def _check_tail(
 ) -> None:
     """Record a torn tail, or raise ``WalCorrupt`` for other damage.
 
-    A tail is torn if it is in the last file, looks like an unfinished write, and no later data
-    proves that the write was finished. Such proof is a later intact record which says that this
-    entry was committed. If the bad record claims to reach the end of the file, any later intact
-    record is proof.
+    A tail is torn if it is in the last segment, looks like an unfinished write, and no later data
+    proves that the write finished. A later intact record that marks the entry as committed is such
+    proof. If the bad record claims to extend to the end of the file, any later intact record is.
     """
     if not last or not bad.torn:
         raise WalCorrupt(path, bad.offset, bad.reason)
@@ -231,8 +231,7 @@ def _check_tail(
 def _records_after(file: BinaryIO, size: int, start: int) -> Iterator[walpb.Record]:
     """Yield the intact records after a bad one.
 
-    Each record has the checksum up to itself, so it can be verified from the record before it
-    alone.
+    Each record holds the running checksum, so verifying it needs only the preceding record.
     """
     file.seek(start)
     rest = file.read()
@@ -256,7 +255,7 @@ def _records_after(file: BinaryIO, size: int, start: int) -> Iterator[walpb.Reco
 
 
 class _Replay:
-    """The log read so far, and the rules for the next record; ValueError names the broken rule."""
+    """The log read so far. A record that violates an invariant raises ``ValueError``."""
 
     def __init__(self, snapshot: tuple[int, int]) -> None:
         self.contents = WalContents()
@@ -274,7 +273,7 @@ class _Replay:
         return self._records_in_file >= 2
 
     def begin_file(self, first_index: int) -> None:
-        """Begin a file that may contain entries from `first_index` on.
+        """Start a segment whose entries begin at ``first_index``.
 
         If such entries were read already, a snapshot received from another member has replaced
         them.
@@ -290,7 +289,7 @@ class _Replay:
         return max(self._index + len(self.contents.entries), *snapshots, 0)
 
     def take(self, record: walpb.Record, path: Path, offset: int, crc: int) -> None:
-        """Process the next record of the file at `path`; `offset` and `crc` are those before it."""
+        """Process the record at ``offset`` in ``path``. ``crc`` is the checksum before it."""
         self._records_in_file += 1
         place = self._records_in_file
         if (place == 1) != (record.type == RecordType.CRC):
@@ -319,7 +318,7 @@ class _Replay:
             self.contents.entries[-1] = raftpb.Entry(Term=entry.Term, Index=entry.Index)
 
     def _take_entry(self, data: bytes) -> raftpb.Entry | None:
-        """Append an entry and return it; return None if the snapshot covers it."""
+        """Append an entry and return it, or return None if the snapshot covers it."""
         entry = raftpb.Entry.FromString(data)
         index, term = entry.Index, entry.Term
         if not index or not term or entry.Type not in (0, 1, 2):
@@ -348,7 +347,7 @@ class _Replay:
         return entry
 
     def _follows_snapshot(self, index: int) -> bool:
-        """Whether `index` directly follows a snapshot that replaced the missing entries."""
+        """Return whether ``index`` directly follows a snapshot that replaced missing entries."""
         return any(snapshot.index == index - 1 for snapshot in self.contents.snapshots)
 
     def _take_state(self, data: bytes) -> None:
@@ -372,7 +371,7 @@ class _Replay:
         self.contents.snapshots.append(snapshot)
 
     def is_proven_committed(self, record: walpb.Record) -> bool:
-        """Whether a later record proves that the entry after the last good one was committed."""
+        """Return whether a record proves that the next entry was committed."""
         last = self._last
         try:
             if record.type == RecordType.STATE:
@@ -384,7 +383,7 @@ class _Replay:
         return False
 
     def finish(self, path: Path, offset: int) -> None:
-        """Check the rules that concern the whole log; raises ``WalCorrupt``."""
+        """Check the invariants of the whole log, or raise ``WalCorrupt``."""
         contents = self.contents
         last = self._last
         if contents.hard_state.commit > last:

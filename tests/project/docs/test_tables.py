@@ -168,7 +168,7 @@ def test_every_public_name_is_on_the_page() -> None:
 
 def flag_tables() -> str:
     """Return tables of all flags, in Markdown."""
-    return "\n".join([*_served(), "", *_others(Support.IGNORED), "", *_others(Support.REFUSED)])
+    return "\n".join([*_served(), "", *_others(Support.IGNORED), "", *_others(Support.REJECTED)])
 
 
 def _served() -> Iterable[str]:
@@ -189,7 +189,7 @@ def _others(support: Support) -> Iterable[str]:
         yield f"| {names} | {reason} |"
 
 
-_HEADS = {Support.IGNORED: "Ignored", Support.REFUSED: "Refused"}
+_HEADS = {Support.IGNORED: "Ignored", Support.REJECTED: "Rejected"}
 
 
 def test_flags() -> None:

@@ -148,19 +148,19 @@ async def test_protobuf_gets_base64_in_one_form(
         ("{", "line 1 column 2"),
         ("[]", "expected an object"),
         ("{} {}", "more than one request"),
-        ('{"key": "my-key!"}', "key: 'my-key!' is no Base64"),
-        ('{"key": 5}', "key: '5' is no Base64"),
-        ('{"key": "_+8="}', "is no Base64"),
-        ('{"key": "a2V5a"}', "is no Base64"),
+        ('{"key": "my-key!"}', "key must be Base64; got 'my-key!'"),
+        ('{"key": 5}', "key must be Base64; got '5'"),
+        ('{"key": "_+8="}', "must be Base64"),
+        ('{"key": "a2V5a"}', "must be Base64"),
         ('{"limit": "many"}', "limit"),
-        ('{"sort_order": "descend"}', "'descend' is none of NONE, ASCEND, DESCEND"),
-        ('{"sort_order": true}', "'True' is none of"),
+        ('{"sort_order": "descend"}', "must be one of NONE, ASCEND, DESCEND; got 'descend'"),
+        ('{"sort_order": true}', "got 'True'"),
         ('{"limit": 1e400}', "limit"),
         ('{"\\ud800": 1}', "surrogate"),
         ('{"a":' * 100_000, "nested too deeply"),
         ("{}" * 50_000, "more than one request"),
         (f'{{"success": [{"{}," * 100_000}{{}}]}}', "more than 100,000 values"),
-        (f'{{"key": "{"A" * 10**6}{"=!" * 10**5}"}}', "is no Base64"),
+        (f'{{"key": "{"A" * 10**6}{"=!" * 10**5}"}}', "must be Base64"),
     ],
     ids=lambda text: text[:30],
 )
@@ -178,7 +178,7 @@ async def test_a_misspelled_condition_is_refused(services: Services) -> None:
     condition = f'{{"key": "{KEY}", "target": "CREATED", "create_revision": "7"}}'
     answer = await services.post("/v3/kv/txn", f'{{"compare": [{condition}]}}')
     assert answer.status == 400
-    assert b"'CREATED' is none of VERSION, CREATE, MOD, VALUE, LEASE" in answer.body
+    assert b"one of VERSION, CREATE, MOD, VALUE, LEASE; got 'CREATED'" in answer.body
 
 
 @pytest.mark.parametrize(

@@ -30,5 +30,5 @@ def test_traffic_of_the_system(
     file = tmp_path / "netstat"
     if lines is not None:
         file.write_text("\n".join(lines))
-    monkeypatch.setattr(metrics, "_TRAFFIC_OF_THE_SYSTEM", file)
+    monkeypatch.setattr(metrics, "_NETSTAT", file)
     assert metrics._octets() == octets

@@ -150,7 +150,9 @@ def test_files_that_etcd_starts_with(file: File, content: str, flag: str, warnin
 def test_nothing_else_counts_then(file: File) -> None:
     settings = file.read("name: x", "--name=y", "--max-txn-ops=1", ETCD_MAX_WALS="7")
     assert replace(settings, notices=()) == parse(["--name=x"], {})
-    assert settings.notices == (f"only {file.path} counts: flags and ETCD_* variables are ignored",)
+    assert settings.notices == (
+        f"flags and ETCD_* variables are ignored because {file.path} is used",
+    )
     alone = parse([f"--config-file={file.path}"], {"PATH": "/bin"})
     assert alone.notices == ()
     assert parse([], {"ETCD_CONFIG_FILE": str(file.path)}) == alone

@@ -40,7 +40,7 @@ def test_all_gates_of_a_stage() -> None:
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ("Nonsense=true", "unrecognized feature gate: Nonsense; there are AllAlpha, "),
+        ("Nonsense=true", "unrecognized feature gate: Nonsense; the gates are AllAlpha, "),
         ("LeaseCheckpoint", "missing bool value for LeaseCheckpoint"),
         ("LeaseCheckpoint=maybe", "invalid value of LeaseCheckpoint=maybe: "),
         ("=true", "unrecognized feature gate: ;"),
@@ -57,9 +57,9 @@ def test_a_gate_does_what_it_says_or_the_log_says_why_not() -> None:
         if name.startswith("All"):
             continue
         changed = settings(f"--feature-gates={name}={str(not gate.default).lower()}")
-        if gate.same:
+        if gate.no_effect_reason:
             (notice,) = changed.notices
-            assert notice.endswith(f"has no effect: {gate.same}")
+            assert notice.endswith(f"has no effect: {gate.no_effect_reason}")
             assert name in notice
         elif name != "SetMemberLocalAddr":
             assert changed.notices == ()

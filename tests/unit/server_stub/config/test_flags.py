@@ -166,7 +166,7 @@ def other_value(name: str) -> str:
 
 
 @pytest.mark.parametrize(
-    "name", [flag.name for flag in FLAGS.values() if flag.support is Support.REFUSED]
+    "name", [flag.name for flag in FLAGS.values() if flag.support is Support.REJECTED]
 )
 def test_refused_flags_give_the_reason_and_accept_their_default(name: str) -> None:
     flag = FLAGS[name]
@@ -320,7 +320,7 @@ def test_an_invalid_cluster(members: str) -> None:
 
 def test_a_learner_is_promoted_or_kept_in_reserve() -> None:
     both = ("--learner-auto-promote", "--standby-failover=5s")
-    assert "exclude each other" in refusal(*both)
+    assert "mutually exclusive" in refusal(*both)
     assert parse(both[1:], {}).standby_failover_seconds == 5.0
     assert "at least twice as long as --election-timeout[1000ms]" in refusal(
         "--standby-failover=1999ms"
@@ -347,7 +347,7 @@ def test_a_full_log_file() -> None:
     rotated = ("--enable-log-rotation", "--log-outputs=/tmp/log")
     settings = parse([*rotated, '--log-rotation-config-json={"maxsize": 5, "maxbackups": 2}'], {})
     assert (settings.log_file_bytes, settings.log_backups) == (5_000_000, 2)
-    assert "needs one file" in refusal("--enable-log-rotation")
+    assert "requires exactly one file" in refusal("--enable-log-rotation")
     assert "expected JSON" in refusal(*rotated, "--log-rotation-config-json=5")
     assert "expected JSON" in refusal(*rotated, '--log-rotation-config-json={"maxsize": 1e999}')
 
@@ -374,14 +374,14 @@ def test_tls() -> None:
 
 
 def test_inconsistent_tls_flags() -> None:
-    assert refusal("--cert-file=c") == "--cert-file and --key-file go together"
+    assert refusal("--cert-file=c") == "--cert-file and --key-file must be set together"
     assert "cannot listen on TLS for https://127.0.0.1:1" in refusal(*TLS_URLS)
     files = ("--cert-file=c", "--key-file=k")
-    assert "needs --trusted-ca-file" in refusal(*TLS_URLS, *files, "--client-cert-auth")
-    assert "is above" in refusal(
+    assert "requires --trusted-ca-file" in refusal(*TLS_URLS, *files, "--client-cert-auth")
+    assert "must not be higher" in refusal(
         *TLS_URLS, *files, "--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"
     )
-    assert "no URL to listen on is https" in parse(files, {}).notices[0]
+    assert "no listen URL uses https" in parse(files, {}).notices[0]
 
 
 @given(st.lists(st.text(max_size=12), max_size=4))
@@ -444,13 +444,13 @@ def test_tls_between_members() -> None:
 def test_a_member_may_listen_in_clear_text_and_connect_with_tls() -> None:
     settings = parse(["--peer-trusted-ca-file=ca"], {})
     assert settings.peer_tls == PeerTlsSettings(trusted_ca_file=Path("ca"))
-    assert "in clear text" in settings.notices[0]
+    assert "plaintext" in settings.notices[0]
 
 
 def test_wrong_tls_between_members() -> None:
-    assert "give --peer-cert-file and --peer-key-file" in refusal(*PEER_URLS)
-    assert "go together" in refusal(*PEER_URLS, "--peer-cert-file=c")
-    assert "needs --peer-trusted-ca-file" in refusal(
+    assert "set --peer-cert-file and --peer-key-file" in refusal(*PEER_URLS)
+    assert "must be set together" in refusal(*PEER_URLS, "--peer-cert-file=c")
+    assert "requires --peer-trusted-ca-file" in refusal(
         *PEER_URLS, *PEER_FILES, "--peer-client-cert-auth"
     )
-    assert "needs --peer-trusted-ca-file" in refusal("--peer-cert-allowed-cn=m")
+    assert "requires --peer-trusted-ca-file" in refusal("--peer-cert-allowed-cn=m")

@@ -22,7 +22,7 @@ CLIENTS = ("--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=
 )
 def test_rules_for_certificates_need_an_authority(rule: str, authority: str) -> None:
     """Without one, no certificates are asked for."""
-    with pytest.raises(FlagError, match=f"{rule.partition('=')[0]} needs {authority}: "):
+    with pytest.raises(FlagError, match=f"{rule.partition('=')[0]} requires {authority}: "):
         parse([rule], {})
     assert parse([rule, f"{authority}=ca"], {})
 
@@ -30,7 +30,7 @@ def test_rules_for_certificates_need_an_authority(rule: str, authority: str) -> 
 @pytest.mark.parametrize("flag", ["--peer-client-cert-file", "--peer-client-key-file"])
 def test_members_call_with_a_certificate_and_its_key(flag: str) -> None:
     """With one of them, the certificate for listening would be used silently."""
-    with pytest.raises(FlagError, match=r"--peer-client-cert-file and .* go together"):
+    with pytest.raises(FlagError, match=r"--peer-client-cert-file and .* must be set together"):
         parse(["--peer-cert-file=c", "--peer-key-file=k", f"{flag}=f"], {})
 
 
@@ -49,7 +49,7 @@ def test_a_given_certificate_comes_first() -> None:
     settings = parse([*CLIENTS, "--auto-tls", "--cert-file=c", "--key-file=k"], {})
     assert settings.tls is not None
     assert (settings.tls.cert_file, settings.tls.self_signed_years) == (Path("c"), 0)
-    assert settings.notices == ("--auto-tls has no effect: --cert-file has a certificate",)
+    assert settings.notices == ("--auto-tls has no effect: --cert-file is set",)
 
 
 def test_sockets_can_be_secure() -> None:

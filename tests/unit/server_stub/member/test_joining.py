@@ -315,7 +315,7 @@ async def test_a_cluster_is_found_again(monkeypatch: pytest.MonkeyPatch) -> None
 
     found = await find_cluster(joining(), GROWN.id, answers_late)
     assert found.member(77) == ADDED
-    with pytest.raises(JoinRefused, match="give --initial-cluster again"):
+    with pytest.raises(JoinRefused, match="pass --initial-cluster again"):
         await find_cluster(joining(initial_cluster=()), GROWN.id, Others())
 
 

@@ -425,11 +425,11 @@ def test_the_command_line() -> None:
 @pytest.mark.parametrize(
     ("argv", "reason"),
     [
-        ([], "restore needs one file, not 0"),
-        (["a", "b"], "restore needs one file, not 2"),
+        ([], "restore takes exactly one snapshot file; got 0"),
+        (["a", "b"], "restore takes exactly one snapshot file; got 2"),
         (["a", "--listen-client-urls=http://127.0.0.1:1"], "flag provided but not defined"),
-        (["a", "--bump-revision=9"], "need each other"),
-        (["a", "--mark-compacted"], "need each other"),
+        (["a", "--bump-revision=9"], "must be set together"),
+        (["a", "--mark-compacted"], "must be set together"),
         (["a", "--bump-revision=-9", "--mark-compacted"], 'invalid value "-9" for --bump-revision'),
         (["a", "--initial-cluster=x"], 'invalid value "x" for --initial-cluster'),
     ],
