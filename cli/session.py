@@ -91,7 +91,7 @@ class Session:
         """Log what the client does, if ``--debug`` asks for it."""
         if self.flags.get("debug"):
             logging.basicConfig()
-            logging.getLogger("etcd_pinwheel").setLevel(logging.DEBUG)  # and not hpack's bytes
+            logging.getLogger("etcd_pinwheel").setLevel(logging.DEBUG)
 
     def __enter__(self) -> Self:
         return self

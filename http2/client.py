@@ -23,7 +23,8 @@ from .frames import (
     Setting,
     unpack_header,
 )
-from .header_blocks import Head, HeadDecoder, Header, Malformed
+from .header_blocks import Head, HeadDecoder, Malformed
+from .hpack_decoder import Header
 from .outbox import Outbox
 from .stream import Stream
 

@@ -18,7 +18,8 @@ from typing import ClassVar, Final, Generic, TypeVar
 from . import frames
 from .flood_limits import FloodBudget
 from .frames import ErrorCode, Setting
-from .header_blocks import BadBlock, Head, HeadDecoder, HeaderBomb, Malformed
+from .header_blocks import Head, HeadDecoder, Malformed
+from .hpack_decoder import BadBlock, HeaderBomb
 from .outbox import Outbox
 from .stream import Stream
 

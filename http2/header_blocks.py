@@ -8,12 +8,10 @@ not use the table, so that its blocks are constants.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final, Generic, TypeAlias, TypeVar
+from typing import Final, Generic, TypeVar
 
-import hpack
-import hpack.table
+from .hpack_decoder import Decoder, Header
 
-Header: TypeAlias = tuple[bytes, bytes]
 Head = TypeVar("Head")
 
 _CACHED_BLOCKS: Final = 256
@@ -28,28 +26,8 @@ _HARD_LIMIT_FACTOR: Final = 4
 """Headers over the limit are refused; over this many times the limit, the connection ends."""
 
 
-class HeaderBomb(Exception):
-    """A header block that would decode to far more than the limit."""
-
-
-class BadBlock(Exception):
-    """An invalid header block, after which the HPACK tables of both sides differ."""
-
-
 class Malformed(Exception):
     """Headers that are not allowed in HTTP/2 (RFC 9113, 8.1.1): the stream is reset."""
-
-
-class _Table(hpack.table.HeaderTable):
-    """An HPACK table that counts its changes."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.changes = 0
-
-    def add(self, name: bytes, value: bytes) -> None:
-        self.changes += 1
-        super().add(name, value)
 
 
 class HeadDecoder(Generic[Head]):
@@ -64,9 +42,7 @@ class HeadDecoder(Generic[Head]):
         """
         self._max_bytes = max_header_list_bytes
         self._parse = parse
-        self._decoder = hpack.Decoder(max_header_list_bytes * _HARD_LIMIT_FACTOR)
-        self._table = _Table()
-        self._decoder.header_table = self._table
+        self._decoder = Decoder(max_header_list_bytes * _HARD_LIMIT_FACTOR)
         self.known: dict[bytes, Head] = {}
         """The heads of blocks that were decoded already, and mean the same still."""
 
@@ -79,15 +55,9 @@ class HeadDecoder(Generic[Head]):
         return known if known is not None else self._decode(block)
 
     def _decode(self, block: bytes) -> Head | Malformed:
-        before, size_before = self._table.changes, self._table.maxsize
-        try:
-            headers = list(self._decoder.decode(block, raw=True))
-        except hpack.OversizedHeaderListError as error:
-            raise HeaderBomb(str(error)) from error
-        except (hpack.HPACKError, IndexError, ValueError) as error:
-            raise BadBlock(str(error)) from error
-        head = self._read(headers)
-        if (before, size_before) != (self._table.changes, self._table.maxsize):
+        changes = self._decoder.changes
+        head = self._read(*self._decoder.decode(block))
+        if changes != self._decoder.changes:
             self.known.clear()
         elif len(block) <= _CACHED_BLOCK_BYTES and not isinstance(head, Malformed):
             if len(self.known) >= _CACHED_BLOCKS:
@@ -95,8 +65,7 @@ class HeadDecoder(Generic[Head]):
             self.known[block] = head
         return head
 
-    def _read(self, headers: Sequence[Header]) -> Head | Malformed:
-        size = sum(len(name) + len(value) + 32 for name, value in headers)
+    def _read(self, headers: Sequence[Header], size: int) -> Head | Malformed:
         try:
             return self._parse(headers, size > self._max_bytes)
         except Malformed as malformed:

@@ -9,7 +9,8 @@ from . import frames
 from .connection import Http2, calm, violation
 from .flood_limits import PingPolicy
 from .frames import ErrorCode, Setting
-from .header_blocks import Head, HeadDecoder, Header, Malformed
+from .header_blocks import Head, HeadDecoder, Malformed
+from .hpack_decoder import Header
 from .outbox import Outbox
 from .stream import Stream
 

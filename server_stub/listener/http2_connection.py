@@ -21,7 +21,7 @@ from .http_dispatch import path_of
 from .limits import Limits
 from .linger import linger
 from .rejections import RejectedStream, refuse_request
-from .request_head import RequestHead, parse
+from .request_head import HeadParser, RequestHead
 
 _log = logging.getLogger(__name__)
 
@@ -39,7 +39,7 @@ def server_side(
     """Return the protocol of a connection with these limits."""
     return ServerSide(
         listener,
-        parse,
+        HeadParser(),
         PingPolicy(limits.keepalive_min_seconds, limits.keepalive_permit_without_stream),
         clock,
         max_streams=limits.max_concurrent_streams,

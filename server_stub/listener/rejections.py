@@ -6,7 +6,8 @@ from collections.abc import Collection
 from typing import Final
 
 from ...http2 import grpc_wire
-from ...http2.header_blocks import Header, encode
+from ...http2.header_blocks import encode
+from ...http2.hpack_decoder import Header
 from ...http2.outbox import Outbox
 from ...http2.stream import Stream
 from ...protos.errors import Code, Refusal

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
-from typing import Final
+from typing import Final, NamedTuple
 
 from ...http2 import grpc_wire
-from ...http2.header_blocks import Header, Malformed
+from ...http2.header_blocks import Malformed
+from ...http2.hpack_decoder import Header
 from ...protos.errors import Code, Refusal
 
 _PSEUDO: Final = frozenset({b":method", b":path", b":scheme", b":authority"})
@@ -24,10 +24,10 @@ _GRPC: Final = re.compile(r"application/grpc(\+.*)?", re.IGNORECASE)
 """The subtype names the encoding of messages; as in grpc-go, it is ignored."""
 _NAME: Final = re.compile(rb"[!#$%&'*+\-.^_`|~0-9a-z]+")
 _BAD_IN_VALUE: Final = re.compile(rb"[\x00\r\n]")
+_CACHED_HEADS: Final = 16
 
 
-@dataclass(frozen=True, slots=True)
-class RequestHead:
+class RequestHead(NamedTuple):
     """The parsed headers of a request, shared by all requests with the same headers."""
 
     method: str
@@ -41,6 +41,35 @@ class RequestHead:
     refusal: Refusal | None
     """Why a gRPC call with these headers is refused, whatever its method."""
     is_oversized: bool = False
+
+
+class HeadParser:
+    """A caching :func:`parse` for one connection.
+
+    grpc-go sends the time left until the deadline, so its headers never repeat exactly. This
+    recognizes headers that differ only in ``grpc-timeout``.
+    """
+
+    def __init__(self) -> None:
+        self._known: dict[tuple[object, ...], RequestHead] = {}
+
+    def __call__(self, headers: Sequence[Header], oversized: bool) -> RequestHead:
+        found = [at for at, (name, _) in enumerate(headers) if name == b"grpc-timeout"]
+        if oversized or not found:
+            return parse(headers, oversized)
+        at = found[0]
+        try:
+            seconds = grpc_wire.timeout_seconds(_text(headers[at][1]))
+        except ValueError:
+            return parse(headers)
+        key = (*headers[:at], None, *headers[at + 1 :])
+        head = self._known.get(key)
+        if head is not None:
+            return head._replace(timeout_seconds=seconds)
+        if len(self._known) >= _CACHED_HEADS:
+            self._known.clear()
+        head = self._known[key] = parse(headers)
+        return head
 
 
 def parse(headers: Iterable[Header], oversized: bool = False) -> RequestHead:

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from ....http2.grpc_wire import percent_decode
-from ....http2.header_blocks import Header, Malformed
+from ....http2.header_blocks import Malformed
+from ....http2.hpack_decoder import Header
 from ....protos.errors import Code
 
 _GRPC: Final = re.compile(rb"application/grpc(\Z|[+;])")

@@ -9,7 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.http2.header_blocks import BadBlock, HeadDecoder, HeaderBomb, encode
+from etcd_pinwheel.http2.header_blocks import HeadDecoder, encode
+from etcd_pinwheel.http2.hpack_decoder import BadBlock, HeaderBomb
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.listener.request_head import Malformed, RequestHead, parse
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import product
 from typing import Any
 
 import pytest
 
 from etcd_pinwheel.protos.errors import Code
-from etcd_pinwheel.server_stub.listener.request_head import Malformed, parse
+from etcd_pinwheel.server_stub.listener.request_head import HeadParser, Malformed, parse
 
 BASE = [
     (b":method", b"POST"),
@@ -109,3 +110,23 @@ def test_refused_calls(field: Any, code: Code, text: str) -> None:
 def test_malformed(headers: Any) -> None:
     with pytest.raises(Malformed):
         parse(headers)
+
+
+def test_the_cache_of_heads_changes_no_result() -> None:
+    def outcome(parser: Any, headers: Any, oversized: bool) -> Any:
+        try:
+            return parser(headers, oversized)
+        except Malformed as malformed:
+            return str(malformed)
+
+    parser = HeadParser()
+    extras = [(b"token", b"a"), (b"token", b"b"), (b"grpc-timeout", b"9S"), (b"x-bin", b"!")]
+    for extra, at, timeout, oversized in product(
+        extras, (6, 0, 7), (b"1S", b"25m", b"soon", b"1S\n"), (False, True)
+    ):
+        headers = [*BASE, extra]
+        headers.insert(at, (b"grpc-timeout", timeout))
+        assert outcome(parser, headers, oversized) == outcome(parse, headers, oversized), headers
+    for number in range(50):
+        parser([*BASE, (b"grpc-timeout", b"1S"), (b"id", b"%d" % number)], False)
+    assert len(parser._known) <= 16
