@@ -8,7 +8,7 @@ from ...protos.etcdserverpb import CORRUPT, NONE, NOSPACE, AlarmMember, AlarmReq
 from ..mvcc.backend import Backend, Bucket
 
 Alarm = int
-"""A value of the enum ``AlarmType``."""
+"""A value of the ``AlarmType`` enum."""
 _NAMES: dict[Alarm, str] = {NOSPACE: "NOSPACE", CORRUPT: "CORRUPT"}
 
 
@@ -18,7 +18,7 @@ def name_of(alarm: Alarm) -> str:
 
 
 class Alarms:
-    """Which member raised which alarm: a copy in memory of the backend's bucket."""
+    """An in-memory copy of the backend's alarm bucket, by alarm type and member."""
 
     def __init__(self, backend: Backend, *, is_legacy: Callable[[], bool] = lambda: False) -> None:
         self._is_legacy = is_legacy
@@ -27,7 +27,7 @@ class Alarms:
         self.active: frozenset[Alarm] = frozenset()
         """The alarm types that any member has raised."""
         self.seen: set[tuple[Alarm, int]] = set()
-        """All alarms since the start, with their members, also those that were cleared."""
+        """The type and member ID of every alarm since startup, including cleared ones."""
         self.reload()
 
     def reload(self) -> None:
@@ -39,11 +39,11 @@ class Alarms:
         self._update()
 
     def raised(self, alarm: Alarm = NONE) -> list[AlarmMember]:
-        """Return the alarms of one type; of all types for NONE."""
+        """Return the active alarms of one type, or of all types for NONE."""
         return [raised for (kind, _), raised in self._raised.items() if alarm in (NONE, kind)]
 
     def apply(self, request: AlarmRequest) -> AlarmResponse:
-        """Get, raise or clear an alarm; the reply has the affected alarms."""
+        """List, raise or clear alarms. The response contains the affected alarms."""
         if request.action == AlarmRequest.GET:
             return AlarmResponse(alarms=self.raised(request.alarm))
         if request.action == AlarmRequest.ACTIVATE:

@@ -1,4 +1,4 @@
-"""What applying one entry of the log resulted in."""
+"""The result of applying one log entry."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from ...protos.etcdserverpb import InternalRaftRequest
 
 @dataclass(slots=True)
 class AppliedEntry:
-    """An entry, the request or change that it carried, and the answer."""
+    """A log entry, the request or membership change in it, and the outcome."""
 
     entry: raftpb.Entry
     request: InternalRaftRequest | None = None
-    """None for a leader's first entry, and for a change of the membership."""
+    """None for a new leader's empty entry and for a membership change."""
     change: raftpb.ConfChange | None = None
     kind: str = ""
-    """The field of the request; empty without one."""
-    reply: Message | None = None
+    """The name of the request's field, such as ``put``. Empty if there is no request."""
+    response: Message | None = None
     refused: Refused | None = None
-    """Why it was not carried out; every member refuses it alike."""
+    """The error, if the request was rejected."""

@@ -1,15 +1,17 @@
-"""The applier: applies the entries of the log in order, each exactly once.
+"""The applier, which applies each log entry exactly once and in order.
 
-The index of an entry is saved in the same backend batch as the entry's changes. After a crash the
-log is read again from a point at or before the backend's index, and entries that the backend has
-are skipped.
+An entry's index is saved in the same backend batch as its changes. After a crash, the log is
+replayed from the backend's index or earlier, and entries that the backend already has are skipped.
 
-An entry that changes many keys is applied in slices, so that other tasks run in between; they see
-the state before the entry. :meth:`..mvcc.backend.Backend.hold` keeps its changes in one batch.
+An entry that changes many keys is applied in slices. Other tasks run in between and see the state
+before the entry. :meth:`..mvcc.backend.Backend.hold` keeps the entry's changes in one batch.
 
-The checks around each change are etcd's. A corrupt cluster changes nothing. During a NOSPACE alarm
-nothing that takes space is applied. A request that exceeds the quota is applied, but answered with
-NO_SPACE, so that all members do the same whatever the size of their own backend.
+The checks around each request are etcd's:
+
+- A CORRUPT alarm rejects every change to the data.
+- A NOSPACE alarm rejects every request that needs space.
+- A request that exceeds the quota is applied, but its caller gets NO_SPACE. This keeps the members
+  identical, although their backends differ in size.
 """
 
 from __future__ import annotations
@@ -49,10 +51,10 @@ from ..mvcc.slices import Work, run_to_end
 from ..mvcc.store import Store
 from ..storage.position import CONF_STATE_KEY, CONSISTENT_INDEX_KEY, TERM_KEY
 from .alarms import Alarms
-from .leases import Leases, recover_leases
+from .leases import LeaseWrites, recover_leases
 from .membership import Membership
 from .quota import LEASE_COST_BYTES, Quota, put_cost, txn_cost
-from .requests import WITHOUT_EFFECT, rules_marker, unknown
+from .requests import WITHOUT_EFFECT, rules_marker, unknown_request_error
 from .rules import Rules
 from .writes import Writes
 
@@ -60,20 +62,20 @@ _Apply: TypeAlias = Callable[[Any, float], Work[Message]]
 
 
 class _Kind(NamedTuple):
-    """How the applier handles one kind of request."""
+    """The handler for one kind of request."""
 
     apply: _Apply
     cost: Callable[[Any], int] = lambda _: 0
     """The request's quota cost in bytes. A transaction's cost is computed in slices instead."""
     changes_data: bool = True
-    """Whether it is refused while the cluster is corrupt."""
+    """Whether a CORRUPT alarm rejects the request."""
 
 
 class Applier:
-    """Applies entries to the state of one member.
+    """The state machine of one member.
 
     Invariant: ``index`` and ``term`` are those of the last applied entry, and the backend stores
-    them in the batch of that entry's changes.
+    them in the same batch as that entry's changes.
     """
 
     def __init__(
@@ -87,7 +89,7 @@ class Applier:
         *,
         token_ttl_seconds: float = TOKEN_TTL_SECONDS,
     ) -> None:
-        """``on_compaction`` gets the remaining work of each compaction."""
+        """``on_compaction`` receives the deletion work that each compaction leaves."""
         self._backend = backend
         self._store = store
         self._lessor = lessor
@@ -105,7 +107,7 @@ class Applier:
         )
         self.authorizer = Authorizer(self.auth, lessor, is_legacy=lambda: rules.is_legacy)
         self.kind = ""
-        """Of the request that was applied last: its field in the entry."""
+        """The field name of the last applied request, such as ``put``."""
         self.on_auth_revision_exceeded: Callable[[RequestHeader], None] = lambda _: None
         """Called for an entry whose proposer had a higher auth revision than this member has."""
         self.is_busy = False
@@ -113,38 +115,42 @@ class Applier:
         self.index = 0
         self.term = 0
         self._read_position()
-        leases = Leases(backend, store, lessor)
+        leases = LeaseWrites(backend, store, lessor)
         self._txn_without_caller = _Kind(lambda txn, _: self.writes.txn(txn, skip_ranges=True))
         self._kinds: dict[str, _Kind] = {
-            "put": _Kind(_short(lambda request, _: self.writes.put(request)), put_cost),
+            "put": _Kind(_one_slice(lambda request, _: self.writes.put(request)), put_cost),
             "txn": _Kind(lambda request, _: self.writes.txn(request)),
             "delete_range": _Kind(lambda request, _: self.writes.delete_range(request)),
-            "lease_grant": _Kind(self._dated(_short(leases.grant)), _lease_cost),
-            "lease_revoke": _Kind(self._dated(leases.revoke)),
-            "lease_checkpoint": _Kind(_short(leases.checkpoint), changes_data=False),
-            "compaction": _Kind(_short(self._compact)),
+            "lease_grant": _Kind(self._with_revision(_one_slice(leases.grant)), _lease_cost),
+            "lease_revoke": _Kind(self._with_revision(leases.revoke)),
+            "lease_checkpoint": _Kind(_one_slice(leases.checkpoint), changes_data=False),
+            "compaction": _Kind(_one_slice(self._compact)),
             "alarm": _Kind(
-                self._dated(_short(lambda request, _: self.alarms.apply(request))),
+                self._with_revision(_one_slice(lambda request, _: self.alarms.apply(request))),
                 changes_data=False,
             ),
-            "cluster_version_set": _Kind(_short(self._set_version), changes_data=False),
-            "cluster_member_attr_set": _Kind(_short(self._set_attributes), changes_data=False),
+            "cluster_version_set": _Kind(_one_slice(self._set_version), changes_data=False),
+            "cluster_member_attr_set": _Kind(_one_slice(self._set_attributes), changes_data=False),
             "downgrade_info_set": _Kind(
-                self._dated(_short(self._set_downgrade)), changes_data=False
+                self._with_revision(_one_slice(self._set_downgrade)), changes_data=False
             ),
-            "authenticate": _Kind(self._dated(_short(self._authenticate)), changes_data=False),
+            "authenticate": _Kind(
+                self._with_revision(_one_slice(self._authenticate)), changes_data=False
+            ),
             **{
-                name: _Kind(self._dated(_short(_without_time(change))), changes_data=False)
+                name: _Kind(
+                    self._with_revision(_one_slice(_without_time(change))), changes_data=False
+                )
                 for name, change in self.auth.changes.items()
             },
-            **dict.fromkeys(WITHOUT_EFFECT, _Kind(_short(_skip), changes_data=False)),
+            **dict.fromkeys(WITHOUT_EFFECT, _Kind(_one_slice(_skip), changes_data=False)),
         }
 
     def reload(self, restored: Restored | None = None) -> None:
-        """Reload everything from the backend, which now has the state of another member.
+        """Reload all state from the backend, after another member's snapshot was installed.
 
-        Watchers of the store stay and get the events that they missed. ``restored`` is the result
-        of reading that backend, if the caller has it.
+        Watchers are kept, and receive the events that they missed. ``restored`` is the result of
+        reading the new backend, if the caller has already done so.
         """
         recover_leases(self._backend, self._lessor)
         self._store.restore(self._backend, restored)
@@ -159,11 +165,13 @@ class Applier:
     def apply(
         self, index: int, term: int, request: InternalRaftRequest | None, now: float
     ) -> Message | None:
-        """Apply an entry in one go; return its reply, or None if it has none.
+        """Apply an entry without pausing, and return its response, if it has one.
 
-        Raises ``Refused``: the entry counts as applied, and the refusal is its reply. `request` is
-        None for the empty entry with which a leader begins its term. Raises ``UnknownRequest``: the
-        entry is not applied, and no later one can be.
+        ``request`` is None for the empty entry that starts a leader's term.
+
+        Raises:
+            Refused: The request was rejected. The entry still counts as applied.
+            UnknownRequest: The entry was not applied, and no later entry can be.
         """
         return run_to_end(self.apply_in_slices(index, term, request, now))
 
@@ -176,10 +184,10 @@ class Applier:
         *,
         has_caller: bool = True,
     ) -> Work[Message | None]:
-        """Apply an entry as :meth:`apply` does, but in slices. One entry at a time.
+        """Apply an entry like :meth:`apply`, but in slices. Only one entry may be in progress.
 
-        Until the entry is finished, ``index`` is that of the previous one. Without ``has_caller``,
-        nobody waits for the response, so the ranges of a transaction are not read.
+        ``index`` advances only when the entry is finished. If ``has_caller`` is false, no caller
+        is waiting for the response, so the ranges of a transaction are not read.
         """
         if index <= self.index:
             return None
@@ -187,20 +195,20 @@ class Applier:
             self._save_position(index, term)
             return None
         try:
-            reply = yield from self._in_one_batch(self._execute(request, now, has_caller))
+            response = yield from self._in_one_batch(self._execute(request, now, has_caller))
         except Refused:
             self._finish(index, term)
             raise
         self._finish(index, term)
-        return reply
+        return response
 
     def _in_one_batch(self, work: Work[Message]) -> Work[Message]:
-        """Run `work`; if it takes more than one slice, hold its writes in one batch."""
+        """Run ``work``, and hold its writes in one batch if it takes more than one slice."""
         try:
             next(work)
         except StopIteration as done:
-            reply: Message = done.value
-            return reply
+            response: Message = done.value
+            return response
         self._backend.hold()
         self.is_busy = True
         yield
@@ -228,10 +236,10 @@ class Applier:
         if self.auth.is_enabled and name not in WITHOUT_EFFECT:
             yield from self.authorizer.check_entry(name, request, message)
         has_room = self.quota.has_room_for(cost)
-        reply = yield from kind.apply(message, now)
+        response = yield from kind.apply(message, now)
         if not has_room:
             raise Refused(NO_SPACE)
-        return reply
+        return response
 
     def apply_change(
         self,
@@ -240,13 +248,13 @@ class Applier:
         change: raftpb.ConfChange,
         conf_state: raftpb.ConfState | None = None,
     ) -> None:
-        """Apply a membership change that results in the configuration `conf_state`."""
+        """Apply a membership change that results in the Raft configuration ``conf_state``."""
         if self._advance_to(index, term):
             self.membership.change(change)
             self._save_configuration(conf_state)
 
     def skip(self, index: int, term: int, conf_state: raftpb.ConfState | None = None) -> None:
-        """Record an entry as applied that changes nothing, except perhaps the configuration."""
+        """Record an entry as applied, without changing anything but the Raft configuration."""
         if self._advance_to(index, term):
             self._save_configuration(conf_state)
 
@@ -257,7 +265,7 @@ class Applier:
 
     @property
     def conf_state(self) -> raftpb.ConfState | None:
-        """The configuration at ``index``; None if no change was applied yet."""
+        """The Raft configuration at ``index``, or None before the first membership change."""
         stored = self._backend.get(Bucket.META, CONF_STATE_KEY)
         return None if stored is None else raftpb.ConfState.FromString(stored)
 
@@ -270,7 +278,7 @@ class Applier:
         self.term = _read_number(self._backend, TERM_KEY)
 
     def _advance_to(self, index: int, term: int) -> bool:
-        """Record the entry as applied and return True; return False if it was applied before."""
+        """Record the entry as applied. Return False if it already was."""
         if index <= self.index:
             return False
         self._save_position(index, term)
@@ -287,23 +295,23 @@ class Applier:
         for name, kind in self._kinds.items():
             if request.HasField(name):
                 return name, kind, getattr(request, name)
-        raise unknown(request)
+        raise unknown_request_error(request)
 
-    def _dated(self, apply: _Apply) -> _Apply:
-        """Wrap a change whose reply does not say yet at which revision it was applied."""
+    def _with_revision(self, apply: _Apply) -> _Apply:
+        """Wrap a handler so that its response header gets the store's revision."""
 
         def work(request: Any, now: float) -> Work[Message]:
-            reply = yield from apply(request, now)
-            cast("Any", reply).header.revision = self._store.revision
-            return reply
+            response = yield from apply(request, now)
+            cast("Any", response).header.revision = self._store.revision
+            return response
 
         return work
 
     def _compact(self, request: CompactionRequest, now: float) -> CompactionResponse:
         self._on_compaction(self._store.compact(request.revision, is_legacy=self.rules.is_legacy))
-        reply = CompactionResponse()
-        reply.header.revision = self._store.revision
-        return reply
+        response = CompactionResponse()
+        response.header.revision = self._store.revision
+        return response
 
     def _set_version(self, request: ClusterVersionSetRequest, now: float) -> EmptyResponse:
         self.membership.set_version(request.ver)
@@ -325,12 +333,12 @@ class Applier:
 
 
 def _without_time(apply: Callable[[Any], Message]) -> Callable[[Any, float], Message]:
-    """Return a change that takes the time too, and has no use for it."""
+    """Adapt a handler that does not need the current time."""
     return lambda request, _now: apply(request)
 
 
-def _short(apply: Callable[[Any, float], Message]) -> _Apply:
-    """Wrap a short operation as work of one slice."""
+def _one_slice(apply: Callable[[Any, float], Message]) -> _Apply:
+    """Adapt a fast handler to work that finishes in one slice."""
 
     def work(request: Any, now: float) -> Work[Message]:
         return apply(request, now)

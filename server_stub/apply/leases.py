@@ -1,4 +1,4 @@
-"""Applying lease requests: to the lessor, the backend's records and the keys."""
+"""The effect of lease requests on the lessor, the stored lease records and the keys."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ def recover_leases(backend: Backend, lessor: Lessor) -> None:
     lessor.recover(leasepb.Lease.FromString(record) for _, record in records)
 
 
-class Leases:
-    """The requests that change leases."""
+class LeaseWrites:
+    """The handlers for lease grants, revocations and checkpoints."""
 
     def __init__(self, backend: Backend, store: Store, lessor: Lessor) -> None:
         self._backend = backend
@@ -39,7 +39,7 @@ class Leases:
         return LeaseGrantResponse(ID=lease.id, TTL=lease.ttl_seconds)
 
     def revoke(self, request: LeaseRevokeRequest, now: float) -> Work[LeaseRevokeResponse]:
-        """Delete a lease and its keys, all keys as one revision, in slices. Raises ``Refused``."""
+        """Delete a lease, and all its keys in one revision. Raises ``Refused``."""
         lease = self._lessor.lease(request.ID)
         with self._store.write() as txn:
             keys = yield from sort_in_slices([(key, key) for key in lease.keys], descending=False)
@@ -52,7 +52,7 @@ class Leases:
         return LeaseRevokeResponse()
 
     def checkpoint(self, request: LeaseCheckpointRequest, now: float) -> LeaseCheckpointResponse:
-        """Record the remaining TTL of some leases; skip those that no longer exist."""
+        """Record the remaining TTL of each listed lease that still exists."""
         for checkpoint in request.checkpoints:
             lease = self._lessor.checkpoint(checkpoint.ID, checkpoint.remaining_TTL, now)
             if lease is not None:

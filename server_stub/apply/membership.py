@@ -1,4 +1,4 @@
-"""The members and the version of the cluster, according to the applied log."""
+"""The cluster's members and version, as of the last applied entry."""
 
 from __future__ import annotations
 
@@ -39,32 +39,33 @@ log = logging.getLogger(__name__)
 NOT_A_VOTER: Final = Refusal(
     Code.FAILED_PRECONDITION, "etcdserver: can only demote a voter that is not the last one"
 )
-"""Not an error of etcd, which has no demotion. Clients never get it."""
+"""Specific to the bundled server, because etcd has no demotion. It never reaches a client."""
 MAX_LEARNERS: Final = 1
 """The default of ``--max-learners``."""
 _ADDITIONS: Final = (raftpb.ConfChangeAddNode, raftpb.ConfChangeAddLearnerNode)
 
 
 class Membership:
-    """The cluster after the entries that this member has applied; stored in the backend.
+    """The applied membership, stored in the backend.
 
-    Invariant: no id belongs to both a member and a removed member, and no peer URL to two members.
+    Invariants: no ID is both a member and removed, and no two members share a peer URL.
     """
 
     def __init__(self, backend: Backend, cluster_id: int, max_learners: int = MAX_LEARNERS) -> None:
-        """``max_learners`` must be equal on all members, because it decides what is applied."""
+        """``max_learners`` must be the same on all members, because it affects validation."""
         self._backend = backend
         self._max_learners = max_learners
         self.cluster = Cluster(cluster_id, ())
         self.removed: frozenset[int] = frozenset()
-        """Ids of removed members. They are never reused."""
+        """The IDs of removed members, which are never reused."""
         self.bundled: frozenset[int] = frozenset()
-        """Ids of members that have published that they run this server. A state that an etcd has
-        sent may lack some, so nothing that is applied depends on it."""
+        """The IDs of members that have published that they run the bundled server. A snapshot
+        from an etcd may lack some, so the result of an entry must not depend on this set.
+        """
         self.version: str = ""
-        """The cluster version, such as 3.7.0; empty until the first leader has set it."""
+        """The cluster version, such as 3.7.0. Empty until the first leader has set it."""
         self.downgrade_target: str = ""
-        """The version that the cluster is going back to; empty: it is not."""
+        """The target version of the downgrade in progress, or empty if there is none."""
         self.reload()
 
     def reload(self) -> None:
@@ -75,16 +76,16 @@ class Membership:
             json.loads(self._backend.get(Bucket.CLUSTER, BUNDLED_KEY) or b"[]")
         )
         stored = self._backend.get(Bucket.CLUSTER, CLUSTER_VERSION_KEY)
-        self._note_version(stored.decode() if stored else "")
+        self._adopt_version(stored.decode() if stored else "")
         downgrade = json.loads(self._backend.get(Bucket.CLUSTER, DOWNGRADE_KEY) or b"{}")
         self.downgrade_target = downgrade["target-version"] if downgrade.get("enabled") else ""
 
     def validate(self, change: raftpb.ConfChange) -> None:
         """Raise ``Refused`` if the change is not valid for the current cluster.
 
-        The rules and their order are etcd's, with one exception: the last voter cannot be removed,
-        because a cluster needs one. (etcd's members crash on such an entry, and again on every
-        start.) All members decide alike, because the rules use only the log so far.
+        The rules and their order are etcd's, except that the last voter cannot be removed. (etcd
+        crashes on such an entry, and again at each restart.) The rules depend only on the applied
+        log, so all members reach the same decision.
         """
         if change.node_id in self.removed:
             raise Refused(MEMBER_NOT_FOUND)
@@ -95,12 +96,12 @@ class Membership:
         if member is None:
             raise Refused(MEMBER_NOT_FOUND)
         if is_demotion(change) and not is_known_to_all(change, self.cluster.members):
-            raise Refused(MEMBER_EXISTS)  # as the etcd among them does
+            raise Refused(MEMBER_EXISTS)  # the same result as on the member that may be an etcd
         if change.type == raftpb.ConfChangeRemoveNode:
             if self.cluster.is_last_voter(member.id):
                 raise Refused(NOT_ENOUGH_STARTED)
         elif change.type == raftpb.ConfChangeUpdateNode:
-            self._refuse_known_urls(ClusterMember.from_json(change.context))
+            self._check_peer_urls(ClusterMember.from_json(change.context))
         elif change.type == raftpb.ConfChangeAddNode and not member.is_learner:
             raise Refused(NOT_A_LEARNER)
         elif change.type == raftpb.ConfChangeAddLearnerNode and (
@@ -112,13 +113,13 @@ class Membership:
         if self.cluster.member(change.node_id) is not None:
             raise Refused(MEMBER_EXISTS)
         added = ClusterMember.from_json(change.context)
-        self._refuse_known_urls(added)
+        self._check_peer_urls(added)
         learners = sum(member.is_learner for member in self.cluster.members)
         if added.is_learner and learners >= self._max_learners:
             raise Refused(TOO_MANY_LEARNERS)
 
-    def _refuse_known_urls(self, member: ClusterMember) -> None:
-        """Raise if another member uses one of this member's peer URLs."""
+    def _check_peer_urls(self, member: ClusterMember) -> None:
+        """Raise ``Refused`` if another member uses one of ``member``'s peer URLs."""
         for other in self.cluster.members:
             if other.id != member.id and not set(other.peer_urls).isdisjoint(member.peer_urls):
                 raise Refused(PEER_URLS_EXIST)
@@ -137,7 +138,7 @@ class Membership:
             self._store(replace(member, is_learner=is_demotion(change)))
 
     def set_attributes(self, request: ClusterMemberAttrSetRequest) -> None:
-        """Record the name and client URLs of a member, published when it starts."""
+        """Record the name and client URLs that a member publishes when it starts."""
         member = self.cluster.member(request.member_ID)
         if member is not None:
             published = request.member_attributes
@@ -151,17 +152,17 @@ class Membership:
 
     def set_version(self, version: str) -> None:
         """Record the cluster version set by the leader."""
-        self._note_version(version)
+        self._adopt_version(version)
         self._backend.put(Bucket.CLUSTER, CLUSTER_VERSION_KEY, version.encode())
 
-    def _note_version(self, version: str) -> None:
+    def _adopt_version(self, version: str) -> None:
         self.version = version
         if version:
             release = version.rpartition(".")[0]
             log.info("enabled capabilities for version", extra={"cluster-version": release})
 
     def set_downgrade(self, request: DowngradeInfoSetRequest) -> None:
-        """Record that a downgrade begins, or that there is none any more."""
+        """Record the start or the end of a downgrade."""
         self.downgrade_target = request.ver if request.enabled else ""
         record = {"target-version": self.downgrade_target, "enabled": request.enabled}
         self._backend.put(Bucket.CLUSTER, DOWNGRADE_KEY, json.dumps(record).encode())

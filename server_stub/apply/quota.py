@@ -1,4 +1,4 @@
-"""The space quota: what a request costs, and whether the backend has room for it."""
+"""The space quota: request costs, and the check against the backend's size."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from ..mvcc.backend import Backend
 from ..mvcc.slices import Pacer, Work
 
 PUT_OVERHEAD_BYTES: Final = 256
-"""etcd's cost of a key in addition to its own bytes: index, revision and protobuf framing."""
+"""etcd's estimate of a key's overhead: its index entry, revision and protobuf framing."""
 LEASE_COST_BYTES: Final = 64
-_UNCHECKED_SHARE: Final = 64
+_UNCHECKED_DIVISOR: Final = 64
 
 
 def put_cost(request: PutRequest) -> int:
@@ -52,21 +52,20 @@ class _TxnCost(NamedTuple):
 
 
 class Quota:
-    """Checks whether the backend has room for a request."""
+    """The limit on the backend's size."""
 
     def __init__(self, backend: Backend, limit_bytes: int) -> None:
         """A ``limit_bytes`` of 0 means no limit."""
         self._backend = backend
         self.limit_bytes = limit_bytes
         self._unchecked_bytes = 0
-        """How many bytes may still be granted before the next check of the backend's size."""
+        """The cost that may still be admitted before the backend's size is read again."""
 
     def has_room_for(self, cost_bytes: int) -> bool:
-        """Return whether there is room; a request without cost always passes.
+        """Return whether the backend has room for a request. A cost of 0 always fits.
 
-        Far from the limit the backend's size is not checked for every request. A page of the
-        backend is at most 16 times the cost of a request, so a 64th of the free space cannot fill
-        it.
+        Far from the limit, the backend's size is not read for every request. A backend page is at
+        most 16 times a request's cost, so admitting 1/64 of the free space cannot exhaust it.
         """
         if cost_bytes == 0 or self.limit_bytes == 0:
             return True
@@ -74,5 +73,5 @@ class Quota:
         if self._unchecked_bytes >= 0:
             return True
         room = self.limit_bytes - self._backend.size_bytes
-        self._unchecked_bytes = room // _UNCHECKED_SHARE
+        self._unchecked_bytes = room // _UNCHECKED_DIVISOR
         return room > cost_bytes

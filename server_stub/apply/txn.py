@@ -1,4 +1,4 @@
-"""The path of a transaction: the branches that it takes, and whether their operations are valid.
+"""Branch selection and validation for transactions.
 
 There are three passes, as in etcd. First, all comparisons are evaluated against the state before
 the transaction, including nested ones. Next, every operation on the chosen path is checked, so that
@@ -73,7 +73,7 @@ class Step(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Path:
-    """The operations that a transaction runs, in order. A nested one precedes its own."""
+    """The operations that a transaction runs, in order. A nested txn precedes its operations."""
 
     succeeded: bool
     steps: list[Step]
@@ -147,14 +147,17 @@ def check(state: State, path: Path) -> Work[None]:
 
 
 def _lowest_open_start(deletion: DeleteRangeRequest, lowest: bytes | None) -> bytes | None:
-    """Track deletions without an end. Validation lets no other kind precede a put of its key."""
+    """Return the lowest start key of the open-ended deletions so far.
+
+    Other deletions need no tracking, because validation rejects a later put of a key they cover.
+    """
     if deletion.range_end != FROM_KEY:
         return lowest
     return deletion.key if lowest is None else min(lowest, deletion.key)
 
 
 def _check_put(state: State, request: PutRequest, deleted_from: bytes | None) -> None:
-    """Check a put that follows the deletion of all keys from ``deleted_from``, if not None."""
+    """Check a put. Earlier operations delete all keys from ``deleted_from``, unless it is None."""
     if request.lease and not state.has_lease(request.lease):
         raise Refused(LEASE_NOT_FOUND)
     if request.ignore_value or request.ignore_lease:

@@ -22,7 +22,7 @@ from .ranges import RangeAnswer, RangeView, read_range_in_slices
 
 
 class StateBefore:
-    """The state before a transaction: see :class:`.txn.State`."""
+    """The :class:`.txn.State` of a store and a lessor."""
 
     def __init__(self, store: ReadTxn, leases: Lessor) -> None:
         self._store = store
@@ -48,7 +48,7 @@ class StateBefore:
 
 
 class Writes:
-    """The requests that change keys. Headers of replies have only the revision.
+    """The handlers for requests that change keys. They set only the revision in response headers.
 
     Requests that may affect many keys run in slices.
     """
@@ -65,7 +65,7 @@ class Writes:
             return self._put(txn, request)
 
     def delete_range(self, request: DeleteRangeRequest) -> Work[DeleteRangeResponse]:
-        """Delete the keys of a range in one revision; without keys there is no new revision."""
+        """Delete a range of keys in one revision. An empty range creates no revision."""
         with self._store.write() as txn:
             return (yield from self._delete_range(txn, request))
 
@@ -105,7 +105,7 @@ class Writes:
 
     def _put(self, txn: WriteTxn, request: PutRequest) -> PutResponse:
         value, lease = request.value, request.lease
-        reply = PutResponse()
+        response = PutResponse()
         if request.prev_kv or request.ignore_value or request.ignore_lease:
             previous = txn.range(request.key, b"").kvs
             if previous:
@@ -114,27 +114,27 @@ class Writes:
                 if request.ignore_lease:
                     lease = previous[0].lease
                 if request.prev_kv:
-                    reply.prev_kv.CopyFrom(previous[0])
+                    response.prev_kv.CopyFrom(previous[0])
             elif request.ignore_value or request.ignore_lease:
                 raise Refused(KEY_NOT_FOUND)
         txn.put(request.key, value, lease)
-        reply.header.revision = txn.revision
-        return reply
+        response.header.revision = txn.revision
+        return response
 
     def _delete_range(
         self, txn: WriteTxn, request: DeleteRangeRequest
     ) -> Work[DeleteRangeResponse]:
-        reply = DeleteRangeResponse()
+        response = DeleteRangeResponse()
         if request.prev_kv:
             previous = (yield from txn.range_in_slices(request.key, request.range_end)).values
             for start in range(0, len(previous), KEYS_PER_SLICE):
                 if start:
                     yield
                 page = previous[start : start + KEYS_PER_SLICE]
-                reply.prev_kvs.extend(map(KeyValue.FromString, page))
-        reply.deleted = yield from txn.delete_range_in_slices(request.key, request.range_end)
-        reply.header.revision = txn.revision
-        return reply
+                response.prev_kvs.extend(map(KeyValue.FromString, page))
+        response.deleted = yield from txn.delete_range_in_slices(request.key, request.range_end)
+        response.header.revision = txn.revision
+        return response
 
     def _run(self, txn: WriteTxn, path: txn_rules.Path, skip_ranges: bool) -> Work[TxnResponse]:
         """Run the operations on a path. Nested responses have empty headers, as in etcd."""

@@ -1,7 +1,7 @@
-"""Whether a user may do what a request asks for.
+"""Permission checks for requests.
 
-The rules are those of etcd 3.7. Where they change something they are applied with the entry of the
-log, so every member decides alike, and a permission that was revoked meanwhile does not count.
+The rules are those of etcd 3.7. A write is checked when its log entry is applied. As a result,
+every member reaches the same decision, and a permission revoked in the meantime no longer counts.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from .names import decode_name
 from .store import AuthStore
 from .user import ROOT_NAME, User
 
-_OF_ANYBODY: Final = (
+_UNRESTRICTED: Final = (
     "authenticate",
     "lease_grant",
     "lease_checkpoint",
@@ -26,34 +26,35 @@ _OF_ANYBODY: Final = (
     "downgrade_info_set",
     "compaction",
 )
-"""Entries that need no right here: a login, or what members write by themselves, in etcd without a
-user. A client's compaction is checked before it is proposed."""
+"""Entries that need no permission when they are applied: logins, and internal requests that etcd
+proposes without a user. A client's compaction is checked before it is proposed.
+"""
 
 
-class Leases(Protocol):
-    """What the rules ask the lessor."""
+class LeaseKeys(Protocol):
+    """The part of the lessor that permission checks use."""
 
     def keys_of(self, lease_id: int, /) -> Collection[bytes]:
-        """Return the keys attached to a lease; none if it does not exist."""
+        """Return the keys attached to a lease. A missing lease has none."""
         ...
 
     def range_of(self, lease_id: int, /) -> tuple[bytes, bytes]:
-        """Return a range that has all keys of a lease with keys, and perhaps others."""
+        """Return a range that covers all keys of a non-empty lease, and possibly other keys."""
         ...
 
 
 class Authorizer:
-    """Compares requests with the auth store. While authentication is off, all is allowed."""
+    """Permission checks against the auth store. They all pass while authentication is disabled."""
 
     def __init__(
-        self, store: AuthStore, leases: Leases, *, is_legacy: Callable[[], bool] = lambda: False
+        self, store: AuthStore, leases: LeaseKeys, *, is_legacy: Callable[[], bool] = lambda: False
     ) -> None:
         self._store = store
         self._is_legacy = is_legacy
         self._leases = leases
         self._rules: Mapping[str, Callable[[User, Any], None]] = {
-            **dict.fromkeys(_OF_ANYBODY, _allow),
-            **dict.fromkeys(store.changes, self._only_root),
+            **dict.fromkeys(_UNRESTRICTED, _allow),
+            **dict.fromkeys(store.changes, self._require_root),
             "put": self._check_put,
             "delete_range": self._check_delete,
             "lease_revoke": lambda user, request: self.check_lease_writes(user, request.ID),
@@ -61,7 +62,7 @@ class Authorizer:
         }
 
     def check_entry(self, name: str, entry: pb.InternalRaftRequest, request: Any) -> Work[None]:
-        """Raise ``Refused`` unless an entry's user may make ``request``, its field ``name``."""
+        """Raise ``Refused`` unless an entry's user may run ``request``, which is field ``name``."""
         user = User(decode_name(entry.header.username), entry.header.auth_revision)
         if name == "txn":
             yield from self.check_txn(user, request)
@@ -69,7 +70,7 @@ class Authorizer:
             self._rules[name](user, request)
 
     def check_root(self, user: User) -> None:
-        """Raise ``Refused`` for everyone without the role root."""
+        """Raise ``Refused`` unless a user has the root role."""
         if not self._store.is_enabled:
             return
         self.check_known(user)
@@ -83,7 +84,7 @@ class Authorizer:
             raise Refused(refusals.USER_EMPTY)
 
     def is_root(self, user: User) -> bool:
-        """Return whether a user has the role root."""
+        """Return whether a user has the root role."""
         return self._store.has_role(user.name, ROOT_NAME)
 
     def check_read(self, user: User, key: bytes, range_end: bytes = b"") -> None:
@@ -97,22 +98,22 @@ class Authorizer:
     def _check_keys(self, user: User, key: bytes, range_end: bytes, *, write: bool) -> None:
         if not self._store.is_enabled:
             return
-        self._check_identified(user)
+        self._check_authenticated(user)
         if not self._store.may(user.name, key, range_end, write=write):
             raise Refused(refusals.PERMISSION_DENIED)
 
-    def _check_identified(self, user: User) -> None:
+    def _check_authenticated(self, user: User) -> None:
         if not user.revision:
             raise Refused(refusals.USER_EMPTY)
         self.check_current(user)
 
     def check_current(self, user: User) -> None:
-        """Raise ``Refused`` if users or roles have changed since the user was identified."""
+        """Raise ``Refused`` if users or roles have changed since the user was authenticated."""
         if self._store.is_enabled and 0 < user.revision < self._store.revision:
             raise Refused(refusals.AUTH_OLD_REVISION)
 
     def check_lease_writes(self, user: User, lease_id: int) -> None:
-        """Raise ``Refused`` unless a user may write all keys of a lease, as revoking it does."""
+        """Raise ``Refused`` unless a user may write all keys of a lease, as revocation requires."""
         self._check_lease(user, lease_id, write=True)
 
     def check_lease_reads(self, user: User, lease_id: int) -> None:
@@ -125,17 +126,17 @@ class Authorizer:
             self._check_all(user, keys, self._leases.range_of(lease_id), write=write)
 
     def check_reads(self, user: User, keys: Sequence[bytes]) -> None:
-        """Raise ``Refused`` unless a user may read all these keys, which are in order."""
+        """Raise ``Refused`` unless a user may read all ``keys``, which must be sorted."""
         if keys:
             self._check_all(user, keys, (keys[0], keys[-1] + b"\0"), write=False)
 
     def _check_all(
         self, user: User, keys: Collection[bytes], span: tuple[bytes, bytes], *, write: bool
     ) -> None:
-        """Compare their span first, as one permission mostly covers it: there can be very many."""
+        """Check many keys. Their span is tried first, because one permission usually covers it."""
         if not self._store.is_enabled or self.is_root(user):
             return
-        self._check_identified(user)
+        self._check_authenticated(user)
         may = self._store.may
         if not may(user.name, *span, write=write) and not all(
             may(user.name, key, b"", write=write) for key in keys
@@ -187,13 +188,16 @@ class Authorizer:
                 yield
 
     def _check_alarm(self, user: User, request: pb.AlarmRequest) -> None:
-        """Allow every alarm entry: etcd raises NOSPACE in the name of whoever hit the quota."""
+        """Allow every alarm entry, because etcd raises NOSPACE as the user who hit the quota.
+
+        Under the legacy rules, only root and the members themselves may change alarms.
+        """
         if self._is_legacy() and request.action != pb.AlarmRequest.GET and user.name:
             self.check_root(user)
 
-    def _only_root(self, user: User, request: Any) -> None:
+    def _require_root(self, user: User, request: Any) -> None:
         self.check_root(user)
 
 
 def _allow(user: User, request: Any) -> None:
-    """Allow what anybody may do."""
+    """Accept a request that needs no permission."""

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from ...protos.errors import STOPPED, Refused
-from ..apply.requests import publishing
+from ..apply.requests import publish_request
 from ..apply.rules import RulesMarker
 from ..config import Settings
 from ..services.proposals import Proposals
@@ -35,7 +35,7 @@ async def publish(
     while True:
         try:
             await proposals.propose(
-                publishing(own_id, settings.name, settings.advertise_client_urls, marker())
+                publish_request(own_id, settings.name, settings.advertise_client_urls, marker())
             )
             log.info(
                 "published local member to cluster through raft",

@@ -114,7 +114,7 @@ class Replica:
         awaited = request_of(data) if data else None
         applied = AppliedEntry(entry, awaited or (parse_request(data) if data else None))
         try:
-            applied.reply = yield from self.applier.apply_in_slices(
+            applied.response = yield from self.applier.apply_in_slices(
                 entry.Index, entry.Term, applied.request, now, has_caller=awaited is not None
             )
         except Refused as refused:

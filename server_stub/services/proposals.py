@@ -264,8 +264,8 @@ class Proposals:
             self.durations.observe(applied.kind, applied.refused is None, now - waiter.began)
             if applied.refused is not None:
                 self._refuse_applied(waiter, applied.refused)
-            elif applied.reply is not None and not waiter.reply.done():
-                waiter.reply.set_result(applied.reply)
+            elif applied.response is not None and not waiter.reply.done():
+                waiter.reply.set_result(applied.response)
 
     async def run_expiry(self) -> None:
         """Answer proposals that take too long, forever."""

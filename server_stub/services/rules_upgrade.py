@@ -8,7 +8,7 @@ from collections.abc import Collection
 from typing import Final
 
 from ...protos.errors import Refused
-from ..apply.requests import publishing
+from ..apply.requests import publish_request
 from ..apply.rules import Rules, RulesMarker
 from ..config import Settings
 from ..peers.headers import Program
@@ -66,6 +66,6 @@ class RulesUpgrade:
             await asyncio.sleep(CHECK_SECONDS)
             if (marker := self.marker()) is not RulesMarker.KEEP:
                 try:
-                    await self._proposals.propose(publishing(self._own_id, name, urls, marker))
+                    await self._proposals.propose(publish_request(self._own_id, name, urls, marker))
                 except Refused as refused:
                     log.warning("cannot switch the apply rules yet: %s", refused)

@@ -69,7 +69,7 @@ class Ledger:
                 known == outcome,
                 "same outcome everywhere",
                 f"{who} applies entry {index} with another result: revision {revision},"
-                f" {applied.reply} {applied.refused}",
+                f" {applied.response} {applied.refused}",
             )
             return
         require(
@@ -107,9 +107,9 @@ class Ledger:
         )
         if request.HasField("txn") and not refused:
             require(
-                applied.reply.succeeded == expected.succeeded,  # type: ignore[union-attr]
+                applied.response.succeeded == expected.succeeded,  # type: ignore[union-attr]
                 "applied as in the model",
-                f"entry {index}: {applied.reply}",
+                f"entry {index}: {applied.response}",
             )
 
     def acknowledge(self, index: int, revision: int) -> None:
@@ -133,6 +133,8 @@ def digest_of(entry: raftpb.Entry) -> int:
 
 
 def _digest_of_outcome(applied: AppliedEntry, revision: int) -> int:
-    reply = b"" if applied.reply is None else applied.reply.SerializeToString(deterministic=True)
+    reply = (
+        b"" if applied.response is None else applied.response.SerializeToString(deterministic=True)
+    )
     refused = b"" if applied.refused is None else str(applied.refused).encode()
     return crc32(b"%d %b %b" % (revision, reply, refused))

@@ -68,7 +68,7 @@ class Operation:
         )
         ledger.acknowledge(index, revision)
         if self.request.HasField("authenticate") and applied.refused is None:
-            self.client.token = applied.reply.token  # type: ignore[union-attr]
+            self.client.token = applied.response.token  # type: ignore[union-attr]
         self._ends("done", f"entry {index} revision {revision}")
 
     def reads(self, store: WatchableStore) -> None:

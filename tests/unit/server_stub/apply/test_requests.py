@@ -9,7 +9,7 @@ from etcd_pinwheel.server_stub.apply.requests import (
     UnknownRequest,
     is_bundled,
     parse_request,
-    publishing,
+    publish_request,
 )
 
 
@@ -35,7 +35,7 @@ def test_other_v2_requests_are_reads(data):
 
 
 def test_a_bundled_member_says_that_it_is_one():
-    read = parse_request(publishing(1, "a", ()).SerializeToString())
+    read = parse_request(publish_request(1, "a", ()).SerializeToString())
     assert is_bundled(read.cluster_member_attr_set.member_attributes)
 
 

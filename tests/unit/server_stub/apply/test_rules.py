@@ -4,7 +4,7 @@ import pytest
 
 from etcd_pinwheel.protos.errors import PERMISSION_DENIED
 from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmRequest
-from etcd_pinwheel.server_stub.apply.requests import parse_request, publishing
+from etcd_pinwheel.server_stub.apply.requests import parse_request, publish_request
 from etcd_pinwheel.server_stub.apply.rules import RulesMarker
 from etcd_pinwheel.server_stub.mvcc.backend import RULES_KEY, Bucket
 from etcd_pinwheel.server_stub.peers.headers import Identity, Program
@@ -18,9 +18,9 @@ ETCD, OLD, NEW = Program((3, 7), False), Program((3, 7), True, True), Program((3
 def publish(machine, publisher):
     """Apply the attributes of an etcd, of a 68782b6 member, or of this server with a marker."""
     if isinstance(publisher, RulesMarker):
-        request = parse_request(publishing(1, "a", (), publisher).SerializeToString())
+        request = parse_request(publish_request(1, "a", (), publisher).SerializeToString())
     else:
-        request = publishing(1, "a", ())
+        request = publish_request(1, "a", ())
         attributes = request.cluster_member_attr_set.member_attributes
         attributes.DiscardUnknownFields()
         attributes.MergeFromString(b"\xc0\x3e\x01" if publisher is OLD else b"")

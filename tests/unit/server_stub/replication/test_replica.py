@@ -103,7 +103,7 @@ def test_entries_are_applied_in_order_and_a_few_at_a_time() -> None:
         alone.raft.propose(InternalRaftRequest(**put(b"%d" % number)).SerializeToString())
     done = alone.run(limit=3) + alone.run(limit=3)
     assert [applied.entry.Index for applied in done] == [3, 4, 5, 6, 7]
-    assert [applied.reply.header.revision for applied in done] == [2, 3, 4, 5, 6]  # type: ignore[union-attr]
+    assert [applied.response.header.revision for applied in done] == [2, 3, 4, 5, 6]  # type: ignore[union-attr]
     assert alone.raft.applied_index == 7
     assert alone.run() == []
 
@@ -111,7 +111,7 @@ def test_entries_are_applied_in_order_and_a_few_at_a_time() -> None:
 def test_a_refusal_is_the_result_of_an_entry() -> None:
     alone = Alone()
     applied = alone(lease_revoke={"ID": 9})
-    assert applied.reply is None
+    assert applied.response is None
     assert applied.refused is not None
     assert applied.refused.refusal is LEASE_NOT_FOUND
     assert alone.applier.index == applied.entry.Index

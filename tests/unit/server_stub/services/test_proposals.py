@@ -92,7 +92,7 @@ class Desk:
         """Apply an entry of this data."""
         reply = PutResponse() if refused is None else None
         entry = raftpb.Entry(Data=data)
-        self.proposals.applied([AppliedEntry(entry, reply=reply, refused=refused)])
+        self.proposals.applied([AppliedEntry(entry, response=reply, refused=refused)])
 
 
 @pytest.fixture

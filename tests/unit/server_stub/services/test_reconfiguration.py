@@ -27,7 +27,7 @@ from etcd_pinwheel.protos.errors import (
     Refused,
 )
 from etcd_pinwheel.server_stub.apply.membership import Membership
-from etcd_pinwheel.server_stub.apply.requests import publishing
+from etcd_pinwheel.server_stub.apply.requests import publish_request
 from etcd_pinwheel.server_stub.cluster.membership import (
     ClusterMember,
     adding,
@@ -293,7 +293,7 @@ async def test_no_member_is_demoted_while_another_may_be_an_etcd() -> None:
     site.etcds = {3}
     assert not leader.may_demote
     assert await refusal(leader.demote_as_leader(2)) is MEMBER_EXISTS
-    site.membership.set_attributes(publishing(3, "c", ()).cluster_member_attr_set)
+    site.membership.set_attributes(publish_request(3, "c", ()).cluster_member_attr_set)
     assert leader.may_demote, "the log counts, also if this leader has never heard the member"
     site.ahead = [adding(ClusterMember(4, ("http://d:1",)))]
     assert await refusal(leader.demote_as_leader(2)) is MEMBER_EXISTS, "all members decide"
