@@ -1,4 +1,4 @@
-"""Starts etcd members and clusters on this machine, for tests, demos and benchmarks.
+"""Local etcd members and clusters for tests, demos and benchmarks.
 
     with LocalMember() as member:
         Client([member.endpoint]).put("k", "v")
@@ -8,13 +8,13 @@
     with LocalCluster(size=3, partitions=True) as cluster:
         leader = cluster.wait_for_leader()
         cluster.isolate(leader)
-        cluster.wait_for_leader()
+        cluster.wait_for_leader(other_than=leader)
         cluster.heal()
 
-Each uses free ports and temporary directories, and removes everything at the end. With ``binary=``
-they run a real etcd, with the same flags.
+Members use free ports and temporary directories, which are released when the block ends. They run
+the bundled server by default. Pass ``binary=`` to run a real etcd with the same flags.
 
-Names are imported on first use, because every run of pytest imports the plugin in this package.
+Names are imported lazily, because every pytest run imports the plugin in this package.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from .process_member import LocalMember as LocalMember
 
 _HOMES = {
-    "AnyMember": ".any_member",
+    "AnyMember": ".base_member",
     "CallFailed": ".calls",
     "FaultProxy": ".fault_proxy",
     "InProcessMember": ".in_process_member",

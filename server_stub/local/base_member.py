@@ -1,4 +1,4 @@
-"""The interface of a local member, in its own process or in this one."""
+"""The base class of subprocess and in-process members."""
 
 from __future__ import annotations
 
@@ -21,31 +21,48 @@ STATUS_SECONDS: Final = 2.0
 
 
 class Place(TypedDict, total=False):
-    """A member's name, directory, ports and cluster. Everything is optional."""
+    """Optional settings for a member's name, data directory, ports and cluster."""
 
     name: str
     data_dir: Path | str | None
-    """None: a temporary directory, which is removed at the end. A given one is kept."""
+    """A directory that is kept on close. None creates a temporary directory."""
     ports: ReservedPorts | tuple[int, int] | None
-    """The client port and the peer port; None: free ones. Reserved ones are released at the end."""
+    """The client port and the peer port. None picks free ports."""
     cluster: str | None
-    """``--initial-cluster``; None: a cluster of this member only."""
+    """The value of ``--initial-cluster``. None starts a single-member cluster."""
     cluster_state: str
     """``--initial-cluster-state``: ``new`` or ``existing``."""
     client_scheme: str
     peer_scheme: str
     advertised_peer_url: str | None
-    """The peer URL for the other members, if it differs from the one it listens on."""
+    """The URL that peers dial, if it differs from the listen URL."""
 
 
 class AnyMember(Startable):
-    """One member with its ports and directory. Not thread-safe.
+    """A local member with its ports and data directory.
 
-    A context manager that starts it on entry. ``flags`` are etcd's, and override those set here.
+    Entering a ``with`` block starts the member, and leaving it closes the member. Instances are
+    not thread-safe.
+
+    Args:
+        *flags: etcd flags such as ``"--max-txn-ops=10"``. They override the generated flags.
+        **place: Any of these optional settings:
+
+            - ``name``: The member name. Defaults to ``"default"``.
+            - ``data_dir``: A directory that is kept on close. Defaults to a temporary directory.
+            - ``ports``: The client port and the peer port, as a tuple or as ``ReservedPorts``,
+              which are released on close. Defaults to free ports.
+            - ``cluster``: The value of ``--initial-cluster``. Defaults to this member alone.
+            - ``cluster_state``: ``"new"`` (the default) or ``"existing"``.
+            - ``client_scheme``, ``peer_scheme``: ``"http"`` (the default) or ``"https"``.
+            - ``advertised_peer_url``: The URL that peers dial. Defaults to the listen URL.
+
+    Raises:
+        TypeError: A keyword argument is unknown, or a flag is not a string.
     """
 
     def __init__(self, *flags: str, **place: Unpack[Place]) -> None:
-        _refuse_unknown(type(self).__name__, flags, place)
+        _check_arguments(type(self).__name__, flags, place)
         self.name = place.get("name", "default")
         self.flags = flags
         ports = place.get("ports") or ReservedPorts(2)
@@ -68,101 +85,172 @@ class AnyMember(Startable):
 
     @property
     def endpoint(self) -> str:
-        """Where clients reach it, as host:port."""
+        """The client address, as ``host:port``."""
         return f"{HOST}:{self.client_port}"
 
     @property
     def client_url(self) -> str:
-        """Where clients reach it, as a URL."""
+        """The client address, as a URL."""
         return f"{self._client_scheme}://{self.endpoint}"
 
     @property
     def listen_peer_url(self) -> str:
-        """Where it listens for other members."""
+        """The URL on which the member listens for peers."""
         return f"{self._peer_scheme}://{HOST}:{self.peer_port}"
 
     @property
     def peer_url(self) -> str:
-        """Where other members reach it."""
+        """The URL that peers dial."""
         return self._advertised_peer_url or self.listen_peer_url
 
     @property
     @abstractmethod
     def is_alive(self) -> bool:
-        """Whether it is running; also True while it is paused."""
+        """Whether the member is running. A paused member counts as running."""
 
     @property
     @abstractmethod
     def output(self) -> str:
-        """The last lines of its output."""
+        """The last lines of the member's output."""
 
     def status(self, timeout_seconds: float = STATUS_SECONDS) -> MemberStatus:
-        """Return its view of the cluster; raises ``CallFailed``."""
+        """Request the member's status.
+
+        Args:
+            timeout_seconds: The request timeout.
+
+        Returns:
+            The member's view of itself and of its cluster.
+
+        Raises:
+            CallFailed: The member rejected the request or did not respond.
+        """
         return status_of(self.endpoint, timeout_seconds, self._login)
 
     def log_in(self, username: str, password: str) -> None:
-        """Ask for its status as this user, for a member with authentication on."""
+        """Set the credentials that ``status`` uses once authentication is enabled.
+
+        Args:
+            username: The name of an etcd user.
+            password: The user's password.
+        """
         self._login = Login(username, password)
 
     # Starting and stopping
 
     def start(self) -> Self:
-        """Start it, and wait until it serves clients. Raises ``LocalMemberError``."""
+        """Start the member and wait until it serves clients.
+
+        Returns:
+            The member itself.
+
+        Raises:
+            LocalMemberError: The member is already running, exited, or was not ready within 30 s.
+        """
         self.launch()
         self.wait_until_ready()
         return self
 
     @abstractmethod
     def launch(self) -> None:
-        """Start it without waiting; see ``wait_until_ready``."""
+        """Start the member without waiting. Call ``wait_until_ready`` afterwards.
+
+        Raises:
+            LocalMemberError: The member is already running.
+        """
 
     def wait_until_ready(self, timeout_seconds: float = READY_SECONDS) -> None:
-        """Wait until it serves clients; otherwise kill it and raise ``LocalMemberError``."""
+        """Wait until the member serves clients, and kill it on timeout.
+
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Raises:
+            LocalMemberError: The member was never started, exited, or was not ready in time.
+        """
         if not self.is_ready_in(timeout_seconds):
-            raise self.given_up(f"was not ready in {timeout_seconds} s")
+            raise self.given_up(f"was not ready within {timeout_seconds} s")
 
     @abstractmethod
     def is_ready_in(self, timeout_seconds: float) -> bool:
-        """Wait until it serves clients; return False if it has ended or the time is over."""
+        """Wait until the member serves clients, and leave it running on timeout.
+
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            False if the member exited during startup or the timeout expired.
+
+        Raises:
+            LocalMemberError: The member was never started.
+        """
 
     @abstractmethod
     def given_up(self, reason: str) -> LocalMemberError:
-        """Kill it, and return the error to raise: with ``reason``, or why it ended before."""
+        """Kill a member that did not become ready, and build the error for the caller to raise.
+
+        Args:
+            reason: The failure to report, unless the member has already exited.
+
+        Returns:
+            An error with ``reason``, or with the cause of the exit.
+        """
 
     @abstractmethod
     def kill(self) -> None:
-        """Kill it, as by SIGKILL. Does nothing if it is not running."""
+        """Kill the member without a graceful shutdown. Does nothing if it is not running."""
 
     @abstractmethod
     def stop(self, timeout_seconds: float = STOP_SECONDS) -> int:
-        """Stop it gracefully; return the exit code.
+        """Shut the member down gracefully, and kill it on timeout.
 
-        If it takes longer than ``timeout_seconds``, kills it and raises ``LocalMemberError``.
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            The exit code.
+
+        Raises:
+            LocalMemberError: The member was never started, or did not exit in time.
         """
 
     @abstractmethod
     def wait(self, timeout_seconds: float = STOP_SECONDS) -> int:
-        """Wait until it ends; return the exit code.
+        """Wait for the member to exit.
 
-        Raises ``LocalMemberError`` if it takes longer than ``timeout_seconds``.
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            The exit code.
+
+        Raises:
+            LocalMemberError: The member was never started, or did not exit in time.
         """
 
     @abstractmethod
     def pause(self) -> None:
-        """Pause it: it keeps its ports and connections, and does nothing."""
+        """Freeze the member, leaving its ports and connections open."""
 
     @abstractmethod
     def resume(self) -> None:
-        """Continue after ``pause``."""
+        """Resume a paused member."""
 
     def restart(self) -> Self:
-        """Stop it if it is running, and start it again with the same ports and directory."""
+        """Stop the member if it is running, and start it with the same ports and data.
+
+        Returns:
+            The member itself.
+
+        Raises:
+            LocalMemberError: The member failed to stop or to start.
+        """
         if self.is_alive:
             self.stop()
         return self.start()
 
     def close(self) -> None:
-        """Kill it, release its ports, and remove its directory if it is a temporary one."""
+        """Kill the member, release its ports and delete its temporary directory, if it has one."""
         try:
             self.kill()
         finally:
@@ -174,7 +262,11 @@ class AnyMember(Startable):
     # For subclasses
 
     def command_line(self) -> Sequence[str]:
-        """Return the flags it is started with."""
+        """Build the member's command line.
+
+        Returns:
+            The generated flags, followed by the constructor's ``flags``.
+        """
         return (
             f"--name={self.name}",
             f"--data-dir={self.data_dir / 'data'}",
@@ -188,7 +280,7 @@ class AnyMember(Startable):
         )
 
     def _new_directory(self) -> Path:
-        """Create a directory that is removed at the end, also if ``close`` is never called."""
+        """Create a temporary directory that is deleted even if ``close`` is never called."""
         directory = Path(tempfile.mkdtemp(prefix="etcd-pinwheel-"))
         self._remove_directory = weakref.finalize(
             self, shutil.rmtree, directory, ignore_errors=True
@@ -196,21 +288,21 @@ class AnyMember(Startable):
         return directory
 
     def _change_ports(self) -> None:
-        """Reserve other ports. Only possible before other members know the old ones."""
+        """Reserve new ports. This is safe only while no peer knows the old ones."""
         assert self._reserved is not None
         self._reserved.release()
         self._reserved = ReservedPorts(2)
         self.client_port, self.peer_port = self._reserved.numbers
 
 
-def _refuse_unknown(kind: str, flags: Sequence[object], place: Place) -> None:
-    """Raise ``TypeError`` for unknown arguments, which nothing else checks at run time."""
+def _check_arguments(kind: str, flags: Sequence[object], place: Place) -> None:
+    """Raise ``TypeError`` for invalid arguments, because ``Unpack`` is not checked at run time."""
     for name in place.keys() - Place.__annotations__.keys():
         known = ", ".join(sorted(Place.__annotations__))
         raise TypeError(
-            f"{kind}() has no argument {name!r}: it accepts etcd's flags, as"
-            f" '--{name.replace('_', '-')}=...', and {known}"
+            f"{kind}() got an unexpected keyword argument {name!r}; pass etcd flags as strings such"
+            f" as '--{name.replace('_', '-')}=...', or use one of: {known}"
         )
     for flag in flags:
         if not isinstance(flag, str):
-            raise TypeError(f"{kind}() accepts etcd's flags as strings, not {flag!r}")
+            raise TypeError(f"{kind}() flags must be strings; got {flag!r}")

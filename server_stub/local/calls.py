@@ -1,6 +1,6 @@
-"""Calls to a member's status and membership services.
+"""Status and membership RPCs to local members.
 
-grpc is imported by the first call, so that it does not delay the start of members.
+grpc is imported on the first call, so that the import does not delay member startup.
 """
 
 from __future__ import annotations
@@ -24,25 +24,32 @@ Request = TypeVar("Request", bound=Message)
 Reply = TypeVar("Reply", bound=Message)
 
 
-_WANTS_A_USER: Final = ("INVALID_ARGUMENT", "UNAUTHENTICATED")
-"""The codes for a status without a user, and with a token that is not valid any more."""
+_LOGIN_REQUIRED_CODES: Final = ("INVALID_ARGUMENT", "UNAUTHENTICATED")
+"""The status codes for a missing token and for an invalid one."""
 _LOGIN_SECONDS: Final = 5.0
-"""The minimum timeout of a login. Checking a password can take longer than a status poll allows."""
+"""The minimum login timeout. A password check can outlast the timeout of a status poll."""
 
 
 class CallFailed(LocalMemberError):
-    """A call to a member that was refused or not answered."""
+    """An RPC that a local member rejected or did not respond to.
+
+    Args:
+        endpoint: The member's ``host:port``.
+        rpc: The name of the RPC.
+        code: The name of the gRPC status code.
+        text: The gRPC status message.
+    """
 
     def __init__(self, endpoint: str, rpc: str, code: str, text: str) -> None:
         super().__init__(f"{rpc} at {endpoint}: {code}: {text}")
         self.endpoint = endpoint
         self.rpc = rpc
         self.code = code
-        """The name of the gRPC code, e.g. ``UNAVAILABLE``."""
+        """The name of the gRPC status code, such as ``UNAVAILABLE``."""
         self.text = text
 
     def __reduce__(self) -> tuple[type[CallFailed], tuple[str, ...]]:
-        """Support pickling, which needs this because the arguments are not just a text."""
+        """Support pickling. The default would pass only the message to the constructor."""
         return type(self), (self.endpoint, self.rpc, self.code, self.text)
 
 
@@ -53,7 +60,7 @@ class MemberStatus:
     member_id: int
     cluster_id: int
     leader_id: int
-    """0: it knows no leader."""
+    """The leader's member ID, or 0 if the member knows no leader."""
     term: int
     is_learner: bool
     commit_index: int
@@ -65,12 +72,19 @@ class MemberStatus:
 
     @property
     def is_leader(self) -> bool:
-        """Whether it considers itself the leader; an isolated member may be wrong."""
+        """Whether the member considers itself the leader. A partitioned member may be wrong."""
         return self.leader_id == self.member_id
 
     @classmethod
     def of(cls, reply: StatusResponse) -> MemberStatus:
-        """Convert a reply of the Maintenance service."""
+        """Convert a ``Maintenance.Status`` response.
+
+        Args:
+            reply: The protobuf response.
+
+        Returns:
+            The equivalent status.
+        """
         return cls(
             member_id=reply.header.member_id,
             cluster_id=reply.header.cluster_id,
@@ -88,26 +102,26 @@ class MemberStatus:
 
 @dataclass(slots=True)
 class Login:
-    """The user to ask members as, once they ask for one; its token is good for all of them."""
+    """Credentials and their cached token, which is valid on every member of the cluster."""
 
     username: str
     password: str = field(repr=False)
     token: str = field(default="", repr=False)
 
     def renew(self, endpoint: str, timeout_seconds: float) -> None:
-        """Get a new token from a member; raises ``CallFailed``."""
+        """Fetch a new token from a member. Raises ``CallFailed``."""
         request = AuthenticateRequest(name=self.username, password=self.password)
         self.token = call(endpoint, AUTH_AUTHENTICATE, request, timeout_seconds).token
 
 
 def status_of(endpoint: str, timeout_seconds: float, login: Login | None = None) -> MemberStatus:
-    """Return the status of one member; raises ``CallFailed``."""
+    """Return one member's status. Raises ``CallFailed``."""
     rpc, request = MAINTENANCE_STATUS, StatusRequest()
     token = "" if login is None else login.token
     try:
         return MemberStatus.of(call(endpoint, rpc, request, timeout_seconds, token))
     except CallFailed as failed:
-        if login is None or failed.code not in _WANTS_A_USER:
+        if login is None or failed.code not in _LOGIN_REQUIRED_CODES:
             raise
     login.renew(endpoint, max(timeout_seconds, _LOGIN_SECONDS))
     return MemberStatus.of(call(endpoint, rpc, request, timeout_seconds, login.token))
@@ -116,16 +130,16 @@ def status_of(endpoint: str, timeout_seconds: float, login: Login | None = None)
 def statuses_of(
     endpoints: Sequence[str], timeout_seconds: float, login: Login | None = None
 ) -> list[MemberStatus | None]:
-    """Return the status of several members, asked in parallel; None for those that fail."""
+    """Request the members' statuses in parallel, with None for each request that fails."""
 
-    def ask(endpoint: str) -> MemberStatus | None:
+    def try_status(endpoint: str) -> MemberStatus | None:
         try:
             return status_of(endpoint, timeout_seconds, login)
         except CallFailed:
             return None
 
     with ThreadPoolExecutor(max(len(endpoints), 1)) as threads:
-        return list(threads.map(ask, endpoints))
+        return list(threads.map(try_status, endpoints))
 
 
 def call(
@@ -135,7 +149,7 @@ def call(
     timeout_seconds: float,
     token: str = "",
 ) -> Reply:
-    """Call a unary method of one member; raises ``CallFailed``."""
+    """Send a unary RPC to one member. Raises ``CallFailed``."""
     import grpc
 
     metadata = (("token", token),) if token else ()

@@ -29,26 +29,40 @@ LEADER_SECONDS: Final = 20.0
 CHANGE_SECONDS: Final = 60.0
 REMOVED_SECONDS: Final = 5.0
 _CATCH_UP_SECONDS: Final = 5.0
-_PATIENCE_SECONDS: Final = 0.5
-"""Timeout of one status request, because some members may be paused."""
+_POLL_TIMEOUT_SECONDS: Final = 0.5
+"""The timeout of each poll. It is short because a paused member never responds."""
 _POLL_SECONDS: Final = 0.02
 
 
 class LocalCluster(Startable):
-    """A cluster on this machine. Not thread-safe.
+    """An etcd cluster on this machine.
 
-    A context manager that starts the cluster, and waits until all members serve clients.
+    Entering a ``with`` block starts the cluster and waits until all members serve clients. By
+    default, the members run the bundled server in one thread of this process, which starts
+    fastest. A cluster supports iteration, indexing and ``len``. Instances are not thread-safe.
 
-    ``flags`` are etcd's, for every member. By default all members run in one thread of this
-    process, which starts fastest. With ``processes`` each has its own process, which can be paused.
-    With ``binary`` each is a process of that program, a real etcd. ``binaries`` makes a cluster of
-    several kinds, instead of ``size`` and ``binary``: a process for each program, where None is the
-    bundled server. With ``own_groups`` processes do not get a terminal's Ctrl-C. ``client_ports``
-    are those of the first members; all others are free ones.
+        with LocalCluster(size=3) as cluster, Client(cluster.endpoints) as etcd:
+            cluster.wait_for_leader().kill()
+            etcd.get("key")
 
-    ``partitions`` puts proxies between the members, which ``partition``, ``isolate`` and ``cut``
-    need; clients still connect directly. If members use TLS between each other (``peer_scheme``),
-    this requires processes on Linux.
+    Args:
+        *flags: etcd flags for every member.
+        size: The number of initial members.
+        processes: Run each member as a subprocess, which allows pausing it.
+        binary: The path of an etcd executable to run for every member. Implies ``processes``.
+        partitions: Route peer traffic through proxies. ``partition``, ``isolate``, ``cut``,
+            ``delay``, ``heal`` and ``bytes_sent`` require this. Clients still connect directly.
+            With peer TLS, it works only with subprocess members on Linux.
+        peer_scheme: ``"http"``, or ``"https"`` for peer TLS.
+        environment: Additional environment variables for every member.
+        own_groups: Put each subprocess in a separate process group, so that it does not receive
+            the terminal's Ctrl-C.
+        client_ports: Fixed client ports for the first members. The others get free ports.
+        binaries: One executable per member, for a mixed cluster. None stands for the bundled
+            server. Replaces ``size`` and ``binary``, and implies ``processes``.
+
+    Raises:
+        LocalMemberError: The arguments conflict, or one of ``client_ports`` is unavailable.
     """
 
     def __init__(
@@ -72,20 +86,20 @@ class LocalCluster(Startable):
         self._peer_scheme = peer_scheme
         self._environment = environment
         self._login: Login | None = None
-        self._names_given = 0
+        self._name_counter = 0
         self._ids: dict[int, str] = {}
         self._learners: set[str] = set()
-        """Names of the members that were learners when they last answered."""
-        self._closing = ExitStack()
+        """The names of the members that were learners at their last status response."""
+        self._cleanup = ExitStack()
         self._loop: LoopThread | None = None
         if partitions or not self._processes:
             self._loop = LoopThread("local-cluster")
-            self._closing.callback(self._loop.close)
+            self._cleanup.callback(self._loop.close)
         self._network: Network | None = self._make_network() if partitions else None
         self.members: list[AnyMember] = []
-        """All members that were not removed, in the order they were added."""
+        """The current members, in the order in which they were added."""
         try:
-            self._create(binaries or [binary] * size, client_ports)
+            self._create_initial_members(binaries or [binary] * size, client_ports)
         except BaseException:
             self.close()
             raise
@@ -94,7 +108,7 @@ class LocalCluster(Startable):
 
     @property
     def endpoints(self) -> list[str]:
-        """Where clients reach the members, as host:port."""
+        """The members' client addresses, as ``host:port``."""
         return [member.endpoint for member in self.members]
 
     def __iter__(self) -> Iterator[AnyMember]:
@@ -107,52 +121,75 @@ class LocalCluster(Startable):
         return len(self.members)
 
     def start(self) -> Self:
-        """Start the members that are not running, and wait until all serve clients.
+        """Start the members that are not running, and wait until they serve clients.
 
-        Raises ``LocalMemberError``.
+        Returns:
+            The cluster itself.
+
+        Raises:
+            LocalMemberError: A member exited, or was not ready within 30 s.
         """
         started = [member for member in self.members if not member.is_alive]
         for member in started:
             member.launch()
         self._wait_until_ready(started)
         if self._network is not None:
-            self._learn_ids()
+            self._fetch_ids()
             self._network.apply()
         return self
 
     def _wait_until_ready(self, members: Sequence[AnyMember]) -> None:
-        """Wait for all members; report one that has ended rather than those that wait for it."""
+        """Wait for all members. Blame a member that exited, not those that are waiting for it."""
         deadline = time.monotonic() + READY_SECONDS
         for member in members:
-            while not member.is_ready_in(_PATIENCE_SECONDS):
+            while not member.is_ready_in(_POLL_TIMEOUT_SECONDS):
                 ended = next((each for each in members if not each.is_alive), None)
                 if ended is not None or time.monotonic() > deadline:
-                    raise (ended or member).given_up(f"was not ready in {READY_SECONDS} s")
+                    raise (ended or member).given_up(f"was not ready within {READY_SECONDS} s")
 
     def close(self) -> None:
-        """Kill all members, and remove their directories."""
-        with self._closing, ExitStack() as each:
+        """Kill all members and delete their data directories."""
+        with self._cleanup, ExitStack() as each:
             for member in self.members:
                 each.callback(member.close)
 
-    # The leader
+    # Status and leadership
 
     def log_in(self, username: str, password: str) -> None:
-        """Ask the members for their status as this user, once authentication is on."""
+        """Set the credentials for status requests once authentication is enabled.
+
+        Args:
+            username: The name of an etcd user.
+            password: The user's password.
+        """
         self._login = Login(username, password)
 
     def statuses(self, timeout_seconds: float = STATUS_SECONDS) -> dict[str, MemberStatus]:
-        """Return the status of all members that answer, by name."""
-        living = [member for member in self.members if member.is_alive]
-        found = statuses_of([member.endpoint for member in living], timeout_seconds, self._login)
-        answers = zip(living, found, strict=True)
-        statuses = {member.name: status for member, status in answers if status is not None}
+        """Request the status of all running members in parallel.
+
+        Args:
+            timeout_seconds: The timeout of each request.
+
+        Returns:
+            The statuses by member name. Members whose request failed are omitted.
+        """
+        running = [member for member in self.members if member.is_alive]
+        found = statuses_of([member.endpoint for member in running], timeout_seconds, self._login)
+        responses = zip(running, found, strict=True)
+        statuses = {member.name: status for member, status in responses if status is not None}
         self._learners -= set(statuses)
         self._learners |= {name for name, status in statuses.items() if status.is_learner}
         return statuses
 
     def leader(self, timeout_seconds: float = STATUS_SECONDS) -> AnyMember | None:
-        """Return the member that a majority of the voters follows; None if there is none."""
+        """Find the current leader.
+
+        Args:
+            timeout_seconds: The timeout of each status request.
+
+        Returns:
+            The member that a majority of the voters follows, or None if there is none.
+        """
         statuses = self.statuses(timeout_seconds)
         voters = {member.name for member in self.members} - self._learners
         quorum = len(voters) // 2 + 1
@@ -171,19 +208,29 @@ class LocalCluster(Startable):
     def wait_for_leader(
         self, timeout_seconds: float = LEADER_SECONDS, *, other_than: AnyMember | None = None
     ) -> AnyMember:
-        """Return the leader as soon as a majority follows it; raises ``LocalMemberError``.
+        """Wait until a majority of the voters follows one leader.
 
-        A leader that was just isolated or paused still counts until the others notice. Pass it as
-        ``other_than`` to wait for its successor.
+        Args:
+            timeout_seconds: The maximum time to wait.
+            other_than: A member to ignore. A leader that was just isolated or paused counts as the
+                leader until the others notice, so pass it here to wait for its successor.
+
+        Returns:
+            The leader.
+
+        Raises:
+            LocalMemberError: No leader was elected in time.
         """
         deadline = time.monotonic() + timeout_seconds
         while True:
-            leader = self.leader(_PATIENCE_SECONDS)
+            leader = self.leader(_POLL_TIMEOUT_SECONDS)
             if leader is not None and leader is not other_than:
                 return leader
             if time.monotonic() > deadline:
                 statuses = "\n".join(f"{name}: {each}" for name, each in self.statuses().items())
-                raise LocalMemberError(f"no leader in {timeout_seconds} s; statuses:\n{statuses}")
+                raise LocalMemberError(
+                    f"no leader within {timeout_seconds} s; statuses:\n{statuses}"
+                )
             time.sleep(_POLL_SECONDS)
 
     # Membership
@@ -195,11 +242,23 @@ class LocalCluster(Startable):
         timeout_seconds: float = CHANGE_SECONDS,
         binary: Path | str | EllipsisType | None = ...,
     ) -> AnyMember:
-        """Add a voter to the running cluster, start it, and return it.
+        """Add a voter to the running cluster.
 
-        Waits until the cluster accepts it: etcd requires all members to be connected for 5 s.
-        Without ``start`` it is only added, and counts for the quorum. ``binary`` is its program,
-        None the bundled server; by default the cluster's ``binary``. Raises ``LocalMemberError``.
+        The change is retried until the cluster accepts it. etcd requires the existing members to
+        have been connected for 5 s.
+
+        Args:
+            *flags: Additional etcd flags for the new member.
+            start: Whether to start the member. A voter counts toward the quorum either way.
+            timeout_seconds: How long to retry the change.
+            binary: The member's executable, or None for the bundled server. Defaults to the
+                cluster's ``binary``.
+
+        Returns:
+            The new member.
+
+        Raises:
+            LocalMemberError: The cluster rejected the change, or the member failed to start.
         """
         return self._add(flags, binary, start, timeout_seconds, is_learner=False)
 
@@ -210,14 +269,35 @@ class LocalCluster(Startable):
         timeout_seconds: float = CHANGE_SECONDS,
         binary: Path | str | EllipsisType | None = ...,
     ) -> AnyMember:
-        """Like ``add_member``, but add a learner, which does not vote."""
+        """Add a learner, which is a non-voting member, to the running cluster.
+
+        Args:
+            *flags: Additional etcd flags for the new member.
+            start: Whether to start the member.
+            timeout_seconds: How long to retry the change until the cluster accepts it.
+            binary: The member's executable, or None for the bundled server. Defaults to the
+                cluster's ``binary``.
+
+        Returns:
+            The new member.
+
+        Raises:
+            LocalMemberError: The cluster rejected the change, or the member failed to start.
+        """
         return self._add(flags, binary, start, timeout_seconds, is_learner=True)
 
     def promote(self, learner: AnyMember, timeout_seconds: float = CHANGE_SECONDS) -> None:
-        """Make a learner a voter as soon as it has caught up. Raises ``LocalMemberError``.
+        """Promote a learner to a voter as soon as it has caught up.
 
         The member rejects most requests until it has applied its promotion. This method waits up
         to 5 s for that, and returns normally if the member is down or partitioned.
+
+        Args:
+            learner: The member to promote.
+            timeout_seconds: How long to retry the change.
+
+        Raises:
+            LocalMemberError: The cluster rejected the change.
         """
         self._membership.promote(learner.peer_url, timeout_seconds)
         deadline = time.monotonic() + _CATCH_UP_SECONDS
@@ -226,9 +306,16 @@ class LocalCluster(Startable):
                 time.sleep(_POLL_SECONDS)
 
     def remove(self, member: AnyMember, timeout_seconds: float = CHANGE_SECONDS) -> None:
-        """Remove a member from the cluster, and close it. Raises ``LocalMemberError``.
+        """Remove a member from the cluster, and close it.
 
-        A removed member stops by itself; it is killed if it does not.
+        A removed member normally shuts itself down. It is killed if it still runs after 5 s.
+
+        Args:
+            member: The member to remove.
+            timeout_seconds: How long to retry the change.
+
+        Raises:
+            LocalMemberError: The cluster rejected the change.
         """
         self._membership.remove(member.peer_url, timeout_seconds)
         with suppress(LocalMemberError):
@@ -239,13 +326,19 @@ class LocalCluster(Startable):
         if self._network is not None:
             self._network.remove(member.name)
 
-    # Network faults between members; they need ``partitions=True``
+    # Network faults between members, which require partitions=True
 
     def partition(self, *groups: Collection[AnyMember], resets: bool = False) -> None:
-        """Block all traffic between members of different groups, in addition to earlier cuts.
+        """Block all traffic between groups of members. Earlier faults stay in effect.
 
-        Members that are in no group form another one. Data is held back until ``heal``, as in a
-        network that loses packets; with ``resets``, old and new connections are reset instead.
+        By default, the traffic is held back until ``heal``, as TCP does during packet loss.
+
+        Args:
+            *groups: The groups to separate. Unlisted members form one more group.
+            resets: Reset open and new connections instead of holding back their traffic.
+
+        Raises:
+            LocalMemberError: The cluster was created without ``partitions=True``.
         """
         named = {member.name for group in groups for member in group}
         rest = {member.name for member in self.members} - named
@@ -255,52 +348,99 @@ class LocalCluster(Startable):
         )
 
     def isolate(self, member: AnyMember, *, resets: bool = False) -> None:
-        """Block all traffic between a member and all others, see ``partition``."""
+        """Partition one member from all the others.
+
+        Args:
+            member: The member to isolate.
+            resets: Reset open and new connections instead of holding back their traffic.
+
+        Raises:
+            LocalMemberError: The cluster was created without ``partitions=True``.
+        """
         self.partition([member], resets=resets)
 
     def cut(self, sender: AnyMember, receiver: AnyMember) -> None:
-        """Block the traffic from one member to another, but not in the other direction."""
+        """Block the traffic between two members in one direction only.
+
+        Args:
+            sender: The member whose traffic is held back.
+            receiver: The member that stops receiving it.
+
+        Raises:
+            LocalMemberError: The cluster was created without ``partitions=True``.
+        """
         self._cut([(sender.name, receiver.name)], False)
 
     def delay(self, one: AnyMember, other: AnyMember, seconds: float) -> None:
-        """Deliver what two members send each other so much later, as if they were far apart.
+        """Add latency between two members in both directions. ``heal`` does not remove it.
 
-        A round trip takes twice as long. 0: no later, as at first; ``heal`` does not change it.
+        Args:
+            one: One end of the link.
+            other: The other end.
+            seconds: The one-way delay, which is half of the added round-trip time. 0 removes it.
+
+        Raises:
+            LocalMemberError: ``seconds`` is negative or not finite, or the cluster was created
+                without ``partitions=True``.
         """
         check_delay(seconds)
-        self._learn_ids()
+        self._fetch_ids()
         self._links.delay([(one.name, other.name), (other.name, one.name)], seconds)
 
     def heal(self) -> None:
-        """End all partitions and cuts, and deliver the data held back."""
+        """End all partitions and cuts, and deliver the traffic that was held back.
+
+        Raises:
+            LocalMemberError: The cluster was created without ``partitions=True``.
+        """
         self._links.heal()
 
     def bytes_sent(self, sender: AnyMember, receiver: AnyMember) -> int:
-        """Return how many bytes one member has sent to another, including snapshots."""
+        """Count the traffic from one member to another.
+
+        Args:
+            sender: The sending member.
+            receiver: The receiving member.
+
+        Returns:
+            The total number of bytes, including snapshots.
+
+        Raises:
+            LocalMemberError: The cluster was created without ``partitions=True``.
+        """
         return self._links.bytes_sent(sender.name, receiver.name)
 
     def _cut(self, links: Collection[Link], resets: bool) -> None:
-        self._learn_ids()
+        self._fetch_ids()
         self._links.cut(links, resets=resets)
 
     @property
     def _links(self) -> Network:
         if self._network is None:
-            raise LocalMemberError("the members are connected directly: pass partitions=True")
+            raise LocalMemberError("network faults require LocalCluster(partitions=True)")
         return self._network
 
     # Creating members
 
-    def _create(self, binaries: Sequence[Path | str | None], client_ports: Sequence[int]) -> None:
+    def _create_initial_members(
+        self, binaries: Sequence[Path | str | None], client_ports: Sequence[int]
+    ) -> None:
         size = len(binaries)
         if len(client_ports) > size:
-            raise LocalMemberError(f"{len(client_ports)} client ports, but {size} member(s)")
+            raise LocalMemberError(
+                "client_ports must have at most one port per member;"
+                f" got {len(client_ports)} for a cluster of {size}"
+            )
         names = [self._new_name() for _ in range(size)]
         wanted = chain(client_ports, repeat(0))
-        places = [self._new_place(name, port) for name, port in zip(names, wanted, strict=False)]
-        cluster = ",".join(f"{name}={url}" for name, (_, url) in zip(names, places, strict=True))
-        for name, binary, (ports, url) in zip(names, binaries, places, strict=True):
-            self.members.append(self._make(name, binary, self.flags, ports, url, cluster, "new"))
+        addresses = [
+            self._reserve_address(name, port) for name, port in zip(names, wanted, strict=False)
+        ]
+        cluster = ",".join(f"{name}={url}" for name, (_, url) in zip(names, addresses, strict=True))
+        for name, binary, (ports, url) in zip(names, binaries, addresses, strict=True):
+            self.members.append(
+                self._make_member(name, binary, self.flags, ports, url, cluster, "new")
+            )
 
     def _add(
         self,
@@ -312,24 +452,24 @@ class LocalCluster(Startable):
         is_learner: bool,
     ) -> AnyMember:
         name = self._new_name()
-        ports, url = self._new_place(name)
+        ports, url = self._reserve_address(name)
         try:
             added = self._membership.add(
                 url, is_learner=is_learner, timeout_seconds=timeout_seconds
             )
         except BaseException:
-            self._give_up_place(name, ports)
+            self._release_address(name, ports)
             raise
         self._ids[added.ID] = name
         if is_learner:
             self._learners.add(name)
         cluster = ",".join(f"{each.name}={each.peer_url}" for each in self.members)
         program = self._binary if isinstance(binary, EllipsisType) else binary
-        member = self._make(
+        member = self._make_member(
             name, program, (*self.flags, *flags), ports, url, f"{cluster},{name}={url}", "existing"
         )
         self.members.append(member)
-        if program is not None:  # A joining etcd exits if the member that it asks is behind.
+        if program is not None:  # A joining etcd exits if it gets a stale member list.
             self._wait_until_applied()
         if start:
             member.start()
@@ -346,7 +486,7 @@ class LocalCluster(Startable):
             time.sleep(_POLL_SECONDS)
             statuses = self.statuses().values()
 
-    def _make(
+    def _make_member(
         self,
         name: str,
         binary: Path | str | None,
@@ -376,18 +516,18 @@ class LocalCluster(Startable):
         return InProcessMember(self._loop, *flags, environment=self._environment, **place)
 
     def _new_name(self) -> str:
-        self._names_given += 1
-        return f"m{self._names_given}"
+        self._name_counter += 1
+        return f"m{self._name_counter}"
 
-    def _new_place(self, name: str, client_port: int = 0) -> tuple[ReservedPorts, str]:
-        """Return ports for a new member, and its peer URL for the others."""
+    def _reserve_address(self, name: str, client_port: int = 0) -> tuple[ReservedPorts, str]:
+        """Reserve ports for a new member, and return them with its advertised peer URL."""
         ports = ReservedPorts(2, client_port)
         port = ports.numbers[1]
         if self._network is not None:
             port = self._network.add(name, port)
         return ports, f"{self._peer_scheme}://{HOST}:{port}"
 
-    def _give_up_place(self, name: str, ports: ReservedPorts) -> None:
+    def _release_address(self, name: str, ports: ReservedPorts) -> None:
         ports.release()
         if self._network is not None:
             self._network.remove(name)
@@ -397,17 +537,17 @@ class LocalCluster(Startable):
 
         assert self._loop is not None
         network = Network(self._loop, lambda: self._ids, self._pids)
-        self._closing.callback(network.close)
+        self._cleanup.callback(network.close)
         return network
 
     @property
     def _membership(self) -> Membership:
         return Membership(lambda: self.wait_for_leader().endpoint)
 
-    def _learn_ids(self) -> None:
-        """Ask members for their ids, by which connections are attributed to them."""
+    def _fetch_ids(self) -> None:
+        """Fetch missing member IDs, which the proxies need to identify each connection's caller."""
         if len(self._ids) < len(self.members):
-            statuses = self.statuses(_PATIENCE_SECONDS)
+            statuses = self.statuses(_POLL_TIMEOUT_SECONDS)
             self._ids |= {status.member_id: name for name, status in statuses.items()}
 
     def _pids(self) -> Mapping[int, str]:
@@ -424,6 +564,6 @@ def _check_binaries(
     if binaries is None:
         return
     if isinstance(binaries, str | Path) or not binaries:
-        raise LocalMemberError(f"binaries is a list with a program for each member: {binaries!r}")
+        raise LocalMemberError(f"binaries must list one executable per member; got {binaries!r}")
     if binary is not None or size not in (DEFAULT_SIZE, len(binaries)):
-        raise LocalMemberError("binaries says how many members run what: leave out size and binary")
+        raise LocalMemberError("binaries cannot be combined with size or binary")

@@ -1,7 +1,10 @@
-"""Errors of local members."""
+"""The base exception of local members and clusters."""
 
 from __future__ import annotations
 
 
 class LocalMemberError(Exception):
-    """A member failed to start, stop or answer; the text includes its last output."""
+    """A local member or cluster was misconfigured, or failed to start, stop or respond.
+
+    If a member process failed, the message includes the end of its output.
+    """

@@ -11,62 +11,78 @@ from .proxy import Connection, Proxy, check_delay
 
 
 class FaultProxy:
-    """A proxy to ``host:port`` on this machine.
+    """A TCP proxy that injects network faults between clients and a local server.
 
-    A context manager that starts it on entry. It runs in its own thread, so blocking and asyncio
-    programs can use it. Every method returns when it has taken effect.
+    Use it as a context manager. The proxy runs in a background thread, so it works with both
+    blocking and asyncio code. Each method returns once its change has taken effect.
+
+        with FaultProxy(member.endpoint) as proxy, Client(proxy.endpoint) as etcd:
+            proxy.stall()
+            ...
+            proxy.heal()
+
+    Args:
+        target: The server's ``host:port``. Only the port is used, because the proxy always
+            connects to 127.0.0.1.
     """
 
     def __init__(self, target: str) -> None:
         _, _, port = target.rpartition(":")
-        self._proxy = Proxy(int(port), self._admit, self._count)
-        self._past_client_bytes = 0
+        self._proxy = Proxy(int(port), self._admit, self._record_closed)
+        self._closed_client_bytes = 0
         self._delay_seconds = 0.0
         self._flowing = asyncio.Event()
         self._thread: LoopThread | None = None
 
     @property
     def endpoint(self) -> str:
-        """Where clients reach it, as host:port."""
+        """The address that clients connect to, as ``host:port``."""
         return f"{HOST}:{self._proxy.port}"
 
     @property
     def accepted(self) -> int:
-        """How many connections were accepted so far."""
+        """The total number of accepted connections."""
         return self._proxy.accepted
 
     @property
     def client_bytes(self) -> int:
-        """How many bytes clients have sent so far."""
-        return self._past_client_bytes + sum(
+        """The total number of bytes received from clients."""
+        return self._closed_client_bytes + sum(
             each.caller.bytes_read for each in self._proxy.connections.copy()
         )
 
     # Faults
 
     def cut(self) -> None:
-        """Reset every connection; new ones are accepted."""
+        """Reset all open connections, and keep accepting new ones."""
         self._loop.call(self._proxy.reset_all)
 
     def stall(self) -> None:
-        """Forward nothing in either direction, on old and new connections, until ``heal``."""
+        """Hold back all traffic on open and new connections until ``heal``."""
         self._loop.call(self._stall)
 
     def delay(self, seconds: float) -> None:
-        """Deliver data this much later in each direction. ``heal`` does not change it."""
+        """Add latency in each direction. ``heal`` does not remove it.
+
+        Args:
+            seconds: The one-way delay. 0 removes the delay.
+
+        Raises:
+            LocalMemberError: ``seconds`` is negative or not finite.
+        """
         check_delay(seconds)
         self._delay_seconds = seconds
         self._loop.call(self._delay_all)
 
     def refuse(self) -> None:
-        """Reset every connection, and refuse new ones."""
+        """Reset all open connections, and refuse new ones until ``heal``."""
         self._loop.run(self._refuse())
 
     def heal(self) -> None:
-        """End all faults. Data held back by ``stall`` is forwarded now."""
+        """Undo ``stall`` and ``refuse``, and deliver the traffic that was held back."""
         self._loop.run(self._heal())
 
-    # Life
+    # Lifecycle
 
     def __enter__(self) -> Self:
         self._thread = LoopThread("fault-proxy")
@@ -77,7 +93,7 @@ class FaultProxy:
         self.close()
 
     def close(self) -> None:
-        """Reset every connection, and end the thread. May be called again."""
+        """Reset all connections and stop the proxy's thread. This method is idempotent."""
         if self._thread is not None:
             self._thread.run(self._proxy.close())
             self._thread.close()
@@ -85,10 +101,10 @@ class FaultProxy:
 
     @property
     def _loop(self) -> LoopThread:
-        assert self._thread is not None, "start it in a with statement first"
+        assert self._thread is not None, "FaultProxy is not running; use it in a with statement"
         return self._thread
 
-    # On the loop
+    # Event loop side
 
     async def _admit(self, connection: Connection) -> None:
         self._delay_all()
@@ -98,8 +114,8 @@ class FaultProxy:
         for connection in self._proxy.connections:
             connection.caller.delay_seconds = connection.target.delay_seconds = self._delay_seconds
 
-    def _count(self, connection: Connection) -> None:
-        self._past_client_bytes += connection.caller.bytes_read
+    def _record_closed(self, connection: Connection) -> None:
+        self._closed_client_bytes += connection.caller.bytes_read
 
     def _stall(self) -> None:
         self._flowing.clear()

@@ -1,4 +1,4 @@
-"""Ends a member's process if the program that started it is killed."""
+"""A watchdog that kills a member process when its parent dies."""
 
 from __future__ import annotations
 
@@ -12,15 +12,18 @@ read -r _
 { cat "/proc/$1/cmdline" || ps -o args= -p "$1"; } 2> /dev/null | grep -qaF -- "$2" && kill -9 "$1"
 [ -z "$3" ] || rm -rf -- "$3"
 """
-"""Waits until its input ends, as it does however a program ends. The process may have ended before,
-and another may have its number: that one does not have the member's directory in its arguments."""
+"""The watchdog. It waits for EOF on stdin, which arrives however the parent exits.
+
+The member's PID may have been reused by then, so the script kills the process only if its command
+line contains the member's data directory.
+"""
 
 
 class Guard:
-    """Kills a process and removes a directory when this program has ended without ``release``.
+    """A shell that kills a member and deletes its temporary directory if this process dies.
 
-    A program that gets SIGTERM or SIGKILL has no chance to do that itself. Where there is no shell,
-    this does nothing.
+    A process that is terminated by SIGTERM or SIGKILL cannot clean up after itself. Without
+    ``/bin/sh``, the guard does nothing.
     """
 
     def __init__(self, pid: int, data_dir: Path, *, is_own_directory: bool) -> None:
@@ -32,12 +35,12 @@ class Guard:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
-                start_new_session=True,  # what ends the program's group must not end this
+                start_new_session=True,  # survive signals to the parent's process group
             )
 
     def release(self) -> None:
-        """Do nothing when the program ends; for a process that has ended."""
+        """Stop the watchdog without cleaning up. Call this after the member has exited."""
         if self._shell is not None:
-            self._shell.kill()  # before its input ends
+            self._shell.kill()  # before communicate() closes its stdin
             self._shell.communicate()
             self._shell = None

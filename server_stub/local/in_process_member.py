@@ -1,4 +1,4 @@
-"""A member that runs in this process, on an event loop that it may share with others."""
+"""A member that runs on an event loop in the current process."""
 
 from __future__ import annotations
 
@@ -19,19 +19,25 @@ if TYPE_CHECKING:
     from ..server import Server
 
 GRACE_SECONDS: Final = 3.0
-"""For running calls after ``stop``, as in a server process."""
+"""The time that in-flight requests get to finish after ``stop``, as in a server process."""
 
 
-_SERVER: Final = __name__.partition(".local.")[0]
-logging.getLogger(_SERVER).addHandler(logging.NullHandler())
-# Keeps warnings about members that have not started yet off stderr, unless logging is configured.
+_SERVER_LOGGER: Final = __name__.partition(".local.")[0]
+# Keep warnings about peers that have not started yet off stderr, unless logging is configured.
+logging.getLogger(_SERVER_LOGGER).addHandler(logging.NullHandler())
 
 
 class InProcessMember(AnyMember):
-    """A member of the bundled server on the event loop ``loop``: starts fast, is easy to debug.
+    """A bundled server in the current process, which starts quickly and is easy to debug.
 
-    It has real ports and files. Because it shares its thread with other members, it cannot be
-    paused, and ``kill`` only imitates SIGKILL.
+    ``LocalCluster`` creates these members by default. They use real ports and files. Because they
+    share a thread, they cannot be paused, and ``kill`` only simulates SIGKILL.
+
+    Args:
+        loop: The event loop thread to run on.
+        *flags: etcd flags.
+        environment: ``ETCD_*`` variables to configure the member with. It ignores ``os.environ``.
+        **place: The settings described for ``AnyMember``.
     """
 
     def __init__(
@@ -48,16 +54,20 @@ class InProcessMember(AnyMember):
 
     @property
     def is_alive(self) -> bool:
-        """Whether it is running or starting."""
+        """Whether the member is starting or running."""
         return self._run is not None and not self._run.ended.done()
 
     @property
     def output(self) -> str:
-        """The error that ended it. Its logs are part of this process's logs."""
+        """The error that stopped the member, if any. Its logs go to this process's ``logging``."""
         return str(self._run.failure or "") if self._run is not None else ""
 
     def launch(self) -> None:
-        """Start it and do not wait; ``wait_until_ready`` does."""
+        """Start the member without waiting. Call ``wait_until_ready`` afterwards.
+
+        Raises:
+            LocalMemberError: The member is already running, or a flag is invalid.
+        """
         from ..config import FlagError, parse
 
         if self.is_alive:
@@ -65,38 +75,62 @@ class InProcessMember(AnyMember):
         try:
             settings = parse(self.command_line(), self._environment)
         except FlagError as error:
-            raise LocalMemberError(f"member {self.name} was not started: {error}") from error
+            raise LocalMemberError(f"member {self.name} has invalid flags: {error}") from error
         self._run = _Run(self._loop, settings)
 
     def is_ready_in(self, timeout_seconds: float) -> bool:
-        """Wait until it serves; False when it ended or takes longer, and nothing is done then."""
+        """Wait until the member serves clients, and leave it running on timeout.
+
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            False if the member stopped during startup or the timeout expired.
+
+        Raises:
+            LocalMemberError: The member was never started.
+        """
         return self._started().is_ready_in(timeout_seconds)
 
     def given_up(self, reason: str) -> LocalMemberError:
-        """Kill it, and return what to raise: ``reason``, unless it had ended for its own."""
-        life = self._started()
-        if life.ended.done():
-            reason = f"did not start: {life.failure!r}"
-            if hint := how_to_install(life.failure):
+        """Kill a member that did not become ready, and build the error for the caller to raise.
+
+        Args:
+            reason: The failure to report, unless the member has already stopped.
+
+        Returns:
+            An error with ``reason``, or with the exception that stopped the member.
+        """
+        run = self._started()
+        if run.ended.done():
+            reason = f"failed to start: {run.failure!r}"
+            if hint := how_to_install(run.failure):
                 reason = f"{reason}; {hint}"
         self.kill()
         error = LocalMemberError(f"member {self.name} {reason}")
-        error.__cause__ = life.failure
+        error.__cause__ = run.failure
         return error
 
     def kill(self) -> None:
-        """Stop it as SIGKILL would. Does nothing if it is not running.
+        """Simulate SIGKILL. Does nothing if the member is not running.
 
-        Nothing more is written or sent, and connections are dropped. Data that the operating system
-        already has is kept; data in the member's memory is lost.
+        The member drops its connections, and writes and sends nothing more. Data that it has passed
+        to the operating system survives, and data in its memory is lost.
         """
         if self._run is not None:
             self._run.abandon()
 
     def stop(self, timeout_seconds: float = STOP_SECONDS) -> int:
-        """Stop it gracefully; return 0, or 1 if it failed.
+        """Shut the member down gracefully, and kill it on timeout.
 
-        If it takes longer than ``timeout_seconds``, kills it and raises ``LocalMemberError``.
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            0 after a clean shutdown, or 1 if the member failed.
+
+        Raises:
+            LocalMemberError: The member was never started, or did not stop in time.
         """
         self._started().stop()
         try:
@@ -106,25 +140,36 @@ class InProcessMember(AnyMember):
             raise
 
     def wait(self, timeout_seconds: float = STOP_SECONDS) -> int:
-        """Wait until it ends; return 0, or 1 if it failed.
+        """Wait for the member to stop.
 
-        Raises ``LocalMemberError`` if it takes longer than ``timeout_seconds``.
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            0 after a clean shutdown, or 1 if the member failed.
+
+        Raises:
+            LocalMemberError: The member was never started, or did not stop in time.
         """
-        life = self._started()
-        concurrent.futures.wait({life.ended}, timeout_seconds)
-        if not life.ended.done():
-            raise LocalMemberError(f"member {self.name} did not end in {timeout_seconds} s")
-        return 0 if life.failure is None else 1
+        run = self._started()
+        concurrent.futures.wait({run.ended}, timeout_seconds)
+        if not run.ended.done():
+            raise LocalMemberError(f"member {self.name} did not stop within {timeout_seconds} s")
+        return 0 if run.failure is None else 1
 
     def pause(self) -> None:
-        """Raise ``LocalMemberError``: it shares its thread with other members."""
+        """Reject the call, because pausing the thread would pause the other members too.
+
+        Raises:
+            LocalMemberError: Always.
+        """
         raise LocalMemberError(
-            f"member {self.name} shares its thread with others and cannot be paused:"
+            f"member {self.name} cannot be paused because it shares a thread with other members;"
             " pass processes=True, or use isolate()"
         )
 
     def resume(self) -> None:
-        """Do nothing, because it cannot be paused."""
+        """Do nothing, because an in-process member cannot be paused."""
 
     def _started(self) -> _Run:
         if self._run is None:
@@ -133,7 +178,7 @@ class InProcessMember(AnyMember):
 
 
 class _Run:
-    """One run of a member, from start to end."""
+    """One run of a member, from launch to shutdown."""
 
     def __init__(self, loop: LoopThread, settings: Settings) -> None:
         self._loop = loop
@@ -147,7 +192,7 @@ class _Run:
 
     @property
     def failure(self) -> BaseException | None:
-        """The error that ended it, if any."""
+        """The exception that ended the run, if any."""
         if not self.ended.done() or self.ended.cancelled():
             return None
         return self.ended.exception()
@@ -157,11 +202,11 @@ class _Run:
         return self._is_ready
 
     def stop(self) -> None:
-        """Begin to stop it gracefully."""
+        """Begin a graceful shutdown."""
         self._loop.call(self._stop.set)
 
     def abandon(self) -> None:
-        """Stop it like a killed process, and wait for the end."""
+        """Simulate a crash, and wait for the run to end."""
         if not self.ended.done():
             self._loop.call(self._abandon)
             concurrent.futures.wait({self.ended})

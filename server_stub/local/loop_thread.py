@@ -1,4 +1,4 @@
-"""An event loop in its own thread, for blocking callers."""
+"""A background event loop for blocking callers."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ T = TypeVar("T")
 
 
 class LoopThread:
-    """A running event loop. Its methods are called from other threads."""
+    """An event loop in a dedicated thread. Call its methods from other threads only."""
 
     def __init__(self, name: str) -> None:
         self._loop = asyncio.new_event_loop()
@@ -20,11 +20,11 @@ class LoopThread:
         self._thread.start()
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> Future[T]:
-        """Start a coroutine on the loop, without waiting for it."""
+        """Schedule a coroutine on the loop without waiting for it."""
         return asyncio.run_coroutine_threadsafe(work, self._loop)
 
     def run(self, work: Coroutine[Any, Any, T], timeout_seconds: float | None = None) -> T:
-        """Run a coroutine on the loop and return its result. An interruption cancels it."""
+        """Run a coroutine on the loop and return its result. Cancel it on timeout or interrupt."""
         future = self.spawn(work)
         try:
             return future.result(timeout_seconds)
@@ -41,11 +41,12 @@ class LoopThread:
         return self.run(called())
 
     def close(self) -> None:
-        """Cancel all tasks of the loop, and end the thread. May be called again."""
+        """Cancel all tasks and stop the thread. This method is idempotent."""
         if self._loop.is_closed():
             return
         self.run(self._cancel_all())
-        self.run(self._loop.shutdown_default_executor())  # there: this thread may run another loop
+        # Run this on the loop's thread, because the calling thread may be running another loop.
+        self.run(self._loop.shutdown_default_executor())
         self._loop.call_soon_threadsafe(self._loop.stop)
         self._thread.join()
         self._loop.close()

@@ -1,4 +1,4 @@
-"""Adds, promotes and removes members, and retries while the cluster is not ready for it."""
+"""Membership changes that are retried until the cluster accepts them."""
 
 from __future__ import annotations
 
@@ -24,65 +24,66 @@ from .calls import CallFailed, call
 T = TypeVar("T")
 CALL_SECONDS: Final = 10.0
 _POLL_SECONDS: Final = 0.05
-_LATER: Final = {
-    errors.UNHEALTHY.text,  # for 5 s after a start and after a partition
+_TRANSIENT_ERRORS: Final = {
+    errors.UNHEALTHY.text,  # for 5 s after startup or a partition
     errors.NOT_ENOUGH_STARTED.text,
     errors.LEARNER_NOT_READY.text,
     errors.NOT_LEADER.text,
 }
-_LATER_CODES: Final = {"UNAVAILABLE", "DEADLINE_EXCEEDED"}
+_TRANSIENT_CODES: Final = {"UNAVAILABLE", "DEADLINE_EXCEEDED"}
 
 
 class Membership:
-    """Changes the members of a cluster. ``endpoint`` returns a member to call, for each attempt.
+    """A client for a cluster's membership API.
 
-    Raises ``CallFailed`` if the cluster refuses for another reason, or until the timeout.
+    ``endpoint`` is called before each attempt and returns the member to contact. A change raises
+    ``CallFailed`` on a permanent error, or on a transient error that outlasts its timeout.
     """
 
     def __init__(self, endpoint: Callable[[], str]) -> None:
         self._endpoint = endpoint
 
     def members(self) -> Sequence[Member]:
-        """Return the current members (a linearizable read)."""
+        """List the current members with a linearizable read."""
         return self._members(self._endpoint())
 
     def add(self, peer_url: str, *, is_learner: bool, timeout_seconds: float) -> Member:
         """Add a member that has not started yet."""
         request = MemberAddRequest(peerURLs=[peer_url], isLearner=is_learner)
-        return self._until(
+        return self._retry(
             lambda endpoint: call(endpoint, CLUSTER_MEMBER_ADD, request, CALL_SECONDS).member,
-            lambda members: _found(members, peer_url),
+            lambda members: _find(members, peer_url),
             timeout_seconds,
         )
 
     def promote(self, peer_url: str, timeout_seconds: float) -> None:
-        """Make a learner a voter as soon as it has caught up."""
+        """Promote a learner as soon as it has caught up."""
 
         def promote(endpoint: str) -> bool:
-            member = _found(self._members(endpoint), peer_url)
+            member = _find(self._members(endpoint), peer_url)
             request = MemberPromoteRequest(ID=member.ID if member is not None else 0)
             call(endpoint, CLUSTER_MEMBER_PROMOTE, request, CALL_SECONDS)
             return True
 
         def is_promoted(members: Sequence[Member]) -> bool | None:
-            member = _found(members, peer_url)
+            member = _find(members, peer_url)
             return True if member is not None and not member.isLearner else None
 
-        self._until(promote, is_promoted, timeout_seconds)
+        self._retry(promote, is_promoted, timeout_seconds)
 
     def remove(self, peer_url: str, timeout_seconds: float) -> None:
-        """Remove a member from the cluster, if it is a member."""
+        """Remove a member. Does nothing if no member has this peer URL."""
 
         def remove(endpoint: str) -> bool:
-            member = _found(self._members(endpoint), peer_url)
+            member = _find(self._members(endpoint), peer_url)
             if member is not None:
                 request = MemberRemoveRequest(ID=member.ID)
                 call(endpoint, CLUSTER_MEMBER_REMOVE, request, CALL_SECONDS)
             return True
 
-        self._until(
+        self._retry(
             remove,
-            lambda members: True if _found(members, peer_url) is None else None,
+            lambda members: True if _find(members, peer_url) is None else None,
             timeout_seconds,
         )
 
@@ -90,31 +91,35 @@ class Membership:
         request = MemberListRequest(linearizable=True)
         return call(endpoint, CLUSTER_MEMBER_LIST, request, CALL_SECONDS).members
 
-    def _until(
+    def _retry(
         self,
         change: Callable[[str], T],
         outcome: Callable[[Sequence[Member]], T | None],
         timeout_seconds: float,
     ) -> T:
-        """Try a change until it succeeds; ``outcome`` checks whether a failed attempt has."""
-        # Imported here, because most clusters never change, and start faster without
+        """Retry ``change`` until it succeeds.
+
+        After an ambiguous failure, ``outcome`` inspects the member list. It returns the result if
+        the change was applied, and None otherwise.
+        """
+        # Imported lazily to speed up startup. Most clusters never change their membership.
         from tenacity import Retrying, retry_if_exception, stop_after_delay, wait_fixed
 
-        may_have_worked = False
+        may_have_applied = False
 
         def attempt() -> T:
-            nonlocal may_have_worked
+            nonlocal may_have_applied
             endpoint = self._endpoint()
-            if may_have_worked and (done := outcome(self._members(endpoint))) is not None:
+            if may_have_applied and (done := outcome(self._members(endpoint))) is not None:
                 return done
             try:
                 return change(endpoint)
             except CallFailed as failed:
-                may_have_worked |= failed.text not in _LATER
+                may_have_applied |= failed.text not in _TRANSIENT_ERRORS
                 raise
 
         retrying = Retrying(
-            retry=retry_if_exception(_may_pass),
+            retry=retry_if_exception(_is_transient),
             wait=wait_fixed(_POLL_SECONDS),
             stop=stop_after_delay(timeout_seconds),
             reraise=True,
@@ -122,10 +127,12 @@ class Membership:
         return retrying(attempt)
 
 
-def _may_pass(error: BaseException) -> bool:
-    """Return whether the same change may succeed a little later."""
-    return isinstance(error, CallFailed) and (error.text in _LATER or error.code in _LATER_CODES)
+def _is_transient(error: BaseException) -> bool:
+    """Return whether a retry may succeed."""
+    return isinstance(error, CallFailed) and (
+        error.text in _TRANSIENT_ERRORS or error.code in _TRANSIENT_CODES
+    )
 
 
-def _found(members: Sequence[Member], peer_url: str) -> Member | None:
+def _find(members: Sequence[Member], peer_url: str) -> Member | None:
     return next((member for member in members if peer_url in member.peerURLs), None)

@@ -1,7 +1,7 @@
-"""The network between members: a proxy before each peer port, which can block or delay connections.
+"""Fault injection between members, with a proxy in front of each peer port.
 
-The caller is identified by the first bytes (:mod:`.callers`), the member called by its proxy, so
-each direction between two members can be blocked separately.
+A connection's first bytes identify its caller (:mod:`.callers`), and the proxy identifies its
+target. Each direction between two members can therefore be blocked or delayed separately.
 """
 
 from __future__ import annotations
@@ -16,14 +16,16 @@ from .loop_thread import LoopThread
 from .proxy import Connection, Proxy
 
 Link = tuple[str, str]
-"""The names of the sender and of the receiver."""
+"""A direction between two members, as the names of the sender and the receiver."""
 
 
 class Network:
-    """The proxies of all members. Methods are called from other threads, and return when in effect.
+    """The peer proxies of a cluster.
 
-    ``ids`` returns the names of members by member id, ``pids`` by process id, as far as known. An
-    unidentified caller is blocked only if all members are blocked.
+    Call the methods from outside the loop's thread. Each returns once its change has taken effect.
+
+    ``ids`` and ``pids`` return the known member names by member ID and by process ID. An
+    unidentified caller is blocked only if every possible caller is blocked.
     """
 
     def __init__(
@@ -36,16 +38,16 @@ class Network:
         self._ids = ids
         self._pids = pids
         self._proxies: dict[str, Proxy] = {}
-        self._callers: dict[Connection, int] = {}
-        self._names: dict[Connection, str] = {}
-        self._cut: set[Link] = set()
+        self._caller_ids: dict[Connection, int] = {}
+        self._caller_names: dict[Connection, str] = {}
+        self._blocked: set[Link] = set()
         self._delays: dict[Link, float] = {}
         self._resets = False
         self._changed = asyncio.Event()
-        self._past_bytes: Counter[Link] = Counter()
+        self._closed_bytes: Counter[Link] = Counter()
 
     def add(self, name: str, target_port: int) -> int:
-        """Start a proxy to a member's port; return the proxy's port."""
+        """Start a proxy for a member's peer port, and return the proxy's port."""
         proxy = Proxy(target_port, partial(self._admit, name), partial(self._forget, name))
         self._loop.run(proxy.listen())
         self._proxies[name] = proxy
@@ -61,51 +63,51 @@ class Network:
             self.remove(name)
 
     def cut(self, links: Collection[Link], *, resets: bool = False) -> None:
-        """Block these links, in addition to earlier ones.
+        """Block these links, in addition to those already blocked.
 
-        Data is held back; with ``resets``, old and new connections are reset instead, which blocks
-        both directions.
+        Traffic is held back by default. With ``resets``, open and new connections are reset
+        instead, which blocks both directions.
         """
-        self._loop.call(lambda: self._set_cuts(self._cut | set(links), resets))
+        self._loop.call(lambda: self._set_cuts(self._blocked | set(links), resets))
 
     def heal(self) -> None:
-        """Unblock all links, and deliver the data held back."""
+        """Unblock all links, and deliver the traffic that was held back."""
         self._loop.call(lambda: self._set_cuts(set(), False))
 
     def delay(self, links: Collection[Link], seconds: float) -> None:
-        """Deliver what is sent over these links so much later."""
+        """Set the one-way delay of these links."""
         self._delays |= dict.fromkeys(links, seconds)
         self.apply()
 
     def apply(self) -> None:
-        """Apply all cuts and delays anew, once more callers are known."""
-        self._loop.call(lambda: self._set_cuts(self._cut, self._resets))
+        """Reapply all cuts and delays, for example after more callers were identified."""
+        self._loop.call(lambda: self._set_cuts(self._blocked, self._resets))
 
     def bytes_sent(self, sender: str, receiver: str) -> int:
-        """Return how many bytes one member has sent to another, over connections of both."""
-        return self._loop.call(lambda: self._counted()[sender, receiver])
+        """Count the bytes from one member to another, on connections opened by either."""
+        return self._loop.call(lambda: self._total_bytes()[sender, receiver])
 
-    # On the loop
+    # Event loop side
 
     async def _admit(self, target: str, connection: Connection) -> None:
-        """Wait until a connection to the target is allowed."""
-        while (said := caller_id(connection.caller.early)) is None:
+        """Identify a new connection's caller, and wait while its link is blocked."""
+        while (member_id := caller_id(connection.caller.early)) is None:
             connection.changed.clear()
             await connection.changed.wait()
             if connection.is_over:
                 return
-        self._callers[connection] = said
+        self._caller_ids[connection] = member_id
         self._apply_cuts(target, connection)
         while connection.caller.is_held and not connection.is_over:
             await self._changed.wait()
 
     def _forget(self, target: str, connection: Connection) -> None:
-        self._past_bytes.update(self._bytes_of(target, connection))
-        self._callers.pop(connection, None)
-        self._names.pop(connection, None)
+        self._closed_bytes.update(self._bytes_of(target, connection))
+        self._caller_ids.pop(connection, None)
+        self._caller_names.pop(connection, None)
 
     def _set_cuts(self, cut: set[Link], resets: bool) -> None:
-        self._cut, self._resets = cut, resets
+        self._blocked, self._resets = cut, resets
         for target, proxy in self._proxies.items():
             for connection in list(proxy.connections):
                 self._apply_cuts(target, connection)
@@ -113,35 +115,35 @@ class Network:
         self._changed = asyncio.Event()
 
     def _apply_cuts(self, target: str, connection: Connection) -> None:
-        """Block, unblock and delay each direction of a connection."""
-        if connection not in self._callers:
+        """Apply the current cuts and delays to both directions of a connection."""
+        if connection not in self._caller_ids:
             return
-        there = self._is_cut(connection, lambda caller: (caller, target), target)
-        back = self._is_cut(connection, lambda caller: (target, caller), target)
-        if self._resets and (there or back):
+        forward = self._is_cut(connection, lambda caller: (caller, target), target)
+        backward = self._is_cut(connection, lambda caller: (target, caller), target)
+        if self._resets and (forward or backward):
             connection.reset()
             return
         if self._delays and (caller := self._caller(connection)):
             connection.caller.delay_seconds = self._delays.get((caller, target), 0.0)
             connection.target.delay_seconds = self._delays.get((target, caller), 0.0)
-        connection.caller.hold(there)
-        connection.target.hold(back)
+        connection.caller.hold(forward)
+        connection.target.hold(backward)
 
     def _is_cut(self, connection: Connection, link: Callable[[str], Link], target: str) -> bool:
-        if not self._cut:
+        if not self._blocked:
             return False
         if caller := self._caller(connection):
-            return link(caller) in self._cut
-        return all(link(each) in self._cut for each in self._proxies if each != target)
+            return link(caller) in self._blocked
+        return all(link(each) in self._blocked for each in self._proxies if each != target)
 
     def _caller(self, connection: Connection) -> str | None:
-        """Return the caller's name, if it is known by now."""
-        if connection in self._names:
-            return self._names[connection]
-        said = self._callers.get(connection, UNKNOWN)
-        name = self._ids().get(said) if said != UNKNOWN else self._owner(connection)
+        """Return the caller's name, or None if it is not known yet."""
+        if connection in self._caller_names:
+            return self._caller_names[connection]
+        member_id = self._caller_ids.get(connection, UNKNOWN)
+        name = self._ids().get(member_id) if member_id != UNKNOWN else self._owner(connection)
         if name is not None:
-            self._names[connection] = name
+            self._caller_names[connection] = name
         return name
 
     def _owner(self, connection: Connection) -> str | None:
@@ -151,15 +153,17 @@ class Network:
         pid = owner_of_port(port, pids)
         return pids[pid] if pid is not None else None
 
-    def _counted(self) -> Counter[Link]:
-        counted = Counter(self._past_bytes)
+    def _total_bytes(self) -> Counter[Link]:
+        totals = Counter(self._closed_bytes)
         for target, proxy in self._proxies.items():
             for connection in proxy.connections:
-                counted.update(self._bytes_of(target, connection))
-        return counted
+                totals.update(self._bytes_of(target, connection))
+        return totals
 
     def _bytes_of(self, target: str, connection: Connection) -> Mapping[Link, int]:
-        caller = self._names.get(connection) or self._ids().get(self._callers.get(connection, 0))
+        caller = self._caller_names.get(connection) or self._ids().get(
+            self._caller_ids.get(connection, 0)
+        )
         if caller is None:
             return {}
         return {

@@ -1,4 +1,4 @@
-"""Reads the output of a process."""
+"""Output capture for member processes."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from collections import deque
 from typing import IO, Final
 
 READY_LINE: Final = "ready to serve client requests"
-_KEPT_LINES: Final = 400
+_MAX_LINES: Final = 400
 
 
 class Output:
-    """Keeps the last lines of a process. A thread reads them, so that the process never blocks."""
+    """The last lines of a process's output. A thread drains the pipe so that it never fills up."""
 
     def __init__(self, stream: IO[str]) -> None:
         self.ended = threading.Event()
         self._changed = threading.Condition()
         self._is_ready = False
-        self._lines: deque[str] = deque(maxlen=_KEPT_LINES)
+        self._lines: deque[str] = deque(maxlen=_MAX_LINES)
         self._thread = threading.Thread(target=self._read, args=(stream,), daemon=True)
         self._thread.start()
 
@@ -28,7 +28,7 @@ class Output:
             return "".join(self._lines)
 
     def is_ready_in(self, timeout_seconds: float) -> bool:
-        """Wait for the line of a member that serves clients; return False if it does not come."""
+        """Wait for ``READY_LINE``. Return False on timeout or at the end of the output."""
         deadline = time.monotonic() + timeout_seconds
         with self._changed:
             while not self._is_ready and not self.ended.is_set():

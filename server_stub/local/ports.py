@@ -1,4 +1,4 @@
-"""Finds free ports on the loopback address, and keeps them free."""
+"""Reservation of free loopback ports."""
 
 from __future__ import annotations
 
@@ -12,29 +12,34 @@ from typing import Final
 from .errors import LocalMemberError
 
 HOST: Final = "127.0.0.1"
-_MAY_SHARE: Final = sys.platform == "linux"
-"""Whether a server may listen on a port to which another socket is bound (and does not listen)."""
+_CAN_RESERVE: Final = sys.platform == "linux"
+"""Whether a server can listen on a port that a non-listening socket is bound to."""
 
 
 class ReservedPorts:
-    """Free loopback ports, reserved until ``release`` or until this object is deleted.
+    """Free loopback ports that stay reserved until ``release()`` or garbage collection.
 
-    The server that uses one must set SO_REUSEADDR, as servers usually do. On systems other than
-    Linux they are only ports that were free.
+    ``numbers`` lists the ports. A server must set SO_REUSEADDR to listen on one, as most servers
+    do. Only Linux supports the reservation. Elsewhere, the ports are merely free at creation.
 
-    ``first`` asks for a certain port. Raises ``LocalMemberError`` if it is taken.
+    Args:
+        count: The number of ports.
+        first: A specific number for the first port, or 0 for any free port.
+
+    Raises:
+        LocalMemberError: The port ``first`` is unavailable.
     """
 
     def __init__(self, count: int, first: int = 0) -> None:
-        sockets = [_bound(first), *(_bound() for _ in range(count - 1))]
-        self.numbers: Sequence[int] = [_number(each) for each in sockets]
+        sockets = [_bind(first), *(_bind() for _ in range(count - 1))]
+        self.numbers: Sequence[int] = [_port_of(each) for each in sockets]
         held = [each.detach() for each in sockets]
         self.release = weakref.finalize(self, _close, held)
-        if not _MAY_SHARE:
+        if not _CAN_RESERVE:
             self.release()
 
 
-def _bound(port: int = 0) -> socket.socket:
+def _bind(port: int = 0) -> socket.socket:
     bound = socket.socket()
     bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
@@ -42,11 +47,11 @@ def _bound(port: int = 0) -> socket.socket:
     except (OSError, OverflowError) as error:
         bound.close()
         reason = error.strerror if isinstance(error, OSError) else error
-        raise LocalMemberError(f"port {port} cannot be used: {reason}") from error
+        raise LocalMemberError(f"cannot bind port {port}: {reason}") from error
     return bound
 
 
-def _number(bound: socket.socket) -> int:
+def _port_of(bound: socket.socket) -> int:
     number: int = bound.getsockname()[1]
     return number
 

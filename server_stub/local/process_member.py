@@ -1,4 +1,4 @@
-"""A member in its own process."""
+"""A member that runs as a subprocess."""
 
 from __future__ import annotations
 
@@ -22,11 +22,25 @@ _PORT_TAKEN: Final = "address already in use"
 
 
 class LocalMember(AnyMember):
-    """One member in its own process: the bundled server, or the etcd program ``binary``.
+    """A bundled server or a real etcd that runs as a subprocess.
 
-    It inherits the environment without ``ETCD_*`` variables, plus those in ``environment``. With
-    ``own_group`` it is in a process group of its own, so that it does not get a terminal's Ctrl-C.
-    See :class:`AnyMember` for the other arguments.
+        with LocalMember("--max-txn-ops=10") as member, Client(member.endpoint) as etcd:
+            etcd.put("key", "value")
+            member.kill()
+            member.restart()
+
+    Args:
+        *flags: etcd flags.
+        binary: The path of an etcd executable. None runs the bundled server.
+        environment: Additional environment variables. The subprocess also inherits this process's
+            environment, except for ``ETCD_*`` variables.
+        own_group: Put the subprocess in a separate process group, so that it does not receive the
+            terminal's Ctrl-C.
+        **place: The settings described for ``AnyMember``.
+
+    Raises:
+        LocalMemberError: ``binary`` is None in a frozen application, which has no interpreter to
+            run the bundled server with.
     """
 
     def __init__(
@@ -47,17 +61,17 @@ class LocalMember(AnyMember):
 
     @property
     def pid(self) -> int:
-        """The id of the current or last process."""
+        """The ID of the current or most recent process."""
         return self._started().pid
 
     @property
     def is_alive(self) -> bool:
-        """Whether the process is running; also True while it is paused."""
+        """Whether the process is running. A paused process counts as running."""
         return self._process is not None and self._process.poll() is None
 
     @property
     def exit_code(self) -> int | None:
-        """The exit code of the last process: negative for a signal, None while it is running."""
+        """The last process's exit code, negative after a signal, or None while it runs."""
         return self._started().poll()
 
     @property
@@ -66,27 +80,41 @@ class LocalMember(AnyMember):
         return self._output.text if self._output is not None else ""
 
     def start(self) -> Self:
-        """Start it, and wait until it serves clients. Raises ``LocalMemberError``.
+        """Start the member and wait until it serves clients.
 
-        If another process has taken one of its ports, a new member tries others.
+        If another process has taken one of its ports, a new standalone member retries with
+        different ports.
+
+        Returns:
+            The member itself.
+
+        Raises:
+            LocalMemberError: The member is already running, exited, or was not ready within 30 s.
         """
         is_new = not (self.data_dir / "data").exists() and self._cluster is None
-        may_change = is_new and self._reserved is not None and self._advertised_peer_url is None
+        can_change_ports = (
+            is_new and self._reserved is not None and self._advertised_peer_url is None
+        )
         for _ in range(_START_ATTEMPTS - 1):
             try:
                 return super().start()
             except LocalMemberError:
-                if not may_change or _PORT_TAKEN not in self.output.lower():
+                if not can_change_ports or _PORT_TAKEN not in self.output.lower():
                     raise
             shutil.rmtree(self.data_dir / "data", ignore_errors=True)
             self._change_ports()
         return super().start()
 
     def launch(self) -> None:
-        """Start the process without waiting; see ``wait_until_ready``."""
+        """Start the process without waiting. Call ``wait_until_ready`` afterwards.
+
+        Raises:
+            LocalMemberError: The member is already running.
+            OSError: ``binary`` cannot be executed.
+        """
         if self.is_alive:
             raise LocalMemberError(f"member {self.name} is already running")
-        inherited = {key: value for key, value in os.environ.items() if not _is_flag(key)}
+        inherited = {key: value for key, value in os.environ.items() if not _is_etcd_variable(key)}
         self._process = subprocess.Popen(
             [*self._command, *self.command_line()],
             stdin=subprocess.DEVNULL,
@@ -101,32 +129,56 @@ class LocalMember(AnyMember):
         self._output = Output(self._process.stdout)
         is_own = self._remove_directory is not None
         guard = Guard(self._process.pid, self.data_dir, is_own_directory=is_own)
-        self._end_if_forgotten = weakref.finalize(self, _end, self._process, guard)
+        self._finalizer = weakref.finalize(self, _terminate, self._process, guard)
         self._is_paused = False
 
     def is_ready_in(self, timeout_seconds: float) -> bool:
-        """Wait until it serves clients; return False if it has ended or the time is over."""
+        """Wait until the member serves clients, and leave it running on timeout.
+
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            False if the process exited during startup or the timeout expired.
+
+        Raises:
+            LocalMemberError: The member was never started.
+        """
         assert self._output is not None
         return self._output.is_ready_in(timeout_seconds)
 
     def given_up(self, reason: str) -> LocalMemberError:
-        """Kill it, and return the error to raise: with ``reason``, or why it ended before."""
+        """Kill a member that did not become ready, and build the error for the caller to raise.
+
+        Args:
+            reason: The failure to report, unless the process has already exited.
+
+        Returns:
+            An error with ``reason`` or the exit code, followed by the process's output.
+        """
         assert self._output is not None
         if self._output.ended.is_set() or not self.is_alive:
-            reason = f"ended with exit code {self._started().wait()}"
+            reason = f"exited with code {self._started().wait()}"
         self.kill()
-        return LocalMemberError(f"member {self.name} {reason}; its output:\n{self.output}")
+        return LocalMemberError(f"member {self.name} {reason}; output:\n{self.output}")
 
     def kill(self) -> None:
-        """Kill it by SIGKILL. Does nothing if it is not running."""
+        """Send SIGKILL and wait for the process to exit. Does nothing if it is not running."""
         if self._process is not None:
             self._process.kill()
             self._reap()
 
     def stop(self, timeout_seconds: float = STOP_SECONDS) -> int:
-        """Stop it gracefully by SIGTERM; return the exit code.
+        """Send SIGTERM, and kill the process if it does not exit in time.
 
-        If it takes longer than ``timeout_seconds``, kills it and raises ``LocalMemberError``.
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            The exit code.
+
+        Raises:
+            LocalMemberError: The member was never started, or did not exit in time.
         """
         process = self._started()
         self.resume()
@@ -138,13 +190,23 @@ class LocalMember(AnyMember):
             raise
 
     def signal(self, number: signal.Signals) -> None:
-        """Send a signal to the process."""
+        """Send a signal to the process.
+
+        Args:
+            number: The signal to send.
+
+        Raises:
+            LocalMemberError: The member was never started.
+        """
         self._started().send_signal(number)
 
     def pause(self) -> None:
-        """Pause it by SIGSTOP: it keeps its ports and connections, and does nothing.
+        """Freeze the process with SIGSTOP, leaving its ports and connections open.
 
-        Returns when all its threads have stopped (except on older versions of macOS).
+        The call returns once all threads have stopped, except on older versions of macOS.
+
+        Raises:
+            LocalMemberError: The member was never started.
         """
         self.signal(signal.SIGSTOP)
         self._is_paused = True
@@ -152,21 +214,29 @@ class LocalMember(AnyMember):
             os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self) -> None:
-        """Continue after ``pause``."""
+        """Resume a paused process with SIGCONT."""
         if self._is_paused and self.is_alive:
             self.signal(signal.SIGCONT)
         self._is_paused = False
 
     def wait(self, timeout_seconds: float = STOP_SECONDS) -> int:
-        """Wait until it ends; return the exit code.
+        """Wait for the process to exit.
 
-        Raises ``LocalMemberError`` if it takes longer than ``timeout_seconds``.
+        Args:
+            timeout_seconds: The maximum time to wait.
+
+        Returns:
+            The exit code.
+
+        Raises:
+            LocalMemberError: The member was never started, or did not exit in time.
         """
         try:
             code = self._started().wait(timeout_seconds)
         except subprocess.TimeoutExpired:
             raise LocalMemberError(
-                f"member {self.name} did not end in {timeout_seconds} s; its output:\n{self.output}"
+                f"member {self.name} did not exit within {timeout_seconds} s;"
+                f" output:\n{self.output}"
             ) from None
         self._reap()
         return code
@@ -180,22 +250,24 @@ class LocalMember(AnyMember):
         self._started().wait()
         assert self._output is not None
         self._output.join()
-        self._end_if_forgotten()
+        self._finalizer()
 
 
-def _end(process: subprocess.Popen[str], guard: Guard) -> None:
-    """Kill the process of a member that was never closed, at the latest when Python exits."""
+def _terminate(process: subprocess.Popen[str], guard: Guard) -> None:
+    """Kill and reap a member process, even if its member object is never closed."""
     process.kill()
     process.wait()
     guard.release()
 
 
 def _server_command() -> list[str]:
-    if getattr(sys, "frozen", False):  # sys.executable is the program itself
-        told = "give binary=, or use LocalCluster(size=1), whose members need no process"
-        raise LocalMemberError(f"a frozen program has no Python to start a member with: {told}")
+    if getattr(sys, "frozen", False):  # sys.executable is the application, not an interpreter
+        raise LocalMemberError(
+            "cannot start the bundled server as a subprocess of a frozen application;"
+            " pass binary=, or use LocalCluster(size=1), which runs in this process"
+        )
     return [sys.executable, "-m", __name__.partition(".local.")[0]]
 
 
-def _is_flag(variable: str) -> bool:
+def _is_etcd_variable(variable: str) -> bool:
     return variable.startswith("ETCD_")

@@ -1,7 +1,8 @@
 """A TCP proxy that can delay or hold back each direction of a connection, or reset it.
 
-Bytes are never dropped, which would corrupt the stream, but held back, as in a network that loses
-packets and resends them. Not thread-safe: everything runs on one event loop.
+Dropping bytes would corrupt the stream, so the proxy holds them back instead. To the application,
+that looks like packet loss and retransmission. The classes are not thread-safe and must run on one
+event loop.
 """
 
 from __future__ import annotations
@@ -32,25 +33,25 @@ def check_delay(seconds: float) -> None:
 
 
 class Side(asyncio.Protocol):
-    """One end of a proxied connection, which forwards the data it reads to the other side.
+    """One socket of a proxied connection. It forwards the data that it reads to the other side.
 
-    Invariant: it reads iff it is not held and the other side accepts data (or is not connected yet
-    and the buffer has room).
+    Invariant: a side reads if and only if it is not held and the other side can take the data.
+    Until the other side is connected, a bounded buffer takes its place.
     """
 
     def __init__(self, connection: Connection) -> None:
         self.bytes_read = 0
         self.is_held = False
         self.delay_seconds = 0.0
-        """How much later the other side gets what this one reads."""
-        self._late: deque[tuple[float, bytes]] = deque()
-        """Delayed data, and when it came."""
+        """The delay before data read from this side is written to the other side."""
+        self._delayed: deque[tuple[float, bytes]] = deque()
+        """Delayed chunks with their arrival times."""
         self._timer: asyncio.TimerHandle | None = None
-        """Forwards the delayed data. Always set while there is some, unless the side is held."""
+        """The timer for the next delayed chunk. It is set if there is one, unless held."""
         self._connection = connection
         self._transport: asyncio.Transport | None = None
         self._early = bytearray()
-        self._is_clogged = False
+        self._has_backpressure = False
         self._is_joined = False
         self._at_eof = False
         self._end: tuple[Exception | None] | None = None
@@ -66,30 +67,30 @@ class Side(asyncio.Protocol):
 
     @property
     def port(self) -> int | None:
-        """The remote port; None if the connection has ended."""
+        """The remote port, or None after the connection has closed."""
         if self._transport is None:
             return None
         number: int = self._transport.get_extra_info("peername")[1]
         return number
 
     def hold(self, held: bool) -> None:
-        """Stop reading and forwarding, or continue, also with an end that came in the meantime."""
+        """Suspend or resume forwarding. Resuming also forwards a close that was held back."""
         self.is_held = held
-        self._read_or_not()
-        self._forward_late()
+        self._update_reading()
+        self._forward_delayed()
         if not held and self._end is not None:
             self._forward_end()
 
     def join(self) -> None:
-        """Forward the buffered data, and all further data from now on."""
+        """Flush the early data to the other side, and start forwarding."""
         self._is_joined = True
         if self._early:
             self._forward(bytes(self._early))
             self._early.clear()
         if self._at_eof:
-            self._forward_late(all_of_it=True)
+            self._forward_delayed(flush=True)
             self._other.write_eof()
-        self._read_or_not()
+        self._update_reading()
 
     def write(self, data: bytes) -> None:
         if self._transport is not None and not self._transport.is_closing():
@@ -118,7 +119,7 @@ class Side(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
-        # Nagle's algorithm would hold a response back until the previous frame is acknowledged
+        # Nagle's algorithm would hold a response back until the previous frame is acknowledged.
         with suppress(OSError):
             connection: socket.socket = transport.get_extra_info("socket")
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -130,14 +131,14 @@ class Side(asyncio.Protocol):
             self._forward(data)
             return
         self._early += data
-        self._read_or_not()
+        self._update_reading()
         self._connection.changed.set()
 
     def eof_received(self) -> bool:
         self._at_eof = True
         self._connection.changed.set()
         if self._is_joined:
-            self._forward_late(all_of_it=True)
+            self._forward_delayed(flush=True)
             self._other.write_eof()
             if self._other._at_eof:
                 self._connection.close()
@@ -151,42 +152,44 @@ class Side(asyncio.Protocol):
             self._forward_end()
 
     def pause_writing(self) -> None:
-        self._other._clog(True)
+        self._other._set_backpressure(True)
 
     def resume_writing(self) -> None:
-        self._other._clog(False)
+        self._other._set_backpressure(False)
 
     def _forward(self, data: bytes) -> None:
-        if not self.delay_seconds and not self._late:
+        if not self.delay_seconds and not self._delayed:
             self._other.write(data)
             return
-        self._late.append((asyncio.get_running_loop().time(), data))
+        self._delayed.append((asyncio.get_running_loop().time(), data))
         if self._timer is None:
-            self._forward_late()
+            self._forward_delayed()
 
-    def _forward_late(self, *, all_of_it: bool = False) -> None:
-        """Forward the delayed data that is due; at the end of the connection, all of it."""
+    def _forward_delayed(self, *, flush: bool = False) -> None:
+        """Forward the delayed chunks that are due, or all of them if the stream has ended."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        if self.is_held or not self._late:
+        if self.is_held or not self._delayed:
             return
         loop = asyncio.get_running_loop()
-        latest = math.inf if all_of_it else loop.time() - self.delay_seconds
-        while self._late and self._late[0][0] <= latest:
-            self._other.write(self._late.popleft()[1])
-        if self._late:
-            self._timer = loop.call_at(self._late[0][0] + self.delay_seconds, self._forward_late)
+        cutoff = math.inf if flush else loop.time() - self.delay_seconds
+        while self._delayed and self._delayed[0][0] <= cutoff:
+            self._other.write(self._delayed.popleft()[1])
+        if self._delayed:
+            self._timer = loop.call_at(
+                self._delayed[0][0] + self.delay_seconds, self._forward_delayed
+            )
 
-    def _clog(self, clogged: bool) -> None:
-        self._is_clogged = clogged
-        self._read_or_not()
+    def _set_backpressure(self, active: bool) -> None:
+        self._has_backpressure = active
+        self._update_reading()
 
-    def _read_or_not(self) -> None:
+    def _update_reading(self) -> None:
         if self._transport is None or self._transport.is_closing() or self._at_eof:
             return
         has_room = self._is_joined or len(self._early) < _MAX_EARLY_BYTES
-        wanted = has_room and not self.is_held and not self._is_clogged
+        wanted = has_room and not self.is_held and not self._has_backpressure
         if wanted and not self._transport.is_reading():
             self._transport.resume_reading()
         elif not wanted and self._transport.is_reading():
@@ -195,18 +198,18 @@ class Side(asyncio.Protocol):
     def _forward_end(self) -> None:
         assert self._end is not None
         (error,) = self._end
-        self._forward_late(all_of_it=True)
+        self._forward_delayed(flush=True)
         self._connection.lost(self, error)
 
 
 class Connection:
-    """A proxied connection, with a side to the caller and one to the target."""
+    """A proxied connection, with one side facing the caller and one facing the target."""
 
     def __init__(self, proxy: Proxy) -> None:
         self.caller = Side(self)
         self.target = Side(self)
         self.changed = asyncio.Event()
-        """Set when data from the caller has arrived, or the connection has ended."""
+        """Set when early data or EOF arrives, or when the connection closes."""
         self.is_over = False
         self._proxy = proxy
 
@@ -214,12 +217,12 @@ class Connection:
         return self.target if side is self.caller else self.caller
 
     def made(self, side: Side) -> None:
-        """A side is connected."""
+        """Register the connection with the proxy once the caller's side is connected."""
         if side is self.caller:
             self._proxy.opened(self)
 
     def lost(self, side: Side, error: Exception | None) -> None:
-        """A side has ended: close or reset the other one as well."""
+        """Propagate one side's close or reset to the other side."""
         self.is_over = True
         if error is None:
             self.other(side).close()
@@ -241,7 +244,7 @@ class Connection:
             side.reset()
 
     async def reach(self, port: int) -> None:
-        """Connect to the target, and begin to forward data. Raises OSError."""
+        """Connect to the target and start forwarding. Raises ``OSError``."""
         loop = asyncio.get_running_loop()
         await loop.create_connection(lambda: self.target, HOST, port)
         if self.is_over:
@@ -252,10 +255,11 @@ class Connection:
 
 
 class Proxy:
-    """A port that forwards connections to ``target_port``.
+    """A listener that forwards connections to ``target_port``.
 
-    ``admit`` returns when a connection may be forwarded, or closes it; it can read the caller's
-    first bytes in ``connection.caller.early``. ``on_closed`` is called when a connection has ended.
+    Each new connection waits for ``admit``, which may inspect the caller's first bytes in
+    ``connection.caller.early`` and may close the connection. ``on_closed`` is called once for each
+    connection that ends.
     """
 
     def __init__(
@@ -269,21 +273,21 @@ class Proxy:
         (self.port,) = self._reserved.numbers
         self.connections: set[Connection] = set()
         self.accepted = 0
-        """How many connections were accepted so far."""
+        """The total number of accepted connections."""
         self._admit = admit
         self._listener: ProtocolServer | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._on_closed = on_closed
 
     async def listen(self) -> None:
-        """Accept connections."""
+        """Start accepting connections."""
         if self._listener is None:
             listener = await bind(HOST, self.port)
             self._listener = ProtocolServer(lambda: Connection(self).caller)
             self._listener.serve(listener)
 
     async def refuse(self) -> None:
-        """Stop accepting connections. The port stays reserved, so that no other server gets it."""
+        """Stop accepting connections, but keep the port reserved against other servers."""
         if self._listener is not None:
             listener, self._listener = self._listener, None
             await listener.close()
@@ -301,10 +305,10 @@ class Proxy:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        await asyncio.sleep(0)  # for the transports to close their sockets
+        await asyncio.sleep(0)  # let the transports close their sockets
 
     def opened(self, connection: Connection) -> None:
-        """A caller has connected."""
+        """Start serving a new connection."""
         self.accepted += 1
         self.connections.add(connection)
         task = asyncio.ensure_future(self._serve(connection))
@@ -312,7 +316,7 @@ class Proxy:
         task.add_done_callback(self._tasks.discard)
 
     def closed(self, connection: Connection) -> None:
-        """A connection has ended."""
+        """Unregister a connection that has ended."""
         if connection in self.connections:
             self.connections.discard(connection)
             self._on_closed(connection)

@@ -1,15 +1,15 @@
-"""Pytest fixtures for tests that need an etcd; installed as a plugin, so no import is needed.
+"""Pytest fixtures that start local members and clusters. Pytest loads this plugin automatically.
 
-``etcd_member`` and ``etcd_cluster`` start a new one for each test. The marker ``etcd_options`` sets
-their options:
+``etcd_member`` and ``etcd_cluster`` are created for each test. Configure them with the
+``etcd_options`` marker:
 
     @pytest.mark.etcd_options("--max-txn-ops=10", size=5, processes=True)
     def test_something(etcd_cluster): ...
 
-``etcd_session_member`` and ``etcd_session_cluster`` are shared by all tests of a session. Override
-the fixture ``etcd_session_options`` in a ``conftest.py`` to set their options.
+``etcd_session_member`` and ``etcd_session_cluster`` are shared by all tests of a session. Configure
+them by overriding the ``etcd_session_options`` fixture in a ``conftest.py``.
 
-This module imports only pytest, because every run of pytest loads it.
+This module imports only pytest, because every pytest run loads it.
 """
 
 from __future__ import annotations
@@ -31,49 +31,49 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
         f"{MARKER}(*flags, size=3, processes=False, binary=None, binaries=None, partitions=False):"
-        " options of"
-        " etcd_member and etcd_cluster; see LocalCluster",
+        " LocalCluster arguments for the etcd_member and etcd_cluster fixtures",
     )
 
 
 @pytest.fixture
 def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
-    """A new cluster for this test, by default of three members."""
+    """Start a cluster for this test, with three members by default."""
     flags, options = _marked(request)
     yield from _cluster(*flags, **options)
 
 
 @pytest.fixture
 def etcd_member(request: pytest.FixtureRequest) -> Iterator[AnyMember]:
-    """A new member for this test, alone in its cluster."""
+    """Start a single-member cluster for this test, and return the member."""
     flags, options = _marked(request)
     yield from _member(*flags, **options)
 
 
 @pytest.fixture(scope="session")
 def etcd_session_options() -> Mapping[str, Any]:
-    """The options of the session's fixtures: arguments of ``LocalCluster``, with its flags as
-    ``flags``. Override this fixture to change them.
+    """Return the ``LocalCluster`` arguments for the session-scoped fixtures.
+
+    Override this fixture to change them. Put etcd flags under the ``flags`` key.
     """
     return {}
 
 
 @pytest.fixture(scope="session")
 def etcd_session_cluster(etcd_session_options: Mapping[str, Any]) -> Iterator[LocalCluster]:
-    """A cluster shared by all tests of the session; tests must leave it as it was."""
+    """Start a cluster that all tests share. Tests must undo their changes to it."""
     options = dict(etcd_session_options)
     yield from _cluster(*options.pop("flags", ()), **options)
 
 
 @pytest.fixture(scope="session")
 def etcd_session_member(etcd_session_options: Mapping[str, Any]) -> Iterator[AnyMember]:
-    """A member shared by all tests of the session; tests must leave it as it was."""
+    """Start a member that all tests share. Tests must undo their changes to it."""
     options = dict(etcd_session_options)
     yield from _member(*options.pop("flags", ()), **options)
 
 
 def _marked(request: pytest.FixtureRequest) -> tuple[tuple[str, ...], dict[str, Any]]:
-    """Combine the markers: flags add up, and the marker closest to the test sets an option."""
+    """Merge a test's markers. Flags accumulate, and the closest marker wins for each option."""
     flags: tuple[str, ...] = ()
     options: dict[str, Any] = {}
     for marker in request.node.iter_markers(MARKER):

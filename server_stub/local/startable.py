@@ -1,4 +1,4 @@
-"""Starting on entry to a ``with`` block, and closing at its end."""
+"""The context manager protocol shared by members and clusters."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Self
 
 
 class Startable(ABC):
-    """A context manager that is closed at the end, also when starting it fails."""
+    """A context manager that starts on entry, and closes on exit or after a failed start."""
 
     def __enter__(self) -> Self:
         try:
@@ -27,8 +27,8 @@ class Startable(ABC):
 
     @abstractmethod
     def start(self) -> Self:
-        """Start, and return when it is ready."""
+        """Start the resource and wait until it is ready."""
 
     @abstractmethod
     def close(self) -> None:
-        """Stop, and remove everything that was made."""
+        """Stop the resource and delete everything that it created."""

@@ -53,9 +53,9 @@ def test_members_listen_where_they_are_told_to() -> None:
     with LocalCluster(size=2, client_ports=[port]) as cluster:
         assert cluster[0].endpoint == f"127.0.0.1:{port}"
         assert put(cluster[1], b"k")
-        with pytest.raises(LocalMemberError, match=f"port {port} cannot be used: .*in use"):
+        with pytest.raises(LocalMemberError, match=f"cannot bind port {port}: .*in use"):
             LocalCluster(size=1, client_ports=[port])
-    with pytest.raises(LocalMemberError, match=r"2 client ports, but 1 member"):
+    with pytest.raises(LocalMemberError, match="got 2 for a cluster of 1"):
         LocalCluster(size=1, client_ports=[port, port + 1])
 
 

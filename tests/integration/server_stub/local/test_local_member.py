@@ -111,7 +111,7 @@ def test_a_frozen_program_does_not_start_itself_as_a_member(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(sys, "frozen", True, raising=False)
-    with pytest.raises(LocalMemberError, match=r"give binary=, or use LocalCluster\(size=1\)"):
+    with pytest.raises(LocalMemberError, match=r"pass binary=, or use LocalCluster\(size=1\)"):
         LocalMember()
 
 
@@ -125,13 +125,13 @@ def test_a_failed_call_can_be_pickled() -> None:
 
 
 def test_a_flag_is_a_string() -> None:
-    with pytest.raises(TypeError, match="not 10"):
+    with pytest.raises(TypeError, match="got 10"):
         LocalMember(10)  # type: ignore[arg-type]
 
 
 def test_a_failed_start_includes_the_output(binary: Path | None) -> None:
     member = LocalMember("--bogus", binary=binary)
-    with pytest.raises(LocalMemberError, match="exit code 2") as caught, member:
+    with pytest.raises(LocalMemberError, match="exited with code 2") as caught, member:
         pass
     assert "flag provided but not defined: -bogus" in str(caught.value)
     assert not member.data_dir.exists()
@@ -142,7 +142,7 @@ def test_a_member_that_is_never_ready_is_killed() -> None:
     member._command = ["/bin/sh", "-c", "echo waiting; exec sleep 60", "--"]
     member.launch()
     assert wait_until(lambda: "waiting" in member.output, 30)
-    with pytest.raises(LocalMemberError, match=r"not ready in 0\.5 s.*\n.*waiting"):
+    with pytest.raises(LocalMemberError, match=r"not ready within 0\.5 s.*\n.*waiting"):
         member.wait_until_ready(timeout_seconds=0.5)
     assert not member.is_alive
     member.close()
