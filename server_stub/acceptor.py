@@ -1,8 +1,8 @@
-"""Accepts connections without losing or leaking a socket, whenever it is closed.
+"""Listening sockets and an accept loop that can be closed at any time without leaking a socket.
 
-asyncio's own server does not manage that. Closed in the turn of the loop that accepts a connection,
-it leaves the socket to the garbage collector; closed during a TLS handshake, it still opens the
-connection afterwards.
+asyncio's server has two shutdown races. If it is closed in the loop iteration that accepts a
+connection, it leaves the socket to the garbage collector. If it is closed during a TLS handshake,
+it still opens the connection afterwards.
 """
 
 from __future__ import annotations
@@ -27,34 +27,41 @@ from .rate_limited_log import RateLimitedLog
 log = logging.getLogger(__name__)
 
 _BACKLOG: Final = 1024
-_ACCEPTED_AT_ONCE: Final = 32
-_OUT_OF_SOCKETS_SECONDS: Final = 0.1
+_ACCEPT_BATCH_SIZE: Final = 32
+_ACCEPT_BACKOFF_SECONDS: Final = 0.1
 _LOG_INTERVAL_SECONDS: Final = 30.0
 _FIRST_BYTE_SECONDS: Final = 60.0
-"""As long as asyncio waits for a TLS handshake."""
+"""The same as asyncio's TLS handshake timeout."""
 _TLS_HANDSHAKE: Final = b"\x16"
-"""How a record of a handshake begins, and no request of HTTP/1.1 or HTTP/2."""
-_RESERVED: Final = 150
-"""Descriptors that clients cannot use up: as many as etcd reserves."""
+"""The first byte of a TLS handshake record. No HTTP/1.1 or HTTP/2 request starts with it."""
+_RESERVED_DESCRIPTORS: Final = 150
+"""The number of file descriptors that client connections cannot use, as in etcd."""
 
 Receive = Callable[[socket.socket, str, ssl.SSLContext | None], None]
 
 
 def descriptors_for_clients() -> int:
-    """Return below which file descriptor connections of clients are accepted.
+    """Return the exclusive upper bound for the file descriptors of client connections.
 
-    The last 150 (or the last quarter, where there are few) are reserved: a member that cannot open
-    a file of its log has to stop.
+    The top 150 descriptors are reserved, or the top quarter if that is fewer, because a member that
+    cannot open a WAL segment has to shut down.
     """
     soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return sys.maxsize if soft == resource.RLIM_INFINITY else soft - min(_RESERVED, soft // 4)
+    return (
+        sys.maxsize
+        if soft == resource.RLIM_INFINITY
+        else soft - min(_RESERVED_DESCRIPTORS, soft // 4)
+    )
 
 
 async def bind(host: str, port: int) -> socket.socket:
-    """Open a listening socket, with SO_REUSEADDR and without SO_REUSEPORT: a port is not shared.
+    """Open a listening socket with SO_REUSEADDR. SO_REUSEPORT is off, so the port is exclusive.
 
-    A name is bound at one of its addresses, IPv4 if there is one, as Go does; no host means every
-    address. Raises OSError, naming the address.
+    Like Go, this binds only one address of a host name and prefers IPv4. An empty host binds all
+    addresses.
+
+    Raises:
+        OSError: The address cannot be resolved or bound. A bind error names the address.
     """
     if not host and socket.has_dualstack_ipv6():
         return socket.create_server(
@@ -68,9 +75,10 @@ async def bind(host: str, port: int) -> socket.socket:
 
 
 def bind_path(path: str) -> socket.socket:
-    """Open a listening unix socket; a file that a killed server has left is replaced.
+    """Open a listening Unix socket, replacing a stale socket file from a killed server.
 
-    Raises OSError, also if another server listens there.
+    Raises:
+        OSError: The path cannot be bound, for example because another server is listening on it.
     """
     if Path(path).is_socket():
         with socket.socket(socket.AF_UNIX) as probe, suppress(ConnectionRefusedError):
@@ -88,18 +96,18 @@ def bind_path(path: str) -> socket.socket:
 
 
 def socket_path(url: SplitResult) -> str:
-    """Return the file of a unix socket (``unix:///run/etcd.sock``); empty for other URLs."""
+    """Return the path in a URL such as ``unix:///run/etcd.sock``, or "" for other schemes."""
     return url.netloc + url.path if url.scheme in ("unix", "unixs") else ""
 
 
 def bound_to(listener: socket.socket) -> tuple[str, int]:
-    """Return where a socket listens: host and port, or the file of a unix socket and 0."""
+    """Return a listener's host and port. For a Unix socket, return its path and 0."""
     bound = listener.getsockname()
     return (bound, 0) if isinstance(bound, str) else (bound[0], bound[1])
 
 
 def close_listener(listener: socket.socket) -> None:
-    """Close a listening socket; a unix socket leaves no file."""
+    """Close a listening socket, and delete its file if it is a Unix socket."""
     if listener.family == socket.AF_UNIX:
         with suppress(OSError):
             os.unlink(listener.getsockname())
@@ -107,13 +115,16 @@ def close_listener(listener: socket.socket) -> None:
 
 
 class Acceptor:
-    """Accepts on listening sockets; passes each connection to ``receive``, which then owns it."""
+    """An accept loop that hands the ownership of each new socket to a callback."""
 
     def __init__(self, receive: Receive, descriptors: Callable[[], int] | None = None) -> None:
-        """``receive`` gets a socket, the caller's address (``host:port``) and the port's TLS.
+        """Create an acceptor on the running event loop.
 
-        A connection whose descriptor is not below ``descriptors()`` is closed at once. The kernel
-        gives the lowest free descriptor, so those above stay free for files, however many call.
+        Args:
+            receive: Called with the socket, the remote ``host:port`` and the TLS context.
+            descriptors: Returns the exclusive upper bound for an accepted socket's descriptor.
+                Other connections are closed immediately. The kernel assigns the lowest free
+                descriptor, so the higher ones stay available for files under any load.
         """
         self._loop = asyncio.get_running_loop()
         self._receive = receive
@@ -122,7 +133,7 @@ class Acceptor:
         self._limited_log = RateLimitedLog(log, _LOG_INTERVAL_SECONDS, self._loop.time)
 
     def add(self, listener: socket.socket, tls: ssl.SSLContext | None = None) -> None:
-        """Accept on this socket too; ``close`` closes it."""
+        """Start accepting on ``listener``, and take ownership of it."""
         listener.setblocking(False)
         self._listeners.append(listener)
         self._resume(listener, tls)
@@ -139,33 +150,35 @@ class Acceptor:
             self._loop.add_reader(listener, self._accept, listener, tls)
 
     def _accept(self, listener: socket.socket, tls: ssl.SSLContext | None) -> None:
-        for _ in range(_ACCEPTED_AT_ONCE):
+        for _ in range(_ACCEPT_BATCH_SIZE):
             try:
                 accepted, caller = listener.accept()
             except (BlockingIOError, InterruptedError, ConnectionAbortedError):
                 return
             except OSError as error:
-                where = _text(listener.getsockname())
-                self._limited_log.log(where, "cannot accept connections at %s: %s", where, error)
+                address = _format_address(listener.getsockname())
+                self._limited_log.log(
+                    address, "cannot accept connections at %s: %s", address, error
+                )
                 self._loop.remove_reader(listener)
-                self._loop.call_later(_OUT_OF_SOCKETS_SECONDS, self._resume, listener, tls)
+                self._loop.call_later(_ACCEPT_BACKOFF_SECONDS, self._resume, listener, tls)
                 return
             if self._descriptors is not None and accepted.fileno() >= self._descriptors():
                 accepted.close()
-                self._log_too_many(_text(listener.getsockname()))
+                self._log_too_many(_format_address(listener.getsockname()))
                 continue
             accepted.setblocking(False)
-            self._receive(accepted, _text(caller), tls)
+            self._receive(accepted, _format_address(caller), tls)
 
-    def _log_too_many(self, where: str) -> None:
-        text = "closed a new connection at %s: too many are open"
-        self._limited_log.log((where, "many"), text, where)
+    def _log_too_many(self, address: str) -> None:
+        text = "rejected a connection at %s: too many open connections"
+        self._limited_log.log((address, "many"), text, address)
 
 
 class ProtocolServer:
-    """Serves each accepted connection with a protocol from ``make_protocol``.
+    """A server that attaches a protocol from ``make_protocol`` to each accepted connection.
 
-    ``descriptors`` limits how many are accepted, see :class:`Acceptor`.
+    ``descriptors`` limits the number of connections, as described for :class:`Acceptor`.
     """
 
     def __init__(
@@ -175,7 +188,7 @@ class ProtocolServer:
     ) -> None:
         self._make_protocol = make_protocol
         self._acceptor = Acceptor(self._receive, descriptors)
-        self._acceptor_of_both = Acceptor(self._receive_either, descriptors)
+        self._sniffing_acceptor = Acceptor(self._receive_and_sniff, descriptors)
         self._handshakes: dict[asyncio.Task[None], socket.socket] = {}
         self._limited_log = RateLimitedLog(log, _LOG_INTERVAL_SECONDS, time.monotonic)
         self._is_closed = False
@@ -187,46 +200,46 @@ class ProtocolServer:
         *,
         also_plain: bool = False,
     ) -> None:
-        """Accept on this socket, with ``also_plain`` callers without TLS, too.
+        """Start accepting on ``listener``, and take ownership of it.
 
-        ``close`` closes it.
+        With ``also_plain``, the listener accepts both TLS and plaintext connections.
         """
-        (self._acceptor_of_both if also_plain else self._acceptor).add(listener, tls)
+        (self._sniffing_acceptor if also_plain else self._acceptor).add(listener, tls)
 
     async def close(self) -> None:
-        """Stop accepting. When it returns, no new connection begins.
+        """Stop accepting connections. No new connection is opened after this returns.
 
-        Unfinished handshakes are dropped; open connections stay with their protocols.
+        Handshakes in progress are aborted. Established connections stay open.
         """
         self._is_closed = True
         self._acceptor.close()
-        self._acceptor_of_both.close()
+        self._sniffing_acceptor.close()
         for accepted in self._handshakes.values():
-            with suppress(OSError):  # the other side may have closed it
-                accepted.shutdown(socket.SHUT_RDWR)  # which ends a handshake
+            with suppress(OSError):  # the client may have disconnected
+                accepted.shutdown(socket.SHUT_RDWR)  # aborts the handshake
         if self._handshakes:
             await asyncio.wait(self._handshakes)
 
     def _receive(self, accepted: socket.socket, caller: str, tls: ssl.SSLContext | None) -> None:
         self._start(accepted, self._handshake(accepted, caller, tls))
 
-    def _receive_either(
+    def _receive_and_sniff(
         self, accepted: socket.socket, caller: str, tls: ssl.SSLContext | None
     ) -> None:
-        self._start(accepted, self._chosen_handshake(accepted, caller, tls))
+        self._start(accepted, self._sniff_and_handshake(accepted, caller, tls))
 
     def _start(self, accepted: socket.socket, handshake: Coroutine[Any, Any, None]) -> None:
         task = asyncio.ensure_future(handshake)
         self._handshakes[task] = accepted
         task.add_done_callback(self._handshakes.pop)
 
-    async def _chosen_handshake(
+    async def _sniff_and_handshake(
         self, accepted: socket.socket, caller: str, tls: ssl.SSLContext | None
     ) -> None:
-        """Use TLS if the caller begins with it. In every protocol here the caller speaks first."""
+        """Detect TLS from the first byte. The client sends first in every supported protocol."""
         try:
             async with asyncio.timeout(_FIRST_BYTE_SECONDS):
-                first = await _first_byte(accepted)
+                first = await _peek_first_byte(accepted)
         except (OSError, TimeoutError):
             first = b""
         if first:
@@ -244,18 +257,18 @@ class ProtocolServer:
             transport, _ = await asyncio.get_running_loop().connect_accepted_socket(
                 self._make_protocol, accepted, ssl=tls
             )
-        except OSError as error:  # also TLS errors
+        except OSError as error:  # includes ssl.SSLError
             host = caller.rpartition(":")[0]
-            said = {"remote-addr": caller, "error": str(error)}
+            fields = {"remote-addr": caller, "error": str(error)}
             text = "rejected connection on client endpoint"
-            self._limited_log.log(host, text, extra=lambda: said)
+            self._limited_log.log(host, text, extra=lambda: fields)
             return
         if self._is_closed:
             transport.abort()
 
 
-async def _first_byte(accepted: socket.socket) -> bytes:
-    """Wait for the first byte, which stays to be read; empty if there will be none."""
+async def _peek_first_byte(accepted: socket.socket) -> bytes:
+    """Wait for the first byte and return it without consuming it. Return b"" at EOF."""
     loop = asyncio.get_running_loop()
     readable = asyncio.Event()
     loop.add_reader(accepted, readable.set)
@@ -266,5 +279,5 @@ async def _first_byte(accepted: socket.socket) -> bytes:
     return accepted.recv(1, socket.MSG_PEEK)
 
 
-def _text(address: tuple[str, int] | str) -> str:
+def _format_address(address: tuple[str, int] | str) -> str:
     return address if isinstance(address, str) else f"{address[0]}:{address[1]}"

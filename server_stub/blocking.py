@@ -1,4 +1,4 @@
-"""Runs blocking work in a thread, and waits for its end even when cancelled."""
+"""Cancellation-safe execution of blocking work in a thread."""
 
 from __future__ import annotations
 
@@ -11,10 +11,13 @@ T = TypeVar("T")
 
 
 async def in_thread(work: Callable[[], T], *, cancelled: threading.Event | None = None) -> T:
-    """Run ``work`` in a thread. A cancellation is raised only when the thread is done.
+    """Run ``work`` in a thread, and defer any cancellation until the thread has finished.
 
-    So cleaning up afterwards never races with the thread for the same file. ``cancelled`` is set
-    then, for long work that can end early.
+    The caller's cleanup therefore never races with the thread, for example over a file.
+
+    Args:
+        work: The blocking function.
+        cancelled: An event that is set on cancellation, so that long work can stop early.
     """
     working = asyncio.ensure_future(asyncio.to_thread(work))
     try:
@@ -24,5 +27,5 @@ async def in_thread(work: Callable[[], T], *, cancelled: threading.Event | None 
             cancelled.set()
         await asyncio.wait({working})
         if not working.cancelled():
-            working.exception()  # retrieved, so that asyncio does not log it
+            working.exception()  # mark it as retrieved, so that asyncio does not log it
         raise

@@ -1,4 +1,4 @@
-"""Which certificates callers may have, beyond being signed by the right authority."""
+"""Checks on client certificates beyond chain validation: allowed names and revocation."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any, Final
 
 
 class RevocationList:
-    """The serial numbers in a file of revoked certificates, read again when it changes."""
+    """A certificate revocation list (CRL) that is reloaded when its file changes."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -18,16 +18,21 @@ class RevocationList:
         self._revoked: frozenset[int] = frozenset()
 
     def has(self, serial_number: int) -> bool:
-        """Return whether a certificate is revoked. Raises ``OSError``, ``ValueError``."""
+        """Return whether a serial number is revoked.
+
+        Raises:
+            OSError: The file cannot be read.
+            ValueError: The file is not a valid CRL.
+        """
         found = self.path.stat()
         version = found.st_mtime_ns, found.st_size
         if version != self._version:
-            self._revoked = _serial_numbers_in(self.path.read_bytes())
+            self._revoked = _parse_crl(self.path.read_bytes())
             self._version = version
         return serial_number in self._revoked
 
 
-def _serial_numbers_in(crl: bytes) -> frozenset[int]:
+def _parse_crl(crl: bytes) -> frozenset[int]:
     from cryptography import x509
 
     load = x509.load_pem_x509_crl if crl.startswith(b"-----") else x509.load_der_x509_crl
@@ -36,25 +41,26 @@ def _serial_numbers_in(crl: bytes) -> frozenset[int]:
 
 @dataclass(frozen=True, slots=True)
 class CallerRules:
-    """The rules of one port; the empty ones allow every certificate."""
+    """The client certificate rules of one port. The defaults allow every certificate."""
 
     common_names: frozenset[str] = frozenset()
-    """A certificate must have one of them as its common name; empty: any."""
+    """The allowed common names. An empty set allows any."""
     hostnames: frozenset[str] = frozenset()
-    """A certificate must be for one of them; empty: any."""
+    """Host names or IP addresses of which the certificate must match one. Empty allows any."""
     revoked: RevocationList | None = field(default=None, compare=False)
 
     def problem(self, certificate: Mapping[str, Any] | None) -> str:
-        """Return why a caller is refused; empty if it is not.
+        """Return the reason to reject a client, or "" to accept it.
 
-        ``certificate`` is what ``ssl`` says of a verified one; None or empty: the caller has none,
-        which only a name that it must have speaks against.
+        Args:
+            certificate: A verified certificate from ``getpeercert()``. It is None or empty if the
+                client sent none, which is rejected only if names or hosts are restricted.
         """
         certificate = certificate or {}
         if self.common_names and common_name(certificate) not in self.common_names:
-            return "the certificate is for a name that is not allowed"
-        if self.hostnames and not any(_is_for(certificate, name) for name in self.hostnames):
-            return "the certificate is for a host that is not allowed"
+            return "the certificate's common name is not allowed"
+        if self.hostnames and not any(_matches_host(certificate, name) for name in self.hostnames):
+            return "the certificate does not match any allowed host name"
         if self.revoked is None or not certificate:
             return ""
         try:
@@ -68,23 +74,23 @@ ANY_CALLER: Final = CallerRules()
 
 
 def common_name(certificate: Mapping[str, Any]) -> str:
-    """Return the common name in a certificate; empty if it has none."""
+    """Return a certificate's common name, or "" if it has none."""
     names = dict(part for group in certificate.get("subject", ()) for part in group)
     return str(names.get("commonName", ""))
 
 
-def _is_for(certificate: Mapping[str, Any], hostname: str) -> bool:
-    """Return whether a certificate names a host, perhaps by a wildcard for its first label."""
-    names = [(kind, _plain(name)) for kind, name in certificate.get("subjectAltName", ())]
-    wanted = _plain(hostname)
+def _matches_host(certificate: Mapping[str, Any], hostname: str) -> bool:
+    """Return whether a subject alternative name matches. A wildcard covers one leading label."""
+    names = [(kind, _normalize(name)) for kind, name in certificate.get("subjectAltName", ())]
+    wanted = _normalize(hostname)
     if isinstance(wanted, str):
         _, _, domain = wanted.partition(".")
         return ("DNS", wanted) in names or ("DNS", f"*.{domain}") in names
     return ("IP Address", wanted) in names
 
 
-def _plain(name: str) -> str | IPv4Address | IPv6Address:
-    """Return an address that equals its other spellings, or a name in lower case."""
+def _normalize(name: str) -> str | IPv4Address | IPv6Address:
+    """Normalize a name for comparison by parsing an IP address or lowercasing a host name."""
     try:
         return ip_address(name)
     except ValueError:

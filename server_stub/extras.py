@@ -1,4 +1,4 @@
-"""The packages that only the server needs: the extra ``server``."""
+"""The installation hint for the ``server`` extra."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _PACKAGE: Final = __name__.partition(".")[0]
 
 
 def how_to_install(error: BaseException | None) -> str:
-    """Return how to install the package that could not be imported; empty for other errors."""
+    """Return an installation hint if ``error`` is a missing dependency, and "" otherwise."""
     if not isinstance(error, ModuleNotFoundError) or (error.name or _PACKAGE).startswith(_PACKAGE):
         return ""
-    return f"install what the server needs: {install('server')}"
+    return f"install the server's dependencies: {install('server')}"

@@ -1,6 +1,6 @@
-"""Booleans and durations as Go reads and writes them, and so etcd and etcdctl.
+"""Booleans and durations in Go's syntax, as used by the flags of etcd and etcdctl.
 
-What reads takes the text of a value, and raises ``ValueError`` with the reason.
+The parsers raise ``ValueError`` with a reason for the caller to include in its message.
 """
 
 from __future__ import annotations
@@ -27,16 +27,16 @@ _MAX_DURATION_SECONDS: Final = 2**63 / 1e9
 
 
 def boolean(value: str) -> bool:
-    """A boolean in one of Go's spellings."""
+    """Parse a boolean like Go's ``strconv.ParseBool``."""
     if value in _TRUE:
         return True
     if value in _FALSE:
         return False
-    raise ValueError("not a boolean (true or false)")
+    raise ValueError("not a boolean; use true or false")
 
 
 def duration(value: str) -> float:
-    """A duration as Go writes it ("100ms", "1h2m3.5s", "-1s", "0"), in seconds."""
+    """Parse a Go duration such as "100ms", "1h2m3.5s", "-1s" or "0" into seconds."""
     unsigned_text = value[1:] if value[:1] in ("+", "-") else value
     if unsigned_text == "0":
         return 0.0
@@ -52,14 +52,14 @@ def duration(value: str) -> float:
         )
         position = part.end()
     if not unsigned_text or position != len(unsigned_text):
-        raise ValueError('not a duration (like "100ms" or "1h30m")')
+        raise ValueError('not a duration; use a value such as "100ms" or "1h30m"')
     if total >= _MAX_DURATION_SECONDS:
-        raise ValueError("the duration is too long")
+        raise ValueError("duration is out of range")
     return float(-total if value[0] == "-" else total)
 
 
 def duration_text(seconds: float) -> str:
-    """Write a duration as Go does: "100ms", "1m0s", "1h0m0.5s"."""
+    """Format seconds as a Go duration, such as "100ms", "1m0s" or "1h0m0.5s"."""
     whole = round(seconds * 10**9)
     for unit, length in (("ns", 1), ("µs", 10**3), ("ms", 10**6)):
         if 0 < abs(whole) < length * 1000:

@@ -1,4 +1,4 @@
-"""The server's own logs: structured, one line each, to where ``--log-outputs`` says."""
+"""Structured logging for the server, configured by etcd's ``--log-*`` flags."""
 
 from __future__ import annotations
 
@@ -19,13 +19,16 @@ _LEVELS: Final = {
     "panic": logging.CRITICAL,
     "fatal": logging.CRITICAL,
 }
-_MOST_BACKUPS: Final = 1000
-"""Old log files that are kept if all are wanted."""
-_ETCDS_NAMES: Final = {"warning": "warn", "critical": "fatal"}
+_MAX_BACKUPS: Final = 1000
+"""The number of rotated files to keep when there is no limit. The handler requires a number."""
+_ETCD_LEVEL_NAMES: Final = {"warning": "warn", "critical": "fatal"}
 _PACKAGE: Final = __name__.rpartition(".")[0]
-_OF_EVERY_RECORD: Final = {*vars(logging.makeLogRecord({})), "asctime", "message", "taskName"}
-_MORE: Final = "more"
-"""An extra whose items are fields of the line: any name can be one, also those of a record."""
+_RECORD_ATTRIBUTES: Final = {*vars(logging.makeLogRecord({})), "asctime", "message", "taskName"}
+_FIELDS_KEY: Final = "more"
+"""The key of an ``extra`` mapping whose items become top-level fields.
+
+This allows field names that ``LogRecord`` reserves, such as "name".
+"""
 
 
 def configure(
@@ -36,13 +39,19 @@ def configure(
     file_bytes: int = 0,
     backups: int = 0,
 ) -> None:
-    """Send the logs of this package, and warnings of others, to ``outputs``.
+    """Send the server's logs, and warnings from other packages, to ``outputs``.
 
-    ``outputs`` are "default" and "stderr", "stdout", or paths of files to append to. A file that
-    has reached ``file_bytes`` is renamed and a new one begun; ``backups`` of them are kept. Raises
-    ``OSError`` when a file cannot be opened.
+    Args:
+        level: One of etcd's log levels.
+        log_format: "console" for human-readable lines. Any other value selects JSON.
+        outputs: "stderr", "default" (also stderr), "stdout", or paths of files to append to.
+        file_bytes: The size at which a file is rotated. 0 disables rotation.
+        backups: The number of rotated files to keep. 0 keeps up to 1,000.
+
+    Raises:
+        OSError: A file cannot be opened.
     """
-    formatter = _console() if log_format == "console" else JsonLines()
+    formatter = _console_formatter() if log_format == "console" else JsonLines()
     root = logging.getLogger()
     for output in dict.fromkeys("stderr" if each == "default" else each for each in outputs):
         handler = _handler(output, file_bytes, backups)
@@ -53,16 +62,18 @@ def configure(
 
 
 class JsonLines(logging.Formatter):
-    """One JSON object per line: level, time and message under etcd's names, then the extras."""
+    """A formatter for JSON lines with etcd's ``level``, ``ts`` and ``msg`` fields, plus extras."""
 
     def format(self, record: logging.LogRecord) -> str:
         level = record.levelname.lower()
-        extras = {name: each for name, each in vars(record).items() if name not in _OF_EVERY_RECORD}
+        extras = {
+            name: each for name, each in vars(record).items() if name not in _RECORD_ATTRIBUTES
+        }
         line = {
-            "level": _ETCDS_NAMES.get(level, level),
-            "ts": _time_of(record),
+            "level": _ETCD_LEVEL_NAMES.get(level, level),
+            "ts": _timestamp(record),
             "msg": record.getMessage(),
-            **extras.pop(_MORE, {}),
+            **extras.pop(_FIELDS_KEY, {}),
             **extras,
         }
         if record.exc_info:
@@ -76,31 +87,31 @@ def _handler(output: str, file_bytes: int, backups: int) -> logging.Handler:
     if output == "stdout":
         return logging.StreamHandler(sys.stdout)
     if file_bytes:
-        kept = backups or _MOST_BACKUPS
+        kept = backups or _MAX_BACKUPS
         return RotatingFileHandler(output, maxBytes=file_bytes, backupCount=kept)
     return logging.FileHandler(output)
 
 
-def _console() -> logging.Formatter:
-    """Return the formatter for people; structlog is loaded only for this format."""
+def _console_formatter() -> logging.Formatter:
+    """Build the human-readable formatter. Only this format imports structlog."""
     import structlog
 
-    def timed(_logger: Any, _method: str, event: Any) -> Any:
-        event["ts"] = _time_of(event["_record"])
-        more = event.pop(_MORE, {})
+    def add_fields(_logger: Any, _method: str, event: Any) -> Any:
+        event["ts"] = _timestamp(event["_record"])
+        more = event.pop(_FIELDS_KEY, {})
         return {**event, **more}
 
     return structlog.stdlib.ProcessorFormatter(
         foreign_pre_chain=[structlog.stdlib.add_log_level, structlog.stdlib.ExtraAdder()],
         processors=[
-            timed,
+            add_fields,
             structlog.stdlib.ProcessorFormatter.remove_processors_meta,
             structlog.dev.ConsoleRenderer(colors=False),
         ],
     )
 
 
-def _time_of(record: logging.LogRecord) -> str:
-    """Return the time of a record, the same in every output."""
+def _timestamp(record: logging.LogRecord) -> str:
+    """Format a record's creation time, so that all outputs show the same timestamp."""
     created = datetime.fromtimestamp(record.created, UTC)
     return created.isoformat(timespec="milliseconds").replace("+00:00", "Z")

@@ -1,4 +1,4 @@
-"""Work that is cancelled if something else happens first."""
+"""A race between some work and the condition that cancels it."""
 
 from __future__ import annotations
 
@@ -8,9 +8,13 @@ from typing import Any
 
 
 async def completes(work: Awaitable[Any], *, before: Awaitable[Any]) -> bool:
-    """Await `work`, and cancel it once `before` is done; return whether it completed.
+    """Await ``work``, and cancel it if ``before`` finishes first.
 
-    Raises what either raises, `before` first. Neither runs any more when this returns.
+    Both have finished when this function returns. An exception from either one propagates, and
+    the one from ``before`` takes precedence.
+
+    Returns:
+        Whether ``work`` completed.
     """
     working, stopping = asyncio.ensure_future(work), asyncio.ensure_future(before)
     try:

@@ -1,4 +1,4 @@
-"""A log that limits how often a line repeats, for errors that clients and peers cause."""
+"""Rate-limited logging for errors that clients and peers can trigger repeatedly."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ _MAX_KEYS: Final = 256
 
 
 class RateLimitedLog:
-    """Logs ``most`` lines per key and interval, and how many it left out in between."""
+    """A logger that emits at most ``max_lines`` per key and interval, and counts the rest."""
 
     def __init__(
         self,
         log: logging.Logger,
         every_seconds: float,
         now: Callable[[], float],
-        most: int = 1,
+        max_lines: int = 1,
     ) -> None:
         self._log = log
         self._every_seconds = every_seconds
         self._now = now
-        self._most = most
+        self._max_lines = max_lines
         self._logged: dict[object, tuple[float, int, int]] = {}
-        """By key: when its interval began, its lines since, and how many were left out."""
+        """Each key's interval start, lines logged in the interval, and lines suppressed."""
 
     def log(
         self,
@@ -34,21 +34,21 @@ class RateLimitedLog:
         level: int = logging.WARNING,
         extra: Callable[[], Mapping[str, object]] = dict,
     ) -> None:
-        """Log a line, unless enough with this ``key`` were logged within the interval.
+        """Log a line unless ``key`` has reached its limit for the current interval.
 
-        ``extra`` returns its further fields, and is not called for a line that is left out.
+        ``extra`` returns additional fields. It is not called for a suppressed line.
         """
         now = self._now()
-        began, lines, left_out = self._logged.get(key, (now, 0, 0))
-        if now - began >= self._every_seconds:
-            began, lines = now, 0
-        if lines == self._most:
-            self._logged[key] = began, lines, left_out + 1
+        started, lines, suppressed = self._logged.get(key, (now, 0, 0))
+        if now - started >= self._every_seconds:
+            started, lines = now, 0
+        if lines == self._max_lines:
+            self._logged[key] = started, lines, suppressed + 1
             return
-        if left_out:
-            text += f" (and {left_out} times more since the last such line)"
+        if suppressed:
+            text += f" (similar messages suppressed: {suppressed})"
         self._logged.pop(key, None)
-        while len(self._logged) >= _MAX_KEYS:  # some keys are chosen by unknown callers
+        while len(self._logged) >= _MAX_KEYS:  # remote clients control some keys
             del self._logged[next(iter(self._logged))]
-        self._logged[key] = began, lines + 1, 0
+        self._logged[key] = started, lines + 1, 0
         self._log.log(level, text, *args, extra=extra())

@@ -1,4 +1,4 @@
-"""Certificates that the server makes for itself: ``--auto-tls`` and ``--peer-auto-tls``."""
+"""Self-signed certificates for ``--auto-tls`` and ``--peer-auto-tls``."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-_LOCAL: Final = ("localhost", "127.0.0.1", "::1")
+_LOCAL_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
 _KEY_MODE: Final = 0o600
 _DIRECTORY_MODE: Final = 0o700
 
@@ -24,36 +24,40 @@ _DIRECTORY_MODE: Final = 0o700
 def ensure_certificate(
     certificate_file: Path, key_file: Path, hosts: Iterable[str], years: int
 ) -> None:
-    """Make a certificate for these hosts and this one, unless there is one that is still valid.
+    """Generate a certificate for ``hosts`` and the local host, unless a valid one exists.
 
-    Raises ``OSError``.
+    Raises:
+        OSError: The files cannot be written.
     """
     if _is_valid(certificate_file, key_file):
         return
-    named = (host.rpartition("/")[2] for host in hosts)  # etcdctl expects a socket's file name
-    certificate, key = _make((*_LOCAL, os.uname().nodename, *named), years)
-    directory = certificate_file.parent  # <data-dir>/fixtures/client, of which none may exist yet
+    named = (host.rpartition("/")[2] for host in hosts)  # etcdctl verifies a socket's base name
+    certificate, key = _generate((*_LOCAL_HOSTS, os.uname().nodename, *named), years)
+    # Create each level of <data-dir>/fixtures/client separately, so that all get the mode.
+    directory = certificate_file.parent
     for each in (directory.parent.parent, directory.parent, directory):
         each.mkdir(_DIRECTORY_MODE, parents=True, exist_ok=True)
-    _write(key_file, key)
-    _write(certificate_file, certificate)
-    log.info("made a certificate", extra={"path": certificate_file, "years": years})
+    _write_private(key_file, key)
+    _write_private(certificate_file, certificate)
+    log.info(
+        "generated a self-signed certificate", extra={"path": certificate_file, "years": years}
+    )
 
 
 def _is_valid(certificate_file: Path, key_file: Path) -> bool:
-    """Whether there is a certificate, with its key, that has not expired."""
+    """Return whether the files hold an unexpired certificate and its key."""
     from cryptography import x509
 
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate_file, key_file)
-        known = x509.load_pem_x509_certificate(certificate_file.read_bytes())
-    except (OSError, ValueError):  # ssl.SSLError is one
+        certificate = x509.load_pem_x509_certificate(certificate_file.read_bytes())
+    except (OSError, ValueError):  # includes ssl.SSLError
         return False
-    return datetime.now(UTC) < known.not_valid_after_utc
+    return datetime.now(UTC) < certificate.not_valid_after_utc
 
 
-def _make(hosts: Iterable[str], years: int) -> tuple[bytes, bytes]:
-    """Return a certificate and its key, as PEM."""
+def _generate(hosts: Iterable[str], years: int) -> tuple[bytes, bytes]:
+    """Generate a certificate and its private key in PEM format."""
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import ec
@@ -69,7 +73,7 @@ def _make(hosts: Iterable[str], years: int) -> tuple[bytes, bytes]:
         .issuer_name(name)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - timedelta(minutes=5))  # clocks differ
+        .not_valid_before(now - timedelta(minutes=5))  # allow for clock skew
         .not_valid_after(now + timedelta(days=365 * years))
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         .add_extension(x509.ExtendedKeyUsage(usages), critical=False)
@@ -91,7 +95,7 @@ def _make(hosts: Iterable[str], years: int) -> tuple[bytes, bytes]:
 
 
 def _key_usage() -> x509.KeyUsage:
-    """Return what the key is for: a client may trust the certificate as its own authority."""
+    """Build the key usage. It includes certificate signing, so clients can trust it as a CA."""
     from cryptography import x509
 
     return x509.KeyUsage(
@@ -116,9 +120,9 @@ def _general_name(host: str) -> x509.GeneralName:
         return x509.DNSName(host)
 
 
-def _write(path: Path, content: bytes) -> None:
-    """Write a file whole or not at all; only its owner may read it."""
-    beside = path.with_name(path.name + ".new")
-    with open(os.open(beside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, _KEY_MODE), "wb") as file:
+def _write_private(path: Path, content: bytes) -> None:
+    """Atomically write a file that only its owner can read."""
+    temporary = path.with_name(path.name + ".new")
+    with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, _KEY_MODE), "wb") as file:
         file.write(content)
-    beside.replace(path)
+    temporary.replace(path)

@@ -1,4 +1,4 @@
-"""TLS contexts from the files that the flags name."""
+"""TLS contexts for the client and peer ports, with certificate reloading."""
 
 from __future__ import annotations
 
@@ -17,34 +17,34 @@ from .self_signed import ensure_certificate
 
 log = logging.getLogger(__name__)
 
-_VERSIONS: Final = {
+_TLS_VERSIONS: Final = {
     "TLS1.2": ssl.TLSVersion.TLSv1_2,
     "TLS1.3": ssl.TLSVersion.TLSv1_3,
     "": ssl.TLSVersion.MAXIMUM_SUPPORTED,
 }
 FRESH_SECONDS: Final = 1.0
-"""How often to look whether a file has changed."""
+"""The interval between checks for changed certificate files."""
 
 
 Versions = list[tuple[int, int]]
-"""Times of the last change and sizes of files."""
+"""The modification time and size of each file."""
 
 
 class TlsError(Exception):
-    """A certificate or key cannot be used; the text names the flag and the file."""
+    """An unusable TLS setting, certificate or key. The message names the flag and the file."""
 
 
 class RenewableContext(ssl.SSLContext):
-    """A context for asyncio that can leave its new connections to another one.
+    """An SSL context for asyncio that delegates new connections to its ``successor``.
 
-    Nothing can be taken out of a context: beside a new certificate with another kind of key, the
-    old one would remain in use.
+    Reloading in place is not enough, because a certificate cannot be removed from a context. If the
+    new certificate had a different key type, OpenSSL would keep using the old one as well.
     """
 
     successor: ssl.SSLContext | None = None
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
-        """Begin a connection."""
+        """Create the TLS state of a new connection from the newest context."""
         if self.successor is not None:
             return self.successor.wrap_bio(*arguments, **options)
         return super().wrap_bio(*arguments, **options)
@@ -52,26 +52,26 @@ class RenewableContext(ssl.SSLContext):
 
 @dataclass(frozen=True, slots=True)
 class Loaded:
-    """A context, and how to make it again from its files."""
+    """An SSL context with the files and the factory that are needed to reload it."""
 
     context: RenewableContext
     files: tuple[Path, ...]
     make: Callable[[], ssl.SSLContext]
-    """Raises ``TlsError``."""
+    """Builds a new context from the files. Raises ``TlsError``."""
     versions: Versions
-    """Of the files, from before they were loaded: they may change before anyone watches them."""
+    """The file versions from before the load, so that no later change is missed."""
 
     @classmethod
     def of(cls, make: Callable[[], RenewableContext], *files: Path | None) -> Self:
-        """Make the context; raises ``TlsError``."""
+        """Record the versions of the files, and then build the context. Raises ``TlsError``."""
         given = tuple(file for file in files if file is not None)
-        versions = _versions(given)
+        versions = _file_versions(given)
         return cls(make(), given, make, versions)
 
 
 @dataclass(frozen=True, slots=True)
 class PeerTls:
-    """What a member needs to connect to the others by TLS; all empty without TLS."""
+    """The TLS contexts and certificate rules for peer connections. The defaults mean no TLS."""
 
     server: ssl.SSLContext | None = None
     client: ssl.SSLContext | None = None
@@ -80,51 +80,56 @@ class PeerTls:
 
 
 def client_port(tls: TlsSettings, hosts: Sequence[str] = ()) -> tuple[Loaded, CallerRules]:
-    """Make the context of the client port. Raises ``TlsError``.
+    """Build the client port's context and certificate rules.
 
-    ``hosts`` are those of the URLs, for a certificate that the server makes itself.
+    ``hosts`` are the host names to include in a self-signed certificate.
+
+    Raises:
+        TlsError: A certificate, key or setting is unusable.
     """
-    loaded = _listening_context(tls, tls.cert_file, tls.key_file, "", hosts)
-    return loaded, CallerRules(frozenset(), frozenset(tls.allowed_hostnames), _revoked(tls))
+    loaded = _server_context(tls, tls.cert_file, tls.key_file, "", hosts)
+    return loaded, CallerRules(frozenset(), frozenset(tls.allowed_hostnames), _revocation_list(tls))
 
 
 def peer_tls(tls: PeerTlsSettings | None, hosts: Sequence[str] = ()) -> PeerTls:
-    """Make the contexts for accepting and for calling members. Raises ``TlsError``."""
+    """Build the contexts for incoming and outgoing peer connections. Raises ``TlsError``."""
     if tls is None:
         return PeerTls()
     loaded = []
     if tls.cert_file is not None and tls.key_file is not None:
-        loaded.append(_listening_context(tls, tls.cert_file, tls.key_file, "peer-", hosts))
+        loaded.append(_server_context(tls, tls.cert_file, tls.key_file, "peer-", hosts))
     server = loaded[0].context if loaded else None
-    loaded.append(_calling_context(tls))
+    loaded.append(_dialing_context(tls))
     names = frozenset(filter(None, tls.allowed_cn.split(",")))
-    callers = CallerRules(names, frozenset(tls.allowed_hostnames), _revoked(tls))
+    callers = CallerRules(names, frozenset(tls.allowed_hostnames), _revocation_list(tls))
     return PeerTls(server, loaded[-1].context, callers, tuple(loaded))
 
 
 async def keep_fresh(loaded: Sequence[Loaded]) -> None:
-    """Load certificates and keys again when their files change, forever.
+    """Reload certificates and keys whenever their files change, until canceled.
 
-    New connections get them. Files that do not belong together, as while they are replaced one
-    after the other, change nothing.
+    Only new connections use the reloaded files. If the files are inconsistent, for example while
+    they are replaced one at a time, the previous context stays in use.
     """
     known = {id(each): each.versions for each in loaded}
     while True:
         await asyncio.sleep(FRESH_SECONDS)
         for each in loaded:
-            versions = _versions(each.files)
+            versions = _file_versions(each.files)
             if versions == known[id(each)]:
                 continue
             known[id(each)] = versions
             try:
                 each.context.successor = each.make()
             except TlsError as error:
-                log.warning("cannot use changed certificates yet: %s", error)
+                log.warning(
+                    "failed to reload TLS certificates, keeping the previous ones: %s", error
+                )
             else:
-                log.info("loaded changed certificates", extra={"files": list(each.files)})
+                log.info("reloaded TLS certificates", extra={"files": list(each.files)})
 
 
-def _versions(files: Sequence[Path]) -> Versions:
+def _file_versions(files: Sequence[Path]) -> Versions:
     found = []
     for path in files:
         try:
@@ -136,11 +141,11 @@ def _versions(files: Sequence[Path]) -> Versions:
     return found
 
 
-def _revoked(tls: TlsSettings | PeerTlsSettings) -> RevocationList | None:
+def _revocation_list(tls: TlsSettings | PeerTlsSettings) -> RevocationList | None:
     return None if tls.crl_file is None else RevocationList(tls.crl_file)
 
 
-def _listening_context(
+def _server_context(
     tls: TlsSettings | PeerTlsSettings,
     certificate: Path,
     key: Path,
@@ -151,16 +156,18 @@ def _listening_context(
         try:
             ensure_certificate(certificate, key, hosts, tls.self_signed_years)
         except OSError as error:
-            raise TlsError(f"cannot make a certificate for --{prefix}auto-tls: {error}") from error
+            raise TlsError(
+                f"cannot generate a certificate for --{prefix}auto-tls: {error}"
+            ) from error
     authority = tls.trusted_ca_file
 
     def make() -> RenewableContext:
         context = RenewableContext(ssl.PROTOCOL_TLS_SERVER)
-        _limit(context, tls)
+        _set_versions_and_ciphers(context, tls)
         _load_certificate(context, certificate, key, prefix)
         if authority is not None:
             _load_authorities(context, authority, prefix)
-        if tls.client_cert_auth or authority is not None:  # in etcd either flag asks for them
+        if tls.client_cert_auth or authority is not None:  # as in etcd, either is enough
             context.verify_mode = ssl.CERT_REQUIRED
         if isinstance(tls, TlsSettings):
             context.set_alpn_protocols(["h2", "http/1.1"])
@@ -169,11 +176,11 @@ def _listening_context(
     return Loaded.of(make, certificate, key, authority)
 
 
-def _calling_context(tls: PeerTlsSettings) -> Loaded:
-    """Make the context for calling members: the host in the URL must be in their certificate.
+def _dialing_context(tls: PeerTlsSettings) -> Loaded:
+    """Build the context for dialing peers, whose certificates must match the host in their URL.
 
-    The system's authorities count only if no flag names one. Members that make their certificates
-    themselves accept any, as in etcd.
+    The system's CAs are trusted only without ``--peer-trusted-ca-file``. With ``--peer-auto-tls``,
+    peer certificates are not verified, as in etcd.
     """
     certificate, key = tls.client_cert_file, tls.client_key_file
     flag = "peer-client-"
@@ -183,7 +190,7 @@ def _calling_context(tls: PeerTlsSettings) -> Loaded:
 
     def make() -> RenewableContext:
         context = RenewableContext(ssl.PROTOCOL_TLS_CLIENT)
-        _limit(context, tls)
+        _set_versions_and_ciphers(context, tls)
         if certificate is not None and key is not None:
             _load_certificate(context, certificate, key, flag)
         if authority is not None:
@@ -198,41 +205,41 @@ def _calling_context(tls: PeerTlsSettings) -> Loaded:
     return Loaded.of(make, certificate, key, authority)
 
 
-def _limit(context: ssl.SSLContext, tls: TlsSettings | PeerTlsSettings) -> None:
-    context.minimum_version = _VERSIONS[tls.min_version]
-    context.maximum_version = _VERSIONS[tls.max_version]
+def _set_versions_and_ciphers(context: ssl.SSLContext, tls: TlsSettings | PeerTlsSettings) -> None:
+    context.minimum_version = _TLS_VERSIONS[tls.min_version]
+    context.maximum_version = _TLS_VERSIONS[tls.max_version]
     if tls.ciphers:
         try:
             context.set_ciphers(":".join(tls.ciphers))
         except ssl.SSLError as error:
-            raise TlsError(f"OpenSSL here has none of the --cipher-suites: {error}") from error
+            raise TlsError(f"OpenSSL supports none of the --cipher-suites: {error}") from error
 
 
 def _load_certificate(context: ssl.SSLContext, certificate: Path, key: Path, prefix: str) -> None:
     try:
-        context.load_cert_chain(certificate, key, _no_password)
-    except OSError as error:  # ssl.SSLError is one
+        context.load_cert_chain(certificate, key, _reject_encrypted_key)
+    except OSError as error:  # includes ssl.SSLError
         raise TlsError(
             f"cannot use --{prefix}cert-file {certificate} with --{prefix}key-file {key}:"
-            f" {_wrong_file(certificate, key) or error}"
+            f" {_describe_bad_file(certificate, key) or error}"
         ) from error
 
 
-def _wrong_file(certificate: Path, key: Path) -> str:
-    """Return which of the files is wrong by itself, which OpenSSL does not say; empty: none."""
+def _describe_bad_file(certificate: Path, key: Path) -> str:
+    """Describe an unreadable or incomplete file, which OpenSSL's error omits, or return ""."""
     for path, kind in ((certificate, "CERTIFICATE"), (key, "PRIVATE KEY")):
         try:
-            is_whole = re.search(rf"-----END [A-Z ]*{kind}-----".encode(), path.read_bytes())
+            end_marker = re.search(rf"-----END [A-Z ]*{kind}-----".encode(), path.read_bytes())
         except OSError as error:
             return f"{path}: {error.strerror}"
-        if is_whole is None:
-            return f"{path} has no {kind.lower()}, or only a part of it"
+        if end_marker is None:
+            return f"{path} does not contain a complete PEM {kind.lower()}"
     return ""
 
 
-def _no_password() -> str:
-    """Refuse, instead of letting OpenSSL ask at the terminal while everything else waits."""
-    raise OSError("the key is encrypted, and no flag has a password for it")
+def _reject_encrypted_key() -> str:
+    """Reject an encrypted key. OpenSSL's default is a terminal prompt that blocks the server."""
+    raise OSError("the key is encrypted; the server requires an unencrypted key")
 
 
 def _load_authorities(context: ssl.SSLContext, authorities: Path, prefix: str) -> None:

@@ -1,4 +1,5 @@
-"""One member of a cluster: its parts, and its life from start to stop.
+"""A cluster member's components and lifecycle.
 
-Begin with member.py, which connects the parts, and lifecycle.py, which starts and stops them.
+Start with :mod:`.member`, which wires the components together, and :mod:`.lifecycle`, which starts
+and stops them.
 """

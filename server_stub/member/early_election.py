@@ -1,4 +1,4 @@
-"""Electing a leader after a start without waiting for the election timeout."""
+"""Fast leader election at startup."""
 
 from __future__ import annotations
 
@@ -19,15 +19,16 @@ async def elect_early(
     is_founding: bool,
     may_advance: bool,
 ) -> None:
-    """Skip most of the first election timeout, where that cannot disturb another leader.
+    """Shorten the first election timeout when that cannot disrupt an existing leader.
 
-    A sole voter campaigns at once. The founders of a cluster know that there is no leader: the one
-    with the lowest id campaigns once it is connected to a quorum. After a restart a member skips
-    most of the timeout as soon as it is connected to another one, as in etcd: if there is a leader,
-    its heartbeat comes within the rest.
+    - A sole voter campaigns immediately.
+    - A new cluster has no leader yet, so the initial member with the lowest ID campaigns as soon as
+      it is connected to a quorum.
+    - A restarted member skips all but two ticks once it is connected to another voter, as in etcd.
+      An existing leader's heartbeat arrives within those ticks.
 
-    ``may_advance`` is ``--initial-election-tick-advance``, ``wake``
-    :meth:`.replication.consensus.Consensus.wake`.
+    ``wake`` is :meth:`.replication.consensus.Consensus.wake`, and ``may_advance`` is the value of
+    ``--initial-election-tick-advance``.
     """
     others = [each.id for each in membership.cluster.voters_besides(raft.id)]
     if raft.is_sole_voter:

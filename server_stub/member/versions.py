@@ -1,8 +1,8 @@
-"""The version of the cluster while members change theirs: upgrades and downgrades.
+"""Cluster version management for upgrades and downgrades.
 
-There is one program for all versions. A member that starts while a downgrade is in progress acts as
-the release that the cluster goes back to, as if its program had been replaced. So a downgrade can
-be rehearsed as it is done with etcd: enable it, restart one member after the other, and wait.
+One executable serves all versions. A member that starts during a downgrade acts as the target
+release, as if its binary had been replaced. The procedure is therefore the same as with etcd:
+enable the downgrade, restart the members one at a time, and wait.
 """
 
 from __future__ import annotations
@@ -23,15 +23,19 @@ from ..version import UNDECIDED_VERSION, Release, release_of
 
 log = logging.getLogger(__name__)
 
-_UNDECIDED_SECONDS: Final = 0.05
-"""Between two looks while the cluster has no real version: a founder may be about to connect."""
+_UNDECIDED_POLL_SECONDS: Final = 0.05
+"""The poll interval while the version is undecided. An initial member may be about to connect."""
 
 
 def next_version(current: str, target: str, members: Collection[Release | None]) -> str | None:
-    """Return the cluster version to set now; None: it stays.
+    """Return the cluster version to propose, or None to keep the current one.
 
-    ``target`` is that of a downgrade in progress, else empty. ``members`` are the releases that the
-    members run; None for one that is not connected. An etcd dies of a version above its own.
+    The cluster version never exceeds a member's release, because that would crash an etcd.
+
+    Args:
+        current: The current cluster version, or "" if there is none yet.
+        target: The target of a downgrade in progress, or "".
+        members: Each member's release, or None for a member that is not connected.
     """
     if target:
         return target if current != target else None
@@ -45,7 +49,7 @@ def next_version(current: str, target: str, members: Collection[Release | None])
 
 
 class Versions:
-    """Lets the cluster's version follow those of its members, while this one leads."""
+    """The leader's monitor that keeps the cluster version in step with the members' releases."""
 
     def __init__(
         self,
@@ -61,24 +65,24 @@ class Versions:
         self._membership = applier.membership
         self._peers = peers
         self._proposals = proposals
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def run(self, interval_seconds: float) -> None:
-        """Review the version again and again."""
+        """Review the cluster version periodically, until canceled."""
         while True:
             is_decided = self._membership.version not in ("", UNDECIDED_VERSION)
-            await asyncio.sleep(interval_seconds if is_decided else _UNDECIDED_SECONDS)
+            await asyncio.sleep(interval_seconds if is_decided else _UNDECIDED_POLL_SECONDS)
             await self.review()
 
     async def review(self) -> None:
-        """Set the version, or end a downgrade, if it is time. A refusal is only logged."""
-        async with self._turn:
-            # Until it has applied an entry of its own term, a leader may not know all members
+        """Update the version or complete a downgrade, if due. A rejection is logged, not raised."""
+        async with self._lock:
+            # A leader's member list may be stale until it has applied an entry of its own term.
             if self._raft.is_leader and self._applier.term == self._raft.term:
                 try:
                     await self._review()
-                except Refused as refused:
-                    log.warning("cannot change the cluster's version yet: %s", refused)
+                except Refused as error:
+                    log.warning("failed to update the cluster version, will retry: %s", error)
 
     async def _review(self) -> None:
         membership = self._membership

@@ -1,4 +1,5 @@
-"""A member's data on disk: log, store and snapshots, in the layout of etcd's data directory.
+"""A member's write-ahead log, store and snapshots, in the layout of etcd's data directory.
 
-Start at :mod:`.data_dir`; :mod:`.wal` is the write-ahead log, :mod:`.backend` the store's B+tree.
+Start with :mod:`.data_dir`. :mod:`.wal` is the write-ahead log, and :mod:`.backend` is the store's
+B+tree.
 """

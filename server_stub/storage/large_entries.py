@@ -1,4 +1,4 @@
-"""The positions of large entries in the log's files, so that their data need not stay in memory."""
+"""An index of large entries in the write-ahead log, so that their data can leave memory."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .record import BadRecord, RecordDecoder
 
 
 class EntryLost(Exception):
-    """A saved entry cannot be read: the disk is failing, or its file was changed."""
+    """A persisted entry is unreadable, because the disk is failing or the file was modified."""
 
     def __init__(self, path: Path, reason: str) -> None:
         super().__init__(f"cannot read the write-ahead log {path}: {reason}")
@@ -18,56 +18,57 @@ class EntryLost(Exception):
         self.reason = reason
 
 
-class _Place(NamedTuple):
+class _Location(NamedTuple):
     path: Path
     offset: int
-    """The offset of the record."""
+    """The record's offset in the file."""
     crc: int
-    """The running checksum before it."""
+    """The running checksum before the record."""
     size: int
     """The size of the entry's data."""
 
 
 class LargeEntries:
-    """The large entries of one log, by index. Implements :class:`..raft.large_data.StoredEntries`.
+    """The locations of a log's large entries, by Raft index.
 
-    The log's thread adds entries. Other threads may read those that are saved.
+    Implements :class:`..raft.large_data.StoredEntries`. The WAL thread adds entries, and other
+    threads may read them once they are persisted.
     """
 
     def __init__(self) -> None:
-        self._places: dict[int, _Place] = {}
-        self._last = 0
+        self._locations: dict[int, _Location] = {}
+        self._last_index = 0
 
     def add(self, entry: raftpb.Entry, path: Path, offset: int, crc: int) -> None:
-        """Record the position of `entry`, the last one, and the checksum before its record."""
-        self._places[entry.Index] = _Place(path, offset, crc, len(entry.Data))
-        self._last = entry.Index
+        """Record the location of the newest entry, and the running checksum before its record."""
+        self._locations[entry.Index] = _Location(path, offset, crc, len(entry.Data))
+        self._last_index = entry.Index
 
     def cut(self, index: int) -> None:
-        """Remove the entries from `index` on: they are being replaced."""
-        if index <= self._last:
-            for each in [each for each in list(self._places) if each >= index]:
-                self._places.pop(each, None)
-            self._last = index - 1
+        """Drop the entries from ``index`` onward, because they are being overwritten."""
+        if index <= self._last_index:
+            for each in [each for each in list(self._locations) if each >= index]:
+                self._locations.pop(each, None)
+            self._last_index = index - 1
 
     def forget_to(self, index: int) -> None:
-        """Remove the entries up to `index`: their files may be deleted."""
-        for each in [each for each in list(self._places) if each <= index]:
-            self._places.pop(each, None)
+        """Drop the entries up to and including ``index``, so that their files can be deleted."""
+        for each in [each for each in list(self._locations) if each <= index]:
+            self._locations.pop(each, None)
 
     @property
     def first_index(self) -> int | None:
-        """Index of the first entry that may still be read; None if there is none."""
-        return min(list(self._places), default=None)
+        """The index of the oldest tracked entry, or None if there is none."""
+        return min(list(self._locations), default=None)
 
     def size(self, index: int) -> int:
-        """Return the size of the data of the large entry at `index`; 0 if there is none."""
-        place = self._places.get(index)
-        return 0 if place is None else place.size
+        """Return the data size of the entry at ``index``, or 0 if it is not a large entry."""
+        location = self._locations.get(index)
+        return 0 if location is None else location.size
 
     def read(self, index: int) -> raftpb.Entry:
         """Read and verify an entry. Raises :class:`EntryLost`."""
-        path, offset, crc, _ = self._places[index]
+        path, offset, crc, _ = self._locations[index]
         try:
             with path.open("rb", buffering=0) as file:
                 record = RecordDecoder(file, path.stat().st_size, crc, offset).next()

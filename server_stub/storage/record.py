@@ -1,9 +1,11 @@
-"""The framing of records in the write-ahead log, byte for byte as in etcd.
+"""Record framing for the write-ahead log, byte-compatible with etcd.
 
-A frame is a length field of 8 bytes (little endian), a ``walpb.Record``, and padding to a multiple
-of 8. The low 56 bits of the length field are the size of the record. If there is padding, the top
-byte is ``0x80 | padding``. A record's ``crc`` is the CRC-32C of the data of all records up to and
-including this one, across files: each file begins with a record that carries the checksum over.
+A frame consists of an 8-byte little-endian length field, a ``walpb.Record``, and padding to a
+multiple of 8 bytes. The low 56 bits of the length field hold the record's size. If there is
+padding, the top byte is ``0x80 | padding``.
+
+A record's ``crc`` is the running CRC-32C of all record data up to and including its own. The
+checksum spans segments, because each segment starts with a record that carries it over.
 """
 
 from __future__ import annotations
@@ -19,10 +21,10 @@ from google.protobuf.message import DecodeError
 from ...protos import walpb
 
 extend_crc = cast("Callable[[int, bytes], int]", google_crc32c.extend)
-"""Returns the CRC-32C of some data, given that of all data before it."""
+"""Extend a running CRC-32C with more data."""
 
 SECTOR_BYTES: Final = 512
-"""The unit that a disk writes atomically."""
+"""The size of an atomic disk write."""
 LENGTH_BYTES: Final = 8
 
 
@@ -30,26 +32,26 @@ class RecordType(IntEnum):
     """The type of a record's data."""
 
     METADATA = 1
-    """``etcdserverpb.Metadata``: the owner of the log; the same in every file."""
+    """An ``etcdserverpb.Metadata`` that identifies the log's owner. All segments have the same."""
     ENTRY = 2
-    """``raftpb.Entry``."""
+    """A ``raftpb.Entry``."""
     STATE = 3
-    """``raftpb.HardState``."""
+    """A ``raftpb.HardState``."""
     CRC = 4
-    """No data: the checksum up to the previous file."""
+    """The running checksum at the end of the previous segment, without data."""
     SNAPSHOT = 5
-    """``walpb.Snapshot``: a snapshot on disk covers the entries up to its index."""
+    """A ``walpb.Snapshot``, which marks that a snapshot on disk covers the log up to its index."""
 
 
 _KNOWN_TYPES: Final = frozenset(int(kind) for kind in RecordType)
 
 
 class BadRecord(Exception):
-    """The data at ``offset`` is not a complete record.
+    """An incomplete or invalid record at ``offset``.
 
-    ``torn`` is true if it looks like a write that a power loss or a kill interrupted: it runs past
-    the end of the file, or one of its sectors was never written. Data that is present but wrong is
-    not torn, it is corrupt.
+    ``torn`` is true if the record looks like a write interrupted by a crash or power loss, because
+    it runs past the end of the file or has an unwritten sector. A record that is fully written but
+    invalid is corrupt, not torn.
     """
 
     def __init__(self, offset: int, reason: str, *, torn: bool, past_end: bool = False) -> None:
@@ -68,7 +70,7 @@ _ONE_BYTE: Final = tuple(bytes((value,)) for value in range(128))
 
 
 def _varint(value: int) -> bytes:
-    """Encode an unsigned integer as protobuf does."""
+    """Encode an unsigned integer as a protobuf varint."""
     encoded = bytearray()
     while value > 127:
         encoded.append(value & 127 | 128)
@@ -78,7 +80,7 @@ def _varint(value: int) -> bytes:
 
 
 class RecordEncoder:
-    """Frames records and keeps the running checksum. A log has one encoder for its whole life."""
+    """A record framer with the running checksum. A log uses one encoder for all its segments."""
 
     __slots__ = ("crc",)
 
@@ -89,17 +91,17 @@ class RecordEncoder:
         """Frame one record."""
         return self.frames(kind, (data,))[0]
 
-    def frames(self, kind: RecordType, datas: Iterable[bytes]) -> list[bytes]:
-        """Frame one record for each of ``datas``.
+    def frames(self, kind: RecordType, payloads: Iterable[bytes]) -> list[bytes]:
+        """Frame one record for each item of ``payloads``.
 
-        The record is built here and not by protobuf. That saves a fifth of the time of a batch, and
-        writes the zeros that etcd's own encoder writes.
+        The records are serialized by hand. Compared with protobuf, that saves a fifth of the time
+        per batch, and it emits zero-valued fields as etcd's encoder does.
         """
         head = b"\x08%c\x10" % kind
         crc = self.crc
         framed: list[bytes] = []
         add = framed.append
-        for data in datas:
+        for data in payloads:
             crc = extend_crc(crc, data)
             high = crc >> 28
             if high:
@@ -120,7 +122,7 @@ class RecordEncoder:
         return framed
 
     def frame_crc(self) -> bytes:
-        """Frame the record that opens a file: the checksum so far, without data."""
+        """Frame a segment's first record, which carries over the running checksum."""
         body = b"\x08%c\x10%b" % (RecordType.CRC, _varint(self.crc))
         padding = -len(body) & 7
         field = len(body) | (0x80 | padding) << 56 if padding else len(body)
@@ -128,20 +130,21 @@ class RecordEncoder:
 
 
 class RecordDecoder:
-    """Reads the records of one file in order and verifies each against the running checksum."""
+    """A sequential reader that verifies one segment's records against the running checksum."""
 
     def __init__(self, file: BinaryIO, size: int, crc: int, offset: int = 0) -> None:
         self._file = file
         self._size = size
         self.crc = crc
         self.offset = offset
-        """The offset of the next record, which is the end of the last good one."""
+        """The offset of the next record, which is also the end of the last valid one."""
         file.seek(offset)
 
     def next(self) -> walpb.Record | None:
-        """Read one record; return None at the end of the written data (end of file, or zeros).
+        """Read the next record, or return None at EOF or at the preallocated zeros.
 
-        Raises ``BadRecord`` if there is data that is not a record.
+        Raises:
+            BadRecord: The data at the current offset is not a valid record.
         """
         start = self.offset
         field = self._file.read(LENGTH_BYTES)
@@ -153,45 +156,45 @@ class RecordDecoder:
             record = walpb.Record.FromString(body[:size])
             self._check(record)
         except (DecodeError, ValueError) as error:
-            reason = "not a record" if isinstance(error, DecodeError) else str(error)
+            reason = "malformed record" if isinstance(error, DecodeError) else str(error)
             torn = has_unwritten_sector(start, field + body[:size])
             raise BadRecord(start, reason, torn=torn) from None
         self.offset = start + LENGTH_BYTES + size + padding
         return record
 
     def _sizes(self, start: int, field: bytes) -> tuple[int, int]:
-        """Decode a length field; return the sizes of the record and of its padding."""
+        """Decode a length field into the sizes of the record and its padding."""
         if len(field) < LENGTH_BYTES:
-            raise BadRecord(start, "the length field is cut short", torn=True, past_end=True)
+            raise BadRecord(start, "truncated length field", torn=True, past_end=True)
         top = field[7]
         size = int.from_bytes(field[:7], "little")
         if top & 0x78 or (top and not top & 0x80):
-            raise BadRecord(start, "not a length field", torn=False)
+            raise BadRecord(start, "invalid length field", torn=False)
         padding = top & 7
         if size + padding > self._size - start - LENGTH_BYTES:
             raise BadRecord(start, "runs past the end of the file", torn=True, past_end=True)
         return size, padding
 
     def _check(self, record: walpb.Record) -> None:
-        """Verify a record against the running checksum; raise ValueError with the reason."""
+        """Verify a record and advance the running checksum. Raises ``ValueError``."""
         if record.type == RecordType.CRC:
             if self.crc not in (0, record.crc) or record.data:
-                raise ValueError("does not continue the checksum of the previous file")
+                raise ValueError("checksum does not match the previous segment")
             self.crc = record.crc
             return
         crc = extend_crc(self.crc, record.data)
         if crc != record.crc:
-            raise ValueError(f"checksum is {record.crc:08x}, its data gives {crc:08x}")
+            raise ValueError(f"checksum mismatch: stored {record.crc:08x}, computed {crc:08x}")
         if record.type not in _KNOWN_TYPES:
             raise ValueError(f"unknown record type {record.type}")
         self.crc = crc
 
 
 def has_unwritten_sector(start: int, frame: bytes) -> bool:
-    """Whether a whole sector of ``frame``, which begins at offset ``start``, is zeros.
+    """Return whether ``frame``, at file offset ``start``, is all zeros within any one sector.
 
-    A torn write leaves whole sectors unwritten, and a new segment is all zeros. etcd tests the
-    same.
+    Segments are preallocated with zeros, and a torn write leaves whole sectors unwritten. etcd uses
+    the same test.
     """
     cut = SECTOR_BYTES - start % SECTOR_BYTES
     sectors = [frame[:cut]]

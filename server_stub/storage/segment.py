@@ -1,9 +1,10 @@
-"""One file of the write-ahead log: its name, its allocation, appending to it.
+"""Segment files of the write-ahead log.
 
-A file is named ``<sequence>-<index>.wal``, both as 16 hex digits. Sequence numbers the files. Index
-is that of the first entry that the file may contain. The whole file is allocated when it is
-created, so an append changes no metadata, and a full disk is noticed when a file is created, not in
-the middle of a record.
+A segment is named ``<sequence>-<index>.wal``, with 16 hex digits for each number. ``sequence``
+orders the segments, and ``index`` is the first Raft index that the segment may contain.
+
+Segments are preallocated. An append therefore changes no file metadata, and a full disk is detected
+when a segment is created instead of in the middle of a record.
 """
 
 from __future__ import annotations
@@ -22,14 +23,14 @@ _flush_to_disk = getattr(os, "fdatasync", os.fsync)
 
 
 class SegmentName(NamedTuple):
-    """The parts of a file name."""
+    """A parsed segment file name."""
 
     sequence: int
     first_index: int
 
     @classmethod
     def parse(cls, name: str) -> SegmentName | None:
-        """Parse a file name; return None if it is not a segment's."""
+        """Parse a file name, or return None if the file is not a segment."""
         match = _NAME.fullmatch(name)
         return cls(int(match[1], 16), int(match[2], 16)) if match else None
 
@@ -38,15 +39,15 @@ class SegmentName(NamedTuple):
 
 
 def segments_of(directory: Path) -> list[tuple[SegmentName, Path]]:
-    """Return the log's files in ``directory``, in order."""
+    """List the segments in ``directory`` in sequence order."""
     named = [(SegmentName.parse(path.name), path) for path in directory.iterdir()]
     return sorted((name, path) for name, path in named if name is not None)
 
 
 class Segment:
-    """A file of the log, open for appending at ``end``.
+    """A segment file that is open for appending at offset ``end``.
 
-    It raises plain ``OSError``; :class:`~.wal.Wal` decides what that means for the log.
+    Methods raise plain ``OSError``, and :class:`~.wal.Wal` decides how to handle it.
     """
 
     __slots__ = ("_descriptor", "end", "path")
@@ -58,7 +59,7 @@ class Segment:
 
     @classmethod
     def create(cls, path: Path, size: int = SEGMENT_BYTES) -> Self:
-        """Create a file of ``size`` zero bytes."""
+        """Create a segment preallocated with ``size`` zero bytes."""
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, FILE_MODE)
         segment = cls(path, descriptor, 0)
         try:
@@ -70,11 +71,11 @@ class Segment:
 
     @classmethod
     def open(cls, path: Path, end: int) -> Self:
-        """Open a file whose good records end at ``end``."""
+        """Open an existing segment whose valid records end at offset ``end``."""
         return cls(path, os.open(path, os.O_RDWR | os.O_CLOEXEC), end)
 
     def append(self, data: bytes) -> None:
-        """Append `data`; it is durable only after ``sync``."""
+        """Append ``data``, which is not durable until ``sync``."""
         view = memoryview(data)
         at = self.end
         while view:
@@ -88,12 +89,12 @@ class Segment:
         _flush_to_disk(self._descriptor)
 
     def truncate(self) -> None:
-        """Remove everything after ``end``, durably."""
+        """Truncate the file at ``end``, and fsync it."""
         os.ftruncate(self._descriptor, self.end)
         os.fsync(self._descriptor)
 
     def reserve(self, size: int) -> None:
-        """Allocate ``size`` bytes; the new ones are zeros."""
+        """Extend the file with zeros to at least ``size`` bytes."""
         if size <= os.fstat(self._descriptor).st_size:
             return
         if hasattr(os, "posix_fallocate"):
@@ -102,18 +103,18 @@ class Segment:
             os.ftruncate(self._descriptor, size)
 
     def finish(self) -> None:
-        """Release the unused space, durably, and close: this file is complete."""
+        """Truncate the unused space, fsync and close the completed segment."""
         self.truncate()
         self.close()
 
     def rename(self, path: Path) -> None:
-        """Rename the file within its directory, durably."""
+        """Rename the file within its directory, and fsync the directory."""
         os.rename(self.path, path)
         self.path = path
         sync_directory(path.parent)
 
     def close(self) -> None:
-        """Close the file. Closing again does nothing."""
+        """Close the file. This method is idempotent."""
         if self._descriptor >= 0:
             os.close(self._descriptor)
             self._descriptor = -1

@@ -1,8 +1,8 @@
-"""Raft snapshot files, with etcd's names and format: ``<term>-<index>.snap``.
+"""Raft snapshot files in etcd's format, named ``<term>-<index>.snap``.
 
-Such a file says that the store contains all entries up to ``index``; the data is in the store's own
-file. The format is ``snappb.snapshot``: a serialized ``raftpb.Snapshot`` and its CRC-32C. Members
-do not read these files. They are for etcd's tools.
+A snapshot file records that the store contains all entries up to ``index``. The data itself is in
+the store's file. The format is ``snappb.snapshot``, a serialized ``raftpb.Snapshot`` with its
+CRC-32C. The server never reads these files and writes them only for etcd's tools.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.snap")
 
 
 class SnapshotFailed(OSError):
-    """A snapshot file cannot be written; the text says which and why."""
+    """A failure to write a snapshot file. The message has the path and the cause."""
 
 
 class SnapshotFiles:
@@ -33,27 +33,28 @@ class SnapshotFiles:
         self.directory = directory
 
     def save(self, snapshot: raftpb.Snapshot) -> Path:
-        """Write a snapshot, durably and atomically. Raises ``SnapshotFailed``."""
+        """Write a snapshot file atomically and durably. Raises ``SnapshotFailed``."""
         metadata = snapshot.metadata
         path = self.directory / f"{metadata.term:016x}-{metadata.index:016x}.snap"
         data = snapshot.SerializeToString()
         framed = snappb.snapshot(crc=extend_crc(0, data), data=data).SerializeToString()
-        unnamed = path.with_suffix(".snap.tmp")
+        temporary = path.with_suffix(".snap.tmp")
         try:
             self.directory.mkdir(parents=True, exist_ok=True, mode=DIRECTORY_MODE)
-            _write_durably(unnamed, framed)
-            unnamed.rename(path)
+            _write_durably(temporary, framed)
+            temporary.rename(path)
             sync_directory(self.directory)
         except OSError as error:
             with suppress(OSError):
-                unnamed.unlink(missing_ok=True)
+                temporary.unlink(missing_ok=True)
             raise SnapshotFailed(f"cannot write the snapshot {path}: {error.strerror}") from error
         return path
 
     def release(self, keep: int = KEPT_SNAPSHOTS) -> list[Path]:
-        """Delete all but the newest ``keep`` snapshots (0: keep all), and unfinished files.
+        """Delete temporary files, and all but the newest ``keep`` snapshots. 0 keeps all of them.
 
-        Returns the deleted files.
+        Returns:
+            The deleted files.
         """
         deleted = list(self.directory.glob("*.snap.tmp"))
         if keep:
@@ -63,7 +64,7 @@ class SnapshotFiles:
         return deleted
 
     def _files(self) -> list[Path]:
-        """Return the snapshot files, oldest first: names sort by term, then by index."""
+        """List the snapshot files, oldest first. Their names sort by term and then by index."""
         if not self.directory.is_dir():
             return []
         return sorted(path for path in self.directory.iterdir() if _NAME.fullmatch(path.name))

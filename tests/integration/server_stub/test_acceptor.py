@@ -125,7 +125,9 @@ async def test_the_last_descriptors_are_not_for_connections(
         for each in callers[3:]:
             assert await is_over(each)
         await until(lambda: len(connected) == 3)
-        assert caplog.messages == [f"closed a new connection at {host}:{port}: too many are open"]
+        assert caplog.messages == [
+            f"rejected a connection at {host}:{port}: too many open connections"
+        ]
         callers.pop(0).close()
         await until(lambda: len(connected) == 2)
         callers.append(caller((host, port)))

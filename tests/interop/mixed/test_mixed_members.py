@@ -299,7 +299,7 @@ def test_members_of_both_kinds_check_each_others_certificates(newest, tmp_path):
         cluster.promote(cluster.add_learner(binary=newest))
         with pytest.raises(LocalMemberError, match="cannot fetch cluster info"):
             cluster.add_learner(*flags("stranger"), binary=newest)
-        assert has_logged(cluster[0], "the certificate is for a name that is not allowed")
+        assert has_logged(cluster[0], "the certificate's common name is not allowed")
 
 
 def test_an_unknown_request_stops_a_member_now_and_at_every_start():

@@ -12,8 +12,8 @@ from etcd_pinwheel.server_stub.client_certificates import CallerRules, Revocatio
 from tests.support.certificates import sign
 from tests.support.server_stub.inprocess.revocations import revocation_list
 
-HOST = "the certificate is for a host that is not allowed"
-NAME = "the certificate is for a name that is not allowed"
+HOST = "the certificate does not match any allowed host name"
+NAME = "the certificate's common name is not allowed"
 
 
 def certificate(*names: tuple[str, str], common_name: str = "a") -> dict[str, Any]:

@@ -88,5 +88,5 @@ def test_a_directory_that_cannot_be_made(tmp_path: Path) -> None:
     tls = TlsSettings(
         cert_file=certificate, key_file=certificate.with_name("key.pem"), self_signed_years=1
     )
-    with pytest.raises(TlsError, match=r"cannot make a certificate for --auto-tls: .*file"):
+    with pytest.raises(TlsError, match=r"cannot generate a certificate for --auto-tls: .*file"):
         client_port(tls)

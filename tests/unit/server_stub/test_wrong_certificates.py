@@ -14,9 +14,9 @@ from tests.support.certificates import sign
 @pytest.mark.parametrize(
     ("certificate", "key", "reason"),
     [
-        ("server.key", "server.pem", "server.key has no certificate, or only a part of it"),
-        ("server.pem", "server.pem", "server.pem has no private key, or only a part of it"),
-        ("half.pem", "server.key", "half.pem has no certificate, or only a part of it"),
+        ("server.key", "server.pem", "server.key does not contain a complete PEM certificate"),
+        ("server.pem", "server.pem", "server.pem does not contain a complete PEM private key"),
+        ("half.pem", "server.key", "half.pem does not contain a complete PEM certificate"),
         ("server.pem", "none.key", "none.key: No such file or directory"),
         ("none.pem", "server.key", "none.pem: No such file or directory"),
         ("server.pem", "other.key", "key values mismatch"),

@@ -110,7 +110,7 @@ async def test_the_name_on_the_certificate(
     b.know(a)
     await a.connected(B)
     await soon(lambda: "unexpected response: 401 the certificate is not accepted" in caplog.text)
-    assert "the certificate is for a name that is not allowed" in reasons(caplog)
+    assert "the certificate's common name is not allowed" in reasons(caplog)
     assert a.writers(B) == {}
     with pytest.raises(PeerUnreachable, match="401"):
         await b.peers.ask(A).renew_lease(7, 20)

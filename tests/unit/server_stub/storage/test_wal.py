@@ -211,7 +211,7 @@ def test_a_file_of_another_log_is_refused(tmp_path: Path) -> None:
     filled(tmp_path / "other", 100, size=101)
     name, path = segments_of(tmp_path / "wal")[2]
     os.replace(segments_of(tmp_path / "other")[2][1], path)
-    with pytest.raises(WalCorrupt, match="checksum of the previous file") as caught:
+    with pytest.raises(WalCorrupt, match="does not match the previous segment") as caught:
         Wal.open(tmp_path / "wal")
     assert (caught.value.path, caught.value.offset) == (path, 0)
     assert SegmentName.parse(path.name) == name
