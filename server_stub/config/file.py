@@ -122,9 +122,11 @@ def _load(path: Path, notices: list[str]) -> dict[str, Any]:
 
 def _plain(node: Node, path: Path, notices: list[str]) -> Any:
     """Convert a node to dicts, lists, strings and None. Scalars such as 007 stay as written."""
-    if isinstance(node.value, str):
+    from ruamel.yaml.nodes import ScalarNode, SequenceNode
+
+    if isinstance(node, ScalarNode):
         return None if node.tag == f"{_YAML_TAG}null" else node.value
-    if node.id == "sequence":
+    if isinstance(node, SequenceNode):
         return [_plain(item, path, notices) for item in node.value]
     merged: dict[str, Any] = {}
     own: dict[str, Any] = {}

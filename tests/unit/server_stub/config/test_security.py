@@ -22,7 +22,7 @@ CLIENTS = ("--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=
 )
 def test_rules_for_certificates_need_an_authority(rule: str, authority: str) -> None:
     """Without one, no certificates are asked for."""
-    with pytest.raises(FlagError, match=f"{rule.partition('=')[0]} requires {authority}: "):
+    with pytest.raises(FlagError, match=f"{rule.partition('=')[0]} requires {authority} "):
         parse([rule], {})
     assert parse([rule, f"{authority}=ca"], {})
 
