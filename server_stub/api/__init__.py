@@ -25,7 +25,7 @@ def services(member: Member) -> Mapping[str, Method]:
     from .health import Health
     from .interceptor import guarded
     from .kv import KV
-    from .lease import Lease
+    from .lease import LeaseService
     from .lock import Lock
     from .maintenance import Maintenance
     from .snapshots import Snapshots
@@ -33,13 +33,15 @@ def services(member: Member) -> Mapping[str, Method]:
     from .watch import Watch
 
     settings, applier, store = member.settings, member.applier, member.store
-    proposals, reads, access = member.proposals, member.reads, member.access
+    proposals, reads, access = member.proposals, member.reads, member.authenticator
     headers = Headers(member.cluster_id, member.raft, store)
     kv = KV(
         proposals, reads, store, applier, member.compactor, access, member.kinds, headers, settings
     )
     watch = Watch(store, member.watcher_sync, access, headers, settings)
-    lease = Lease(proposals, member.lease_renewal, member.lessor, member.ids, access, headers)
+    lease = LeaseService(
+        proposals, member.lease_renewal, member.lessor, member.ids, access, headers
+    )
     contest = Contest(access, kv, lease, watch)
     pauses = settings.not_serving_during_defragment
     health = Health(proposals, member.failed, pauses_for_defragment=pauses)
@@ -104,4 +106,6 @@ def gateway_routes(
 
     tls = member.settings.tls
     by_certificate = tls is not None and tls.client_cert_auth
-    return Gateway(methods, lambda: by_certificate and member.access.is_on, is_ready).routes()
+    return Gateway(
+        methods, lambda: by_certificate and member.authenticator.is_on, is_ready
+    ).routes()

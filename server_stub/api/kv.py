@@ -53,11 +53,11 @@ T = TypeVar("T")
 
 FIRST_CHUNK_KEYS: Final = 10
 READ_ATTEMPTS: Final = 3
-"""How often a read in slices is begun, if compactions interrupt it."""
+"""The number of attempts at a sliced read that compactions keep interrupting."""
 
 
 class KV:
-    """Reading and writing keys."""
+    """The handlers for reads, writes, transactions and compactions."""
 
     def __init__(
         self,
@@ -66,7 +66,7 @@ class KV:
         store: Store,
         applier: Applier,
         compactor: Compactor,
-        access: Authenticator,
+        authenticator: Authenticator,
         kinds: MemberKinds,
         headers: Headers,
         settings: Settings,
@@ -76,16 +76,16 @@ class KV:
         self._store = store
         self._writes = applier.writes
         self._compactor = compactor
-        self._access = access
+        self._authenticator = authenticator
         self._kinds = kinds
         self._membership = applier.membership
-        self._authorizer = access.authorizer
+        self._authorizer = authenticator.authorizer
         self._headers = headers
         self._settings = settings
         self._slices = SliceRunner()
 
     def methods(self) -> tuple[Method, ...]:
-        """The RPCs of the service."""
+        """Return the service's RPCs."""
         return (
             Method(rpcs.KV_RANGE, self.Range, check_range, is_light=True),
             Method(rpcs.KV_RANGE_STREAM, self.RangeStream, check_stream),
@@ -106,61 +106,62 @@ class KV:
             with self._reads.range_durations.timed("range"):
                 if is_single_key(request):
                     return read_single_key(self._store, self._headers, key)
-                answer = await self._read_range(request)
+                result = await self._read_range(request)
             self._authorizer.check_current(call.user)
-        self._headers.fill(answer.head.header)
-        return Pieces([answer.head.SerializeToString(), *answer.pieces])
+        self._headers.fill(result.head.header)
+        return Pieces([result.head.SerializeToString(), *result.pieces])
 
     async def _read_range(self, request: RangeRequest) -> RangeAnswer:
         return await self._read(lambda: read_range_in_slices(self._store.read(), request))
 
     async def _catch_up(self, call: Call) -> None:
-        """Wait until a read sees all that was acknowledged: the users may be others then, too."""
+        """Wait until reads see every acknowledged write, and reauthenticate if auth has changed."""
         await self._reads.barrier()
-        if self._access.is_on and call.user.revision < self._access.store.revision:
-            call.user = await self._access.user_of(call.metadata, call.common_name)
+        if self._authenticator.is_on and call.user.revision < self._authenticator.store.revision:
+            call.user = await self._authenticator.user_of(call.metadata, call.common_name)
 
-    async def _read(self, begin: Callable[[], Work[T]]) -> T:
-        """Read in slices; start over if the revision was compacted meanwhile.
+    async def _read(self, start: Callable[[], Work[T]]) -> T:
+        """Read in slices, and start over if the revision is compacted in the meantime.
 
-        After some attempts it reads at once, and other work has to wait. Raises ``Refused``.
+        After ``READ_ATTEMPTS``, read without pausing, which blocks other work. Raises ``Refused``.
         """
         for _ in range(READ_ATTEMPTS):
             try:
-                return await self._slices.run(begin())
+                return await self._slices.run(start())
             except Refused as refused:
                 if refused.refusal is not COMPACTED:
                     raise
-        return run_to_end(begin())
+        return run_to_end(start())
 
     async def RangeStream(
         self, request: RangeRequest, call: Call
     ) -> AsyncIterator[RangeStreamResponse]:
-        """Read a range of keys in pieces which, merged, are the reply of Range.
+        """Stream a range of keys in chunks that merge into the response of ``Range``.
 
-        All pieces show the same revision. If that is compacted meanwhile, the stream is refused. A
-        sort target without an order is taken, as in etcd; then all is read at once.
+        All chunks are from the same revision, and the stream fails if that revision is compacted.
+        As in etcd, a sort target without a sort order is accepted. The whole range is then read
+        before the first chunk is sent.
         """
         check_stream(request)
         if not request.serializable:
             await self._catch_up(call)
         self._authorizer.check_read(call.user, request.key, request.range_end)
         if request.count_only or not request.range_end or request.sort_target:
-            answer = await self._read_range(request)
-            self._headers.fill(answer.head.header)
-            *first, last = map(RangeResponse.FromString, answer.pieces)
+            result = await self._read_range(request)
+            self._headers.fill(result.head.header)
+            *first, last = map(RangeResponse.FromString, result.pieces)
             for piece in first:
                 self._authorizer.check_current(call.user)
                 yield RangeStreamResponse(range_response=piece)
-            last.MergeFrom(answer.head)
+            last.MergeFrom(result.head)
             yield RangeStreamResponse(range_response=last)
             return
-        async for piece in self._pieces(request):
+        async for piece in self._chunks(request):
             self._authorizer.check_current(call.user)
             yield RangeStreamResponse(range_response=piece)
 
-    async def _pieces(self, request: RangeRequest) -> AsyncIterator[RangeResponse]:
-        """Yield the pieces of a range; the last one has ``header``, ``count`` and ``more``."""
+    async def _chunks(self, request: RangeRequest) -> AsyncIterator[RangeResponse]:
+        """Yield the chunks of a range. Only the last has ``header``, ``count`` and ``more``."""
         store, end = self._store, request.range_end
         counted = await self._read(
             lambda: store.read().range_in_slices(
@@ -168,20 +169,20 @@ class KV:
             )
         )
         revision = request.revision if request.revision > 0 else counted.revision
-        left = min(request.limit, counted.count) if request.limit > 0 else counted.count
-        last = RangeResponse(count=counted.count, more=left < counted.count)
+        remaining = min(request.limit, counted.count) if request.limit > 0 else counted.count
+        last = RangeResponse(count=counted.count, more=remaining < counted.count)
         last.header.revision = counted.revision
         self._headers.fill(last.header)
         key, chunk = request.key, FIRST_CHUNK_KEYS
-        while left > 0:
-            values = store.range_page(key, end, revision=revision, limit=min(chunk, left))
+        while remaining > 0:
+            values = store.range_page(key, end, revision=revision, limit=min(chunk, remaining))
             piece = response_of(values)
-            left -= len(values)
+            remaining -= len(values)
             key = piece.kvs[-1].key + b"\0"
             if request.keys_only:
                 for pair in piece.kvs:
                     without_value(pair, request)
-            if left == 0:
+            if remaining == 0:
                 piece.MergeFrom(last)
             yield piece
             chunk = self._next_chunk(chunk, sum(map(len, values)))
@@ -189,7 +190,7 @@ class KV:
             yield last
 
     def _next_chunk(self, keys: int, size_bytes: int) -> int:
-        """Return how many keys to send next, so that a piece is about as large as a request."""
+        """Return the number of keys for the next chunk, aiming at ``--max-request-bytes``."""
         target_bytes = self._settings.max_request_bytes
         if size_bytes > target_bytes:
             return max(keys // 2, 1)
@@ -201,20 +202,20 @@ class KV:
         check_put(request)
         entry = InternalRaftRequest()
         entry.put.CopyFrom(request)
-        reply = cast("PutResponse", await self._proposals.propose(call.user.signed(entry)))
-        self._headers.fill(reply.header)
-        return reply
+        response = cast("PutResponse", await self._proposals.propose(call.user.signed(entry)))
+        self._headers.fill(response.header)
+        return response
 
     async def DeleteRange(self, request: DeleteRangeRequest, call: Call) -> DeleteRangeResponse:
         """Delete a range of keys."""
         check_delete(request)
         entry = call.user.signed(InternalRaftRequest(delete_range=request))
-        reply = cast("DeleteRangeResponse", await self._proposals.propose(entry))
-        self._headers.fill(reply.header)
-        return reply
+        response = cast("DeleteRangeResponse", await self._proposals.propose(entry))
+        self._headers.fill(response.header)
+        return response
 
     async def Txn(self, request: TxnRequest, call: Call) -> TxnResponse | Pieces:
-        """Execute a txn; one that only reads does not go through the log."""
+        """Run a transaction. A read-only transaction bypasses the log."""
         await self._proposals.check_room(await self._slices.run(txn_cost(request)))
         await self._check_txn(request)
         if is_read_only(request):
@@ -222,14 +223,14 @@ class KV:
                 if not is_serializable(request):
                     await self._catch_up(call)
                 run_to_end(self._authorizer.check_txn(call.user, request))
-                reply, answers = await self._read(lambda: self._writes.read_txn(request))
+                response, results = await self._read(lambda: self._writes.read_txn(request))
                 self._authorizer.check_current(call.user)
-            self._headers.fill(reply.header)
-            pieces = [piece for answer in answers for piece in answer.in_txn()]
-            if all(len(answer.pieces) == 1 for answer in answers):
-                reply.MergeFromString(b"".join(pieces))
-                return reply
-            return Pieces([reply.SerializeToString(), *pieces])
+            self._headers.fill(response.header)
+            pieces = [piece for result in results for piece in result.in_txn()]
+            if all(len(result.pieces) == 1 for result in results):
+                response.MergeFromString(b"".join(pieces))
+                return response
+            return Pieces([response.SerializeToString(), *pieces])
         if self._needs_nested_ranges(request, call):
             nested = await self._propose_txn(txn_compat.nest_ranges(request), call)
             return txn_compat.unnest_ranges(request, nested)
@@ -240,7 +241,7 @@ class KV:
         release = release_of(self._membership.version or UNDECIDED_VERSION)
         if release >= txn_compat.CHECKS_ALL_RANGES or self._kinds.are_all_bundled:
             return False
-        may_read_all = not self._access.is_on or self._authorizer.is_root(call.user)
+        may_read_all = not self._authenticator.is_on or self._authorizer.is_root(call.user)
         return txn_compat.can_fail_on_ranges(request, may_read_all=may_read_all)
 
     async def _propose_txn(self, request: TxnRequest, call: Call) -> TxnResponse:
@@ -255,15 +256,15 @@ class KV:
         await self._slices.run(check_txn_in_slices(request, self._settings.max_txn_ops))
 
     async def Compact(self, request: CompactionRequest, call: Call) -> CompactionResponse:
-        """Compact old revisions; if the request says so, wait until they are deleted."""
+        """Compact old revisions. With ``physical``, wait until they are deleted."""
         entry = call.user.signed(InternalRaftRequest(compaction=request))
         if not self._kinds.are_all_bundled:
             await self._reads.barrier()  # only an applied revision can be examined
             if request.revision > self._store.revision:
                 raise Refused(FUTURE_REVISION)
             entry.compaction.revision = self._store.safe_compaction_for_etcd(request.revision)
-        reply = cast("CompactionResponse", await self._proposals.propose(entry))
+        response = cast("CompactionResponse", await self._proposals.propose(entry))
         if request.physical:
             await self._compactor.finished()
-        self._headers.fill(reply.header)
-        return reply
+        self._headers.fill(response.header)
+        return response

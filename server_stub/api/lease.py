@@ -31,8 +31,8 @@ from .call import Call, Method
 from .header import Headers
 
 
-class Lease:
-    """Grants, renews, revokes and lists leases."""
+class LeaseService:
+    """The handlers that grant, renew, revoke and list leases."""
 
     def __init__(
         self,
@@ -40,19 +40,19 @@ class Lease:
         renewal: LeaseRenewal,
         lessor: Lessor,
         ids: RequestIds,
-        access: Authenticator,
+        authenticator: Authenticator,
         headers: Headers,
     ) -> None:
         self._proposals = proposals
         self._renewal = renewal
         self._lessor = lessor
         self._ids = ids
-        self._access = access
-        self._authorizer = access.authorizer
+        self._authenticator = authenticator
+        self._authorizer = authenticator.authorizer
         self._headers = headers
 
     def methods(self) -> tuple[Method, ...]:
-        """The RPCs of the service."""
+        """Return the service's RPCs."""
         return (
             Method(rpcs.LEASE_LEASE_GRANT, self.LeaseGrant),
             Method(rpcs.LEASE_LEASE_REVOKE, self.LeaseRevoke),
@@ -67,57 +67,57 @@ class Lease:
         entry = InternalRaftRequest(lease_grant=request)
         while entry.lease_grant.ID == 0:
             entry.lease_grant.ID = self._ids.next_lease()
-        reply = cast("LeaseGrantResponse", await self._proposals.propose(entry))
-        self._headers.fill(reply.header)
-        return reply
+        response = cast("LeaseGrantResponse", await self._proposals.propose(entry))
+        self._headers.fill(response.header)
+        return response
 
     async def LeaseRevoke(self, request: LeaseRevokeRequest, call: Call) -> LeaseRevokeResponse:
         """Delete a lease and its keys."""
         entry = call.user.signed(InternalRaftRequest(lease_revoke=request))
-        reply = cast("LeaseRevokeResponse", await self._proposals.propose(entry))
-        self._headers.fill(reply.header)
-        return reply
+        response = cast("LeaseRevokeResponse", await self._proposals.propose(entry))
+        self._headers.fill(response.header)
+        return response
 
     async def LeaseKeepAlive(
         self, requests: AsyncIterator[LeaseKeepAliveRequest], call: Call
     ) -> AsyncIterator[LeaseKeepAliveResponse]:
-        """Renew the lease in each request; the reply for one that does not exist has TTL 0.
+        """Renew the lease in each request. The response for a missing lease has TTL 0.
 
-        The header is filled before the lease is renewed, so that its revision is not a later one.
+        The header is filled first, so that its revision is never later than the renewal.
         """
         async for request in requests:
-            if self._access.is_on:
-                user = await self._access.user_of(call.metadata, call.common_name)
+            if self._authenticator.is_on:
+                user = await self._authenticator.user_of(call.metadata, call.common_name)
                 self._authorizer.check_known(user)
                 self._authorizer.check_lease_writes(user, request.ID)
-            reply = LeaseKeepAliveResponse(ID=request.ID)
-            self._headers.fill(reply.header)
+            response = LeaseKeepAliveResponse(ID=request.ID)
+            self._headers.fill(response.header)
             try:
-                reply.TTL = await self._renewal.renew(request.ID)
+                response.TTL = await self._renewal.renew(request.ID)
             except Refused as refused:
                 if refused.refusal is not LEASE_NOT_FOUND:
                     raise
-            yield reply
+            yield response
 
     async def LeaseTimeToLive(
         self, request: LeaseTimeToLiveRequest, call: Call
     ) -> LeaseTimeToLiveResponse:
-        """Return how long a lease has left; TTL is -1 for one that does not exist."""
+        """Return a lease's remaining TTL, which is -1 for a missing lease."""
         if request.keys:
             self._authorizer.check_lease_reads(call.user, request.ID)
-        reply = await self._renewal.time_to_live(request)
+        response = await self._renewal.time_to_live(request)
         if request.keys:
             self._authorizer.check_current(call.user)
-            self._authorizer.check_reads(call.user, reply.keys)  # more may have joined meanwhile
-        self._headers.fill(reply.header)
-        return reply
+            self._authorizer.check_reads(call.user, response.keys)  # keys may have been added
+        self._headers.fill(response.header)
+        return response
 
     async def LeaseLeases(self, request: LeaseLeasesRequest, call: Call) -> LeaseLeasesResponse:
-        """List the leases, the first to expire first."""
+        """List the leases in order of expiry."""
         leases = self._lessor.leases()
-        if self._access.is_on:
+        if self._authenticator.is_on:
             for lease in leases:
                 self._authorizer.check_lease_reads(call.user, lease.id)
-        reply = LeaseLeasesResponse(leases=[LeaseStatus(ID=lease.id) for lease in leases])
-        self._headers.fill(reply.header)
-        return reply
+        response = LeaseLeasesResponse(leases=[LeaseStatus(ID=lease.id) for lease in leases])
+        self._headers.fill(response.header)
+        return response

@@ -44,9 +44,9 @@ log = logging.getLogger(__name__)
 
 
 class Maintenance:
-    """Alarms, status, defragmentation, leader transfer.
+    """The handlers for alarms, status, defragmentation, hashes and leadership transfer.
 
-    The rest is in :mod:`.snapshots` and :mod:`.downgrades`.
+    The service's other RPCs are in :mod:`.snapshots` and :mod:`.downgrades`.
     """
 
     def __init__(
@@ -77,7 +77,7 @@ class Maintenance:
         self._defragmenting = defragmenting
 
     def methods(self) -> tuple[Method, ...]:
-        """The RPCs of the service."""
+        """Return the service's RPCs."""
         return (
             Method(rpcs.MAINTENANCE_ALARM, self.Alarm),
             Method(rpcs.MAINTENANCE_STATUS, self.Status),
@@ -87,20 +87,20 @@ class Maintenance:
         )
 
     async def Alarm(self, request: AlarmRequest, call: Call) -> AlarmResponse:
-        """Get, raise or clear alarms."""
+        """List, raise or clear alarms."""
         if request.action not in AlarmRequest.AlarmAction.values():  # it would crash etcd
             raise Refused(UNKNOWN_METHOD)
-        if request.action != AlarmRequest.GET:  # before it is in the log: an etcd would apply it
+        if request.action != AlarmRequest.GET:  # applying an alarm entry checks no permission
             self._applier.authorizer.check_root(call.user)
         entry = call.user.signed(InternalRaftRequest(alarm=request))
-        reply = cast("AlarmResponse", await self._proposals.propose(entry))
-        self._headers.fill(reply.header)
-        return reply
+        response = cast("AlarmResponse", await self._proposals.propose(entry))
+        self._headers.fill(response.header)
+        return response
 
     async def Status(self, request: StatusRequest, call: Call) -> StatusResponse:
-        """Return the state of this member."""
+        """Return this member's status."""
         raft, applier = self._raft, self._applier
-        reply = StatusResponse(
+        response = StatusResponse(
             version=self._version,
             dbSize=self._backend.size_bytes,
             dbSizeInUse=self._backend.size_in_use_bytes,
@@ -113,22 +113,22 @@ class Maintenance:
             storageVersion=applier.membership.version,
         )
         if raft.leader == NO_MEMBER:
-            reply.errors.append(NO_LEADER.text)
+            response.errors.append(NO_LEADER.text)
         for alarm in applier.alarms.raised():
             member = f"memberID:{alarm.memberID} " if alarm.memberID else ""
-            reply.errors.append(f"{member}alarm:{name_of(alarm.alarm)}")
+            response.errors.append(f"{member}alarm:{name_of(alarm.alarm)}")
         if self._proposals.is_fenced:
             corrupt = f"memberID:{raft.id} alarm:CORRUPT"
-            reply.errors.extend({corrupt}.difference(reply.errors))
-        reply.downgradeInfo.SetInParent()
+            response.errors.extend({corrupt}.difference(response.errors))
+        response.downgradeInfo.SetInParent()
         if applier.membership.downgrade_target:
-            reply.downgradeInfo.enabled = True
-            reply.downgradeInfo.targetVersion = applier.membership.downgrade_target
-        self._headers.fill(reply.header)
-        return reply
+            response.downgradeInfo.enabled = True
+            response.downgradeInfo.targetVersion = applier.membership.downgrade_target
+        self._headers.fill(response.header)
+        return response
 
     async def Defragment(self, request: DefragmentRequest, call: Call) -> DefragmentResponse:
-        """Return free pages of the backend to the file system, while requests go on."""
+        """Return the backend's free pages to the file system, without blocking requests."""
         async with self._backend_file:
             log.info("starting defragment")
             with self._defragmenting():
@@ -137,13 +137,13 @@ class Maintenance:
         return DefragmentResponse()
 
     async def HashKV(self, request: HashKVRequest, call: Call) -> HashKVResponse:
-        """Hash the keys that are visible at a revision, a piece at a time."""
-        reply = reply_of(await self._hashing.known_or_at(request.revision))
-        self._headers.fill(reply.header)
-        return reply
+        """Hash the keys that are visible at a revision, in slices."""
+        response = reply_of(await self._hashing.known_or_at(request.revision))
+        self._headers.fill(response.header)
+        return response
 
     async def MoveLeader(self, request: MoveLeaderRequest, call: Call) -> MoveLeaderResponse:
-        """Transfer the leadership to another voter; answered by the leader, once that one leads."""
+        """Transfer leadership to another voter, and wait until it leads. Only for the leader."""
         if not self._raft.is_leader:
             raise Refused(NOT_LEADER)
         timeout_seconds = self._settings.request_timeout_seconds

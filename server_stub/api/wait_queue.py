@@ -29,7 +29,7 @@ from ...protos.mvccpb import Event, KeyValue
 from ..services.authentication import Authenticator
 from .call import Call
 from .kv import KV
-from .lease import Lease
+from .lease import LeaseService
 from .watch import Watch
 
 SEPARATOR: Final = b"/"
@@ -53,7 +53,7 @@ class Entry:
 class Contest:
     """The queues, as requests to the other services: so users need their permissions."""
 
-    def __init__(self, access: Authenticator, kv: KV, lease: Lease, watch: Watch) -> None:
+    def __init__(self, access: Authenticator, kv: KV, lease: LeaseService, watch: Watch) -> None:
         self._access = access
         self._kv = kv
         self._lease = lease

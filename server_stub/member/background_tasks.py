@@ -1,4 +1,4 @@
-"""What a member does beside answering requests."""
+"""A member's background tasks."""
 
 from __future__ import annotations
 
@@ -13,27 +13,27 @@ log = logging.getLogger(__name__)
 
 
 class BackgroundTasks:
-    """Tasks that run until the member stops; one that fails stops the member."""
+    """Tasks that run until the member stops. If a task fails, the member stops."""
 
     def __init__(self, consensus: Consensus) -> None:
         self._consensus = consensus
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self, work: Coroutine[Any, Any, None]) -> None:
-        """Run `work` from now on."""
+        """Run ``work`` as a background task."""
         task = asyncio.create_task(work)
-        task.add_done_callback(self._ended)
+        task.add_done_callback(self._on_done)
         self._tasks.append(task)
 
     async def stop(self) -> None:
-        """Cancel all tasks; none leaves anything half done."""
+        """Cancel all tasks and wait for them. Each must be safe to cancel."""
         for task in self._tasks:
             task.cancel()
         if self._tasks:
             await asyncio.wait(self._tasks)
 
-    def _ended(self, task: asyncio.Task[None]) -> None:
-        """Stop the member for an exception: the disk has failed, or it is a bug."""
+    def _on_done(self, task: asyncio.Task[None]) -> None:
+        """Stop the member if a task raised an exception, which means a disk failure or a bug."""
         if not task.cancelled() and (error := task.exception()) is not None:
             log.critical("a background task failed", exc_info=error)
             self._consensus.fail(error)

@@ -1,8 +1,8 @@
-"""Restoring a member's state from its disk.
+"""Recovery of a member's state from disk.
 
-A restart needs only the data directory. The log has the ids of the member and its cluster; the
-backend says up to which entry it has the log, and with which configuration. The log from there on
-is applied again as far as it is known to be committed; the rest is up to the leader.
+A restart needs only the data directory. The write-ahead log has the member ID and the cluster ID.
+The backend records the last applied entry, and the Raft configuration at that entry. Later entries
+are replayed if they are known to be committed. The leader decides about the rest.
 """
 
 from __future__ import annotations
@@ -45,12 +45,12 @@ from .joining import FirstStart
 
 log = logging.getLogger(__name__)
 
-REPLAYED_AT_ONCE: Final = 1024
+REPLAY_BATCH_ENTRIES: Final = 1024
 
 
 @dataclass(frozen=True, slots=True)
 class Booted:
-    """The parts of a member that have state, as they were; the caller closes them."""
+    """The recovered stateful components of a member. The caller must close them."""
 
     cluster_id: int
     backend: LmdbBackend
@@ -74,44 +74,48 @@ def boot(
     random: Callable[[int], int],
     on_compaction: Callable[[Compaction], None],
 ) -> Booted:
-    """Open the disk, and apply the entries that are known to be committed.
+    """Open the data directory, and replay the entries that are known to be committed.
 
-    ``first`` describes the member if the directory is empty, else it is None. ``random(n)`` draws
-    from 0..n-1. Raises ``DataDirError``, ``BackendError``, ``WalCorrupt``, ``WalFailed``,
-    ``LogLost``.
+    ``first`` describes the member if the directory is empty, and is None otherwise. ``random(n)``
+    returns an integer from 0 to n-1. Raises ``DataDirError``, ``BackendError``, ``WalCorrupt``,
+    ``WalFailed`` or ``LogLost``.
     """
-    with ExitStack() as undoing:
+    with ExitStack() as cleanup:
         opened = found = None
         if first is not None:
-            opened = _make_log(settings, data_dir, first)
-            undoing.callback(opened[0].close)
+            opened = _create_log(settings, data_dir, first)
+            cleanup.callback(opened[0].close)
         else:
             data_dir.lock_log()
             found = read_whole_wal(data_dir.wal_path)
             finish_installation(data_dir.snap_path, found[0].committed_snapshots())
-        is_whole = found is not None and found[0].has_all_entries
-        with _explaining_damage(data_dir.store_path, is_whole):
+        is_complete = found is not None and found[0].has_all_entries
+        with _with_recovery_advice(data_dir.store_path, is_complete):
             backend = LmdbBackend(
                 data_dir.store_path,
                 map_size_bytes=map_size_for(settings.quota_backend_bytes),
                 batch_interval_s=settings.backend_batch_interval_seconds,
                 batch_limit=settings.backend_batch_limit,
             )
-        undoing.callback(backend.close)
+        cleanup.callback(backend.close)
         if found is not None:
             opened = _open_log(settings, data_dir, backend, found)
         assert opened is not None
         wal, start, contents = opened
-        undoing.callback(wal.close)
+        cleanup.callback(wal.close)
         if contents.hard_state.term > FOUNDING_TERM:
-            data_dir.confirm()  # only a confirmed founder takes part, and this one has
+            data_dir.confirm()  # only a confirmed initial member reaches a later term
         metadata = Metadata.FromString(contents.metadata)
-        with _explaining_damage(data_dir.store_path, is_whole):
-            applier, store, lessor = _state(settings, backend, metadata.ClusterID, on_compaction)
+        with _with_recovery_advice(data_dir.store_path, is_complete):
+            applier, store, lessor = _load_state(
+                settings, backend, metadata.ClusterID, on_compaction
+            )
         if settings.force_new_cluster:
-            _go_on_alone(metadata.NodeID, applier, wal, contents)
-        log_so_far = Log(contents.entries, compacted=start, stored=wal.large)
-        raft = _raft(settings, metadata.NodeID, log_so_far, contents.hard_state, applier, random)
+            _force_new_cluster(metadata.NodeID, applier, wal, contents)
+        raft_log = Log(contents.entries, compacted=start, stored=wal.large)
+        raft = _create_raft(
+            settings, metadata.NodeID, raft_log, contents.hard_state, applier, random
+        )
         replica = Replica(
             raft,
             applier,
@@ -119,39 +123,41 @@ def boot(
             catch_up_entries=settings.snapshot_catchup_entries,
         )
         raft.snapshot = replica.snapshot
-        while done := replica.apply(REPLAYED_AT_ONCE, clock(), request_of=lambda _: None):
+        while done := replica.apply(REPLAY_BATCH_ENTRIES, clock(), request_of=lambda _: None):
             log_changes(replica.raft.id, done)
             backend.start_commit_if_full()
-        undoing.pop_all()
+        cleanup.pop_all()
     return Booted(metadata.ClusterID, backend, wal, replica, store, lessor)
 
 
 @contextmanager
-def _explaining_damage(store: Path, log_is_whole: bool) -> Iterator[None]:
-    """Add to the error for a damaged store how to recover, which depends on the log."""
+def _with_recovery_advice(store: Path, log_is_complete: bool) -> Iterator[None]:
+    """Add recovery advice, which depends on the log, to the error for a damaged store."""
     try:
         yield
     except (BackendDamaged, DecodeError) as error:
         reason = error.reason if isinstance(error, BackendDamaged) else f"is damaged: {error}"
-        if log_is_whole:
-            way_out = f"the log is whole: move {store} away and start again, to have it rebuilt"
+        if log_is_complete:
+            advice = f"the log is complete: move {store} away and restart to rebuild the store"
         else:
-            way_out = (
-                "the log does not go back to its beginning: restore a snapshot, or remove this"
+            advice = (
+                "the log is too short to rebuild the store: restore a snapshot, or remove this"
                 " member from its cluster and add it again with an empty directory"
             )
-        raise BackendDamaged(store, f"{reason}; {way_out}") from error
+        raise BackendDamaged(store, f"{reason}; {advice}") from error
 
 
-def _make_log(
+def _create_log(
     settings: Settings, data_dir: DataDir, first: FirstStart
 ) -> tuple[Wal, tuple[int, int], WalContents]:
-    """Make the log of a first start: a founder's begins with all founders, a joiner's is empty."""
+    """Create the log. An initial member's log adds all initial members; any other's is empty."""
     if data_dir.store_path.exists():
-        raise DataDirError(data_dir.wal_path, "the log is missing; the store alone is not it")
+        raise DataDirError(
+            data_dir.wal_path, "the log is missing, and the store alone may be incomplete"
+        )
     data_dir.lock_log()
     if data_dir.has_wal:
-        raise DataDirError(data_dir.wal_path, "another process has made a log there")
+        raise DataDirError(data_dir.wal_path, "another process has created a log there")
     metadata = first.cluster.metadata(first.own_id)
     entries = first.cluster.bootstrap_entries() if first.is_founding else []
     if len(entries) > 1:
@@ -161,9 +167,10 @@ def _make_log(
 
 
 def finish_installation(snap_path: Path, marks: list[tuple[int, int]]) -> None:
-    """Finish installing a received state that the log already starts with, after a crash.
+    """Finish installing a received snapshot, if a crash came after the log had recorded it.
 
-    ``marks`` are the snapshots in the log, as (index, term). Raises ``BackendError``, ``OSError``.
+    ``marks`` has the index and term of each snapshot in the log. Raises ``BackendError`` or
+    ``OSError``.
     """
     if not marks:
         return
@@ -172,7 +179,7 @@ def finish_installation(snap_path: Path, marks: list[tuple[int, int]]) -> None:
     if received.exists() and position_of(received).index == newest:
         received.replace(snap_path / "db")
         sync_directory(snap_path)
-        log.info("finished installing the state of another member", extra={"index": newest})
+        log.info("finished installing a snapshot from another member", extra={"index": newest})
     remove_received(snap_path, newest)
 
 
@@ -182,37 +189,39 @@ def _open_log(
     backend: LmdbBackend,
     found: tuple[WalContents, WalEnd],
 ) -> tuple[Wal, tuple[int, int], WalContents]:
-    """Open the log after the newest snapshot that the store covers; return that snapshot, too."""
-    in_store = int.from_bytes(backend.get(Bucket.META, CONSISTENT_INDEX_KEY) or b"", "big")
+    """Open the log after the newest snapshot that the store covers. Also return that snapshot."""
+    applied_index = int.from_bytes(backend.get(Bucket.META, CONSISTENT_INDEX_KEY) or b"", "big")
     start = max(
-        (each for each in found[0].committed_snapshots() if each[0] <= in_store), default=(0, 0)
+        (each for each in found[0].committed_snapshots() if each[0] <= applied_index),
+        default=(0, 0),
     )
     wal, contents = Wal.open(
         data_dir.wal_path, start, found=found, fsync=not settings.unsafe_no_fsync
     )
     if contents.torn is not None:
         log.warning(
-            "cut an unfinished write off the write-ahead log",
+            "truncated a torn write at the end of the write-ahead log",
             extra={"path": contents.torn.path, "offset": contents.torn.offset},
         )
     first_index = contents.entries[0].Index if contents.entries else start[0] + 1
     last_index = contents.entries[-1].Index if contents.entries else start[0]
-    if not first_index <= in_store + 1 <= last_index + 1:
+    if not first_index <= applied_index + 1 <= last_index + 1:
         wal.close()
         raise DataDirError(
             data_dir.path,
-            f"the store has entry {in_store} but the log has {first_index} to {last_index}",
+            f"the store is at index {applied_index}, but the log covers"
+            f" {first_index} to {last_index}",
         )
     return wal, start, contents
 
 
-def _state(
+def _load_state(
     settings: Settings,
     backend: LmdbBackend,
     cluster_id: int,
     on_compaction: Callable[[Compaction], None],
 ) -> tuple[Applier, WatchableStore, Lessor]:
-    """Restore what is stored in the backend."""
+    """Load the applier, the store and the lessor from the backend."""
     lessor = Lessor(
         min_lease_ttl_seconds(settings.election_timeout_ms),
         retry_seconds=settings.request_timeout_seconds,
@@ -236,12 +245,12 @@ def _state(
     return applier, store, lessor
 
 
-def _go_on_alone(own_id: int, applier: Applier, wal: Wal, contents: WalContents) -> None:
-    """Remove all other members, in the log. Raises ``NotAMember``, ``WalFailed``."""
+def _force_new_cluster(own_id: int, applier: Applier, wal: Wal, contents: WalContents) -> None:
+    """Append entries that remove all other members. Raises ``NotAMember`` or ``WalFailed``."""
     conf_state = applier.conf_state or applier.membership.cluster.conf_state()
     alone = standalone(own_id, conf_state, applier.index, contents.entries, contents.hard_state)
     log.warning(
-        "going on alone: removed all other members, dropped uncommitted entries",
+        "forced a new cluster: removed all other members and dropped uncommitted entries",
         extra={
             "member": f"{own_id:x}",
             "given-up": len(contents.entries) - len(alone.kept),
@@ -256,7 +265,7 @@ def _go_on_alone(own_id: int, applier: Applier, wal: Wal, contents: WalContents)
     contents.hard_state = alone.hard_state
 
 
-def _raft(
+def _create_raft(
     settings: Settings,
     own_id: int,
     entries: Log,
@@ -264,7 +273,7 @@ def _raft(
     applier: Applier,
     random: Callable[[int], int],
 ) -> Raft:
-    """Make Raft with the log, and with the configuration as of the last applied entry."""
+    """Create the Raft node from the log, with the configuration at the last applied entry."""
     entries.committed = entries.applying = entries.applied = applier.index
     hard_state.commit = max(hard_state.commit, applier.index)
     conf_state = applier.conf_state or applier.membership.cluster.conf_state()

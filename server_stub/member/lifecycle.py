@@ -243,7 +243,7 @@ async def stop(member: Member) -> None:
     member.stream_cutoff.stop()
     member.reads.stop()
     member.passwords.close()
-    proposals.give_up()
+    proposals.abort()
     await consensus.stop()
     await member.state_transfer.stop()
     await member.peers.close()

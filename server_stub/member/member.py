@@ -1,4 +1,4 @@
-"""The parts of one member, and how they are connected."""
+"""The components of a member, and their wiring."""
 
 from __future__ import annotations
 
@@ -49,9 +49,9 @@ from .versions import Versions
 
 
 class Member:
-    """A member, made by :func:`.lifecycle.start`; all of it belongs to one event loop.
+    """The container of a member's components, created by :func:`.lifecycle.start`.
 
-    It does nothing but own its parts: take the one that does what you need.
+    All components belong to one event loop. Callers use them directly.
     """
 
     def __init__(
@@ -70,7 +70,7 @@ class Member:
         """Held while the backend's file is copied, rebuilt or replaced."""
         self.wal = booted.wal
         self.log_thread = ThreadPoolExecutor(1, thread_name_prefix="wal")
-        """Where everything is done to ``wal``."""
+        """The thread that runs every operation on ``wal``."""
         self.store = booted.store
         self.lessor = booted.lessor
         self.replica = booted.replica
@@ -79,7 +79,7 @@ class Member:
         self.membership = booted.replica.applier.membership
         self.compactor = compactor
         self.version = self.membership.downgrade_target or SERVER_VERSION
-        """Of etcd, as this member says it; see :mod:`.versions`."""
+        """The etcd version that this member reports; see :mod:`.versions`."""
         self.id: int = self.raft.id
         self.ids = RequestIds(self.id, time.time_ns() // 1_000_000)
         self.clock = time.monotonic
@@ -95,7 +95,7 @@ class Member:
         self.background = BackgroundTasks(self.consensus)
 
     def _make_replication(self, tls: PeerTls) -> None:
-        """Make what carries the log to the disk and to the other members."""
+        """Create the components that persist the log and replicate it."""
         settings, directory = self.settings, self.settings.snap_path
         replica, backend, wal, thread = self.replica, self.backend, self.wal, self.log_thread
         self.peers = Peers(
@@ -134,7 +134,7 @@ class Member:
         )
 
     def _make_services(self) -> None:
-        """Make what reads and writes go through."""
+        """Create the services that handle reads and writes."""
         raft, applier, clock, wake = self.raft, self.applier, self.clock, self.consensus.wake
         timeout_seconds = self.settings.request_timeout_seconds
         first_id = random.getrandbits(64)
@@ -167,7 +167,7 @@ class Member:
         self.hashing = Hashing(self.store)
         self.passwords = Passwords(self.settings.bcrypt_cost)
         tls = self.settings.tls
-        self.access = Authenticator(
+        self.authenticator = Authenticator(
             applier,
             self.reads,
             self.proposals,
@@ -199,7 +199,7 @@ class Member:
         )
 
     def _make_cluster_services(self) -> None:
-        """Make what is about the other members."""
+        """Create the services that deal with other members."""
         settings, clock = self.settings, self.clock
         raft, membership, peers = self.raft, self.membership, self.peers
         self.peer_addresses = PeerAddresses(self.id, membership, peers)
@@ -272,7 +272,7 @@ class Member:
         self.corruption_checks.on_own_mismatch = self.divergence.suspect
 
     def _make_listeners(self) -> None:
-        """Make what :attr:`consensus` and :attr:`peers` report to; they are started with it."""
+        """Create the event handlers that :attr:`consensus` and :attr:`peers` are started with."""
         self.raft_events = RaftEvents(
             self.id,
             self.backend,
@@ -296,13 +296,13 @@ class Member:
             self.hashing,
             self.removal,
             self.reads,
-            self.access,
+            self.authenticator,
         )
 
     async def failed(self) -> None:
-        """Wait forever, unless the member ends by itself.
+        """Wait until the member stops by itself.
 
-        Raises what made it stop; returns when it was removed from the cluster.
+        Returns if the member was removed from the cluster. Otherwise, raises the fatal error.
         """
         failure = self.consensus.failure
         await asyncio.wait({failure, self.removal.must_stop}, return_when=asyncio.FIRST_COMPLETED)

@@ -13,7 +13,7 @@ from ..cluster.membership import members_from_json
 from ..version import release_of
 from .connection import PeerConnection, Request, Response
 from .dialer import Dialer
-from .headers import CLUSTER_ID, OF_A_STRANGER, is_bundled
+from .headers import ANONYMOUS_HEADERS, CLUSTER_ID, is_bundled
 from .http_client import MEMBERS, VERSION
 from .legacy_protocol import LegacyProtocol
 from .limits import PeerLimits
@@ -67,7 +67,7 @@ async def _fetch(dialer: Dialer, url: str) -> ClusterInfo:
 
 async def _get(dialer: Dialer, url: str, request: Request) -> Response:
     async def send(connection: PeerConnection) -> Response:
-        anonymous = replace(request, headers=OF_A_STRANGER)
+        anonymous = replace(request, headers=ANONYMOUS_HEADERS)
         return await connection.call(anonymous, b"", dialer.limits.max_response_bytes)
 
     connection, response = await dialer.dial_and(url, send)

@@ -1,7 +1,7 @@
-"""What members say about themselves in the headers of their requests, and who is admitted.
+"""The HTTP headers that identify a member to its peers, and the admission checks on them.
 
-Ids are hexadecimal. Statuses and texts of refusals are etcd's, whose members compare them. None is
-403: an etcd that gets it for a message takes itself for removed, and stops.
+IDs are hexadecimal. The statuses and texts of rejections are etcd's, because etcd compares them.
+No rejection uses 403: an etcd that gets it for a message assumes that it was removed, and stops.
 """
 
 from __future__ import annotations
@@ -23,20 +23,20 @@ _APPLY_RULES: Final = "x-pinwheel-rules"
 """Sent by bundled members that know etcd's apply rules; see :mod:`..apply.rules`."""
 _PRODUCT: Final = "etcd-pinwheel"
 _MAX_URLS: Final = 16
-OF_A_STRANGER: Final = {"user-agent": _PRODUCT}
-"""The headers of a server that has no id yet."""
+ANONYMOUS_HEADERS: Final = {"user-agent": _PRODUCT}
+"""The headers of a server that has no member ID yet."""
 JSON: Final = {"content-type": "application/json"}
 PROTOBUF: Final = {"content-type": "application/protobuf"}
 
 Headers = Mapping[str, str]
-"""By their names in lower case."""
+"""HTTP headers, with lowercase names."""
 
 
 class Rejected(Exception):
-    """A request that is refused, with a line in the log."""
+    """The rejection of a peer's request, which is also logged."""
 
     def __init__(self, status: int, text: str, reason: str = "", *, event: str = "") -> None:
-        """``text`` is for the caller, ``reason`` for the log, under etcd's words ``event``."""
+        """``text`` goes to the caller. ``reason`` is logged, with etcd's log message ``event``."""
         super().__init__(reason or text)
         self.status = status
         self.text = text
@@ -45,24 +45,26 @@ class Rejected(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """What another member runs."""
+    """The server software that another member runs."""
 
     release: Release
     is_bundled: bool
-    """Whether it is the bundled server, and not etcd."""
+    """Whether it is the bundled server rather than etcd."""
     is_legacy: bool = False
     """Whether it is an earlier bundled server, which has only the legacy apply rules."""
 
     @classmethod
     def of(cls, headers: Headers) -> Self:
-        """Read it from a request, or from the answer to that for a stream."""
+        """Identify the program from the headers of a request or of a stream's response."""
         bundled = is_bundled(headers)
-        return cls(_release_in(headers, VERSION), bundled, bundled and _APPLY_RULES not in headers)
+        return cls(
+            _parse_release(headers, VERSION), bundled, bundled and _APPLY_RULES not in headers
+        )
 
 
 @dataclass(frozen=True, slots=True)
 class Caller:
-    """The member that has sent a request."""
+    """The member that sent a request."""
 
     id: int
     urls: tuple[str, ...]
@@ -71,7 +73,7 @@ class Caller:
 
 @dataclass(slots=True)
 class Identity:
-    """This member, as it tells others."""
+    """The identity that this member presents to its peers."""
 
     id: int
     cluster_id: int
@@ -79,9 +81,9 @@ class Identity:
     urls: Sequence[str] = ()
 
     def of_request(self) -> dict[str, str]:
-        """Return the headers of a request to another member."""
+        """Return the headers for a request to another member."""
         return {
-            **OF_A_STRANGER,
+            **ANONYMOUS_HEADERS,
             _SENDER: f"{self.id:x}",
             CLUSTER_ID: f"{self.cluster_id:x}",
             VERSION: self.version,
@@ -91,7 +93,7 @@ class Identity:
         }
 
     def of_response(self) -> dict[str, str]:
-        """Return the headers of every answer."""
+        """Return the headers that every response carries."""
         return {
             "server": _PRODUCT,
             CLUSTER_ID: f"{self.cluster_id:x}",
@@ -100,27 +102,27 @@ class Identity:
         }
 
     def is_same_cluster(self, headers: Headers) -> bool:
-        """Return whether a request or an answer names this member's cluster."""
+        """Return whether a request or response has this member's cluster ID."""
         return headers.get(CLUSTER_ID) == f"{self.cluster_id:x}"
 
     def admit(self, headers: Headers) -> Caller:
-        """Return who calls, if it may take part in Raft here. Raises ``Rejected``."""
+        """Return the caller, or raise ``Rejected`` if it may not exchange Raft messages here."""
         program, sender = Program.of(headers), headers.get(_SENDER, "")
         if not program.is_bundled and (
             program.release < release_of(OLDEST_PEER_VERSION)
-            or _release_in(headers, _OLDEST_VERSION) > release_of(self.version)
+            or _parse_release(headers, _OLDEST_VERSION) > release_of(self.version)
         ):
             raise Rejected(
                 HTTPStatus.PRECONDITION_FAILED,
                 "incompatible version",
-                f"the caller is etcd {headers.get(VERSION) or 'of no version'}; this member is"
-                f" {self.version}, and works with {OLDEST_PEER_VERSION} and later",
+                f"the caller is etcd {headers.get(VERSION) or '(no version)'}; this member is"
+                f" {self.version} and requires {OLDEST_PEER_VERSION} or later",
                 event="failed version compatibility check",
             )
         self.check_cluster(headers)
-        caller_id = _id_in(sender)
+        caller_id = _parse_id(sender)
         if caller_id in (0, self.id):
-            text = f"the caller says that it is member {sender!r}"
+            text = f"the caller sent an invalid member ID: {sender!r}"
             raise Rejected(HTTPStatus.BAD_REQUEST, "invalid from", text)
         urls = filter(None, headers.get(_URLS, "").split(",")[:_MAX_URLS])
         return Caller(caller_id, tuple(urls), program)
@@ -131,28 +133,28 @@ class Identity:
             raise Rejected(
                 HTTPStatus.PRECONDITION_FAILED,
                 "cluster ID mismatch",
-                f"the caller is in another cluster, {headers.get(CLUSTER_ID, '')[:16]}",
+                f"the caller is in a different cluster: {headers.get(CLUSTER_ID, '')[:16]}",
                 event="request cluster ID mismatch",
             )
 
     def check_target(self, target: str) -> None:
-        """Raise ``Rejected`` for what is meant for another member."""
-        if _id_in(target) != self.id:
+        """Raise ``Rejected`` for a request that is addressed to another member."""
+        if _parse_id(target) != self.id:
             raise Rejected(
                 HTTPStatus.PRECONDITION_FAILED,
                 "to field mismatch",
-                f"the caller wants member {target[:16]}, not this one",
+                f"the request is addressed to another member: {target[:16]}",
                 event="ignored streaming request; ID mismatch",
             )
 
 
 def is_bundled(headers: Headers) -> bool:
-    """Return whether a request or an answer is of this server, and not of etcd."""
+    """Return whether a request or response comes from the bundled server rather than etcd."""
     return _PRODUCT in (headers.get("user-agent"), headers.get("server"))
 
 
-def _id_in(text: str) -> int:
-    """Return an id; 0 for what is none."""
+def _parse_id(text: str) -> int:
+    """Parse a member ID. Return 0 if it is invalid."""
     try:
         number = int(text, 16)
     except ValueError:
@@ -160,8 +162,8 @@ def _id_in(text: str) -> int:
     return number if 0 < number < 1 << 64 else 0
 
 
-def _release_in(headers: Headers, name: str) -> Release:
-    """Return the release in a header; without one it is 2.0, as in etcd."""
+def _parse_release(headers: Headers, name: str) -> Release:
+    """Parse the release in a header. As in etcd, the default is 2.0."""
     try:
         return release_of(headers.get(name, ""))
     except ValueError:

@@ -130,7 +130,7 @@ class Consensus:
             self._waiting.append((self._clock(), message))
             return
         if message.reject and self.raft.is_leader and not self._can_replay_log(message.sender):
-            self.replica.forget_beginning()
+            self.replica.drop_first_entry()
         try:
             self.raft.step(message)
         except Exception as error:  # the log was lost, or a bug: the state is in doubt

@@ -96,7 +96,7 @@ class RaftEvents:
         What may be half an entry must not reach the disk.
         """
         self._backend.abandon()
-        self.proposals.give_up()
+        self.proposals.abort()
         self._reads.stop()
 
     def _membership_changed(self, change: raftpb.ConfChange) -> None:

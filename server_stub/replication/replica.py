@@ -1,11 +1,13 @@
-"""One replica of the cluster's state: Raft, and the applier of its log; no disk, no network.
+"""A sans-I/O replica of the cluster's state: a Raft node and the applier of its log.
 
-A driver (:mod:`.consensus`) does the following, in this order: it sends the messages of
-``raft.messages``; it saves what ``raft.ready`` returns and calls ``raft.saved``; then it calls
-:meth:`Replica.apply`, or :meth:`Replica.apply_slice` if other work must have its turn in between.
+A driver (:mod:`.consensus`) repeats these steps in order:
 
-All decisions about a replica are made here or in Raft. So the simulator, which has its own disks,
-network and clock, runs the same decisions.
+1. Send the messages from ``raft.messages``.
+2. Persist what ``raft.ready`` returns, and call ``raft.saved``.
+3. Call :meth:`Replica.apply`, or :meth:`Replica.apply_slice` to let other work run in between.
+
+All decisions are made here or in Raft, so the simulator runs the same logic with its own disks,
+network and clock.
 """
 
 from __future__ import annotations
@@ -25,36 +27,40 @@ from ..mvcc.slices import Work
 from ..raft.core import Raft
 
 SNAPSHOT_BYTES: Final = 256 * 2**20
-"""How much a log may grow between two snapshots, even by few entries: a start has to read it."""
+"""The log growth that triggers a snapshot regardless of the entry count. It bounds restart time."""
 CATCH_UP_BYTES: Final = 256 * 2**20
-"""How much of the log stays behind a snapshot at most; members that lack more get the state."""
+"""The maximum size of the log kept before a snapshot. Members further behind get a snapshot."""
 
 RequestOf: TypeAlias = Callable[[bytes], InternalRaftRequest | None]
 """Return the request in an entry's data, or None if no caller waits for its response."""
 
 
 class Replica:
-    """Raft of one member, and the state that its log makes.
+    """One member's Raft node, and the state that results from its log.
 
-    Invariant: the applier's index is that of the last wholly applied entry of ``raft.committed``.
+    Invariant: the applier's index is that of the last fully applied entry of ``raft.committed``.
     """
 
     def __init__(
         self, raft: Raft, applier: Applier, *, snapshot_every: int, catch_up_entries: int
     ) -> None:
-        """``snapshot_every``: applied entries between snapshots (``--snapshot-count``).
+        """Combine a Raft node with its applier.
 
-        ``catch_up_entries``: entries behind a snapshot that the log keeps for slow followers
-        (``--snapshot-catchup-entries``).
+        Args:
+            raft: The Raft node.
+            applier: The applier of the node's log.
+            snapshot_every: The number of applied entries between snapshots (``--snapshot-count``).
+            catch_up_entries: The number of entries that are kept before a snapshot, for slow
+                followers (``--snapshot-catchup-entries``).
         """
         self.raft = raft
         self.applier = applier
         self._snapshot_every = snapshot_every
         self._catch_up_entries = catch_up_entries
         self._taken: deque[raftpb.Entry] = deque()
-        """Committed entries that are not applied yet, or not wholly."""
+        """Committed entries that are not fully applied yet."""
         self._applying: Work[AppliedEntry] | None = None
-        """The work on the first of them, if it was begun."""
+        """The work in progress on the first of those entries, if any."""
         self._transfers = 0
         self._snapshot_index: int = raft.log.first_index - 1
 
@@ -63,10 +69,10 @@ class Replica:
     def apply(
         self, limit: int, now: float, request_of: RequestOf = parse_request
     ) -> list[AppliedEntry]:
-        """Apply up to `limit` entries that are committed and saved; return their results.
+        """Apply up to ``limit`` committed and persisted entries, and return their results.
 
-        Raises what the backend raises, and ``UnknownRequest``.
-        That leaves the state in doubt: the replica cannot go on.
+        Raises the backend's errors and ``UnknownRequest``. The replica is unusable afterward,
+        because its state is uncertain.
         """
         done = self.apply_slice(limit, now, request_of)
         while self.is_applying:
@@ -79,16 +85,16 @@ class Replica:
         now: float,
         request_of: RequestOf = parse_request,
     ) -> list[AppliedEntry]:
-        """Apply as :meth:`apply` does, but pause within an entry that takes long.
+        """Apply entries like :meth:`apply`, but return between the slices of a long entry.
 
-        The next call goes on from there. Until then no reader sees any change by that entry.
+        The next call resumes that entry. Readers see none of its changes until it is finished.
         By default, every entry gets a complete response.
         """
         if not self._taken:
             self._taken.extend(self.raft.committed(limit))
         done: list[AppliedEntry] = []
         while self._taken:
-            work = self._applying or self._begin(self._taken[0], now, request_of)
+            work = self._applying or self._apply_entry(self._taken[0], now, request_of)
             try:
                 next(work)
             except StopIteration as end:
@@ -104,10 +110,12 @@ class Replica:
 
     @property
     def is_applying(self) -> bool:
-        """Whether some entries were taken and not wholly applied."""
+        """Whether any entry taken from Raft is not fully applied yet."""
         return bool(self._taken)
 
-    def _begin(self, entry: raftpb.Entry, now: float, request_of: RequestOf) -> Work[AppliedEntry]:
+    def _apply_entry(
+        self, entry: raftpb.Entry, now: float, request_of: RequestOf
+    ) -> Work[AppliedEntry]:
         if entry.Type != raftpb.EntryNormal:
             return self._apply_change(entry)
         data = entry.Data
@@ -124,11 +132,11 @@ class Replica:
         return applied
 
     def _apply_change(self, entry: raftpb.Entry) -> AppliedEntry:
-        """Change the membership in Raft and in the state, or in neither.
+        """Apply a membership change to both Raft and the state, or to neither.
 
-        A change that was valid when it was proposed may be refused here, after the changes before
-        it. Raft must be able to apply every other change: if it cannot, every member stops at that
-        entry, now and at every start.
+        A change that was valid when it was proposed may be rejected here, because of earlier
+        changes. Raft must be able to apply every change that passes validation. Otherwise, all
+        members stop at that entry, and again at each restart.
         """
         if entry.Type == raftpb.EntryConfChangeV2:
             return self._apply_joint(entry)
@@ -146,7 +154,7 @@ class Replica:
         return applied
 
     def _apply_joint(self, entry: raftpb.Entry) -> AppliedEntry:
-        """Apply a step of a joint change; it does not concern the membership in the state."""
+        """Apply a step of a joint configuration change, which leaves the member list as it is."""
         conf_state = self.raft.apply_change(raftpb.ConfChangeV2.FromString(entry.Data))
         self.applier.skip(entry.Index, entry.Term, conf_state)
         return AppliedEntry(entry)
@@ -154,7 +162,7 @@ class Replica:
     # Snapshots
 
     def snapshot(self) -> raftpb.Snapshot:
-        """Return the index, term and configuration of the state as it is now, without data."""
+        """Return a snapshot of the current index, term and configuration, without data."""
         applier = self.applier
         metadata = raftpb.SnapshotMetadata(
             conf_state=self.raft.config_state(), index=applier.index, term=applier.term
@@ -163,7 +171,7 @@ class Replica:
 
     @property
     def is_snapshot_due(self) -> bool:
-        """Whether enough was applied since the last snapshot for another one."""
+        """Whether enough entries or bytes were applied since the last snapshot."""
         index, before = self.applier.index, self._snapshot_index
         return (
             index - before > self._snapshot_every
@@ -171,9 +179,9 @@ class Replica:
         )
 
     def due_snapshot(self) -> raftpb.Snapshot | None:
-        """Return the snapshot to save now, if enough was applied since the last one.
+        """Return the snapshot to save now, or None if none is due.
 
-        The driver makes the backend durable up to there, records the snapshot, and calls
+        The driver then makes the backend durable up to that index, records the snapshot, and calls
         :meth:`snapshot_saved`.
         """
         if not self.is_snapshot_due:
@@ -182,38 +190,38 @@ class Replica:
         return self.snapshot()
 
     def snapshot_saved(self, snapshot: raftpb.Snapshot) -> None:
-        """Drop the entries that a snapshot covers from the log, except for the newest.
+        """Compact the log up to a snapshot, keeping the catch-up entries.
 
-        Not while the state is being sent to another member: it will need the entries that follow.
+        Nothing is compacted during a state transfer, because the receiver needs the later entries.
         """
         index, log = snapshot.metadata.index, self.raft.log
         compactable = max(index - self._catch_up_entries, log.start_within(index, CATCH_UP_BYTES))
         if not self._transfers and compactable >= log.first_index:
             log.compact(compactable)
 
-    def forget_beginning(self) -> None:
-        """Drop the first entry, so that a member with an empty log gets the state, not the log.
+    def drop_first_entry(self) -> None:
+        """Drop the first entry, so that a member with an empty log gets a snapshot instead.
 
-        For an etcd: the log may have entries that it would die of, or apply in another way, such as
-        a version from before a downgrade, or a demotion.
+        This is for members that cannot replay the log. For example, an etcd may crash on a cluster
+        version from before a downgrade, and it applies a demotion differently.
         """
         if self.raft.log.applied:
             self.raft.log.compact(1)
 
     def begin_transfer(self) -> None:
-        """Keep the log from now on: a copy of the state is being sent to another member."""
+        """Suspend log compaction while a copy of the state is sent to another member."""
         self._transfers += 1
 
     def end_transfer(self) -> None:
-        """Let the log be compacted again; one call for each :meth:`begin_transfer`."""
+        """Resume log compaction. Call this once for each :meth:`begin_transfer`."""
         self._transfers -= 1
 
     def installed(self, restored: Restored | None = None) -> None:
-        """Go on from the state of another member, which is now in the backend.
+        """Continue from another member's snapshot, which is now in the backend.
 
-        Call it once the backend has the state of the snapshot that ``raft.ready`` returned, and
-        before ``raft.saved``. Store, leases, alarms and membership are read again; watchers stay.
-        ``restored`` is what was already read of the new state, if anything.
+        Call this after installing the snapshot that ``raft.ready`` returned, and before
+        ``raft.saved``. The store, leases, alarms and membership are reloaded, and watchers are
+        kept. ``restored`` is the result of reading the new backend, if the caller has done so.
         """
         self.applier.reload(restored)
         self._snapshot_index = self.applier.index

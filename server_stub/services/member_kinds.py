@@ -1,4 +1,4 @@
-"""What a member knows about the programs that the other members run."""
+"""Detection of which members run the bundled server and which run etcd."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from ..peers.headers import Program
 
 
 class MemberKinds:
-    """The kind of each member: bundled or etcd. It never changes, because their files differ."""
+    """The kind of each member. It never changes, because the data directories are incompatible."""
 
     def __init__(self, own_id: int, membership: Membership, peers: Peers) -> None:
         self._own_id = own_id
@@ -16,17 +16,17 @@ class MemberKinds:
         self._peers = peers
 
     def bundled(self) -> list[int]:
-        """Return the members that identified themselves as bundled, in the log or to this one."""
+        """Return the members that identified themselves as bundled, in the log or as peers."""
         ids = (member.id for member in self._membership.cluster.members)
         return [each for each in ids if self._is_bundled(each)]
 
     @property
     def are_all_bundled(self) -> bool:
-        """Whether no member is an etcd, or may turn out to be one."""
+        """Whether every member is known to be bundled."""
         return all(self._is_bundled(member.id) for member in self._membership.cluster.members)
 
     def has_etcd(self) -> bool:
-        """Return whether a member has identified itself to this one as an etcd."""
+        """Return whether a connection has identified any member as an etcd."""
         programs = (self._peers.program(member.id) for member in self._membership.cluster.members)
         return any(program is not None and not program.is_bundled for program in programs)
 

@@ -1,15 +1,18 @@
-"""Proposals of this member's callers: from the request to the answer.
+"""The proposals of this member's callers, from request to response.
 
-The path of a write: :meth:`Proposals.propose` queues it; the next turn of
-:class:`.replication.consensus.Consensus` calls :meth:`Proposals.submit`, which gives it to Raft;
-once its entry is committed, saved and applied, :meth:`Proposals.applied` answers the caller.
+A write takes this path:
 
-Each proposal is given to Raft once, never again. While no member leads it waits here. Once Raft has
-it, it may be lost on its way to the leader, or with the leader, without notice: then the caller
-gets a timeout, and the request may take effect or not.
+1. :meth:`Proposals.propose` queues it.
+2. The next turn of :class:`.replication.consensus.Consensus` calls :meth:`Proposals.submit`, which
+   passes it to Raft.
+3. Once its entry is committed, persisted and applied, :meth:`Proposals.applied` wakes the caller.
 
-An applied entry is matched with its caller by its data, which has a request id and is therefore
-unique; a change of the membership by its id.
+A proposal waits in the queue while there is no leader, and it is submitted to Raft at most once.
+After that, it can be lost silently, on its way to the leader or when the leader fails. The caller
+then gets a timeout, and the request may or may not take effect.
+
+An applied entry is matched to its caller by its data, which is unique because it contains a request
+ID. A membership change is matched by its ID.
 """
 
 from __future__ import annotations
@@ -48,44 +51,45 @@ from .timeouts import NOT_PROPOSED, Timeouts
 log = logging.getLogger(__name__)
 
 MAX_UNAPPLIED_ENTRIES: Final = 5000
-"""How far the log may be ahead of the applier before new requests are refused."""
+"""The apply backlog above which new requests are rejected."""
 MAX_UNAPPLIED_FOR_LEASES: Final = 2 * MAX_UNAPPLIED_ENTRIES
-"""The same for requests whose refusal would make the load worse: revoking expired leases, and
-clearing the checkpoints of leases that are renewed."""
+"""The higher limit for requests whose rejection would add to the load: revoking expired leases,
+and clearing the checkpoints of renewed leases.
+"""
 EXPIRY_CHECK_SECONDS: Final = 0.25
-"""How often proposals are looked through for those that took too long."""
+"""The interval between checks for proposals that have timed out."""
 _ALLOWED_WHILE_FENCED: Final = ("cluster_member_attr_set", "authenticate", "alarm")
 """The requests that a fenced member needs in order to start, and an operator to inspect it."""
 
 
 @dataclass(slots=True)
 class _Waiter:
-    """A caller of this process, and the request before it was serialized."""
+    """A local caller, and its request before serialization."""
 
     request: InternalRaftRequest
-    reply: asyncio.Future[Message]
-    began: float
-    is_given: bool = False
-    """Whether Raft has it: from then on it may take effect."""
-    is_applied: bool = False
-    """Whether it is being applied: then an answer is sure to come, however long it takes."""
+    response: asyncio.Future[Message]
+    started: float
+    is_submitted: bool = False
+    """Whether Raft has accepted the proposal, which may take effect from then on."""
+    is_applying: bool = False
+    """Whether the entry is being applied. A response is then certain, so there is no timeout."""
 
 
 @dataclass(slots=True)
 class _Change:
-    """A caller that changes the membership."""
+    """A local caller that is waiting for a membership change."""
 
     change: raftpb.ConfChange
     admit: Callable[[], None]
     done: asyncio.Future[None]
-    began: float
+    started: float
 
 
 class Proposals:
-    """The one way to change the state of the cluster through this member.
+    """The only path by which this member changes the cluster's state.
 
-    Invariant: whatever is in ``_waiting`` or ``_changes`` was either given to Raft or is in one of
-    the two queues, never both.
+    Invariant: each item of ``_waiting`` and ``_changes`` is either queued or submitted to Raft,
+    never both.
     """
 
     def __init__(
@@ -102,9 +106,9 @@ class Proposals:
     ) -> None:
         """``wake`` is :meth:`.replication.consensus.Consensus.wake`."""
         self.failed = 0
-        """Proposals that were not answered by the applier, for metrics."""
+        """The number of proposals that ended without a result from the applier, for metrics."""
         self.durations = LatenciesByKind(DISK_BOUNDS_SECONDS)
-        """How long requests took, from the call to the answer, those of reads included."""
+        """Request latencies from call to response, including those of reads."""
         self._raft = raft
         self._applier = applier
         self._ids = ids
@@ -114,9 +118,9 @@ class Proposals:
         self._max_request_bytes = max_request_bytes
         self._wake = wake
         self._waiting: dict[bytes, _Waiter] = {}
-        """By the data of the entry, oldest first."""
+        """Keyed by the entry's data, oldest first."""
         self._changes: dict[int, _Change] = {}
-        """By the id of the change, oldest first."""
+        """Keyed by the change's ID, oldest first."""
         self._queued: deque[bytes] = deque()
         self._queued_changes: deque[raftpb.ConfChange] = deque()
         self._loop = asyncio.get_running_loop()
@@ -125,70 +129,75 @@ class Proposals:
         self.is_fenced = False
         """Whether this member has diverged; see :mod:`.fence`."""
         self.is_open = True
-        """Whether proposals are taken."""
+        """Whether new proposals are accepted."""
 
-    # What callers do
+    # Called by request handlers
 
     def propose(self, request: InternalRaftRequest) -> asyncio.Future[Message]:
-        """Have every member apply a request; return the future reply of this one.
+        """Propose a request, and return a future for this member's response.
 
-        Raises ``Refused``, at once or from the future: the applier's refusal, REQUEST_TOO_LARGE,
-        TOO_MANY_REQUESTS, one of the three TIMEOUT texts, NOT_PROPOSED, STOPPED. After a TIMEOUT or
-        STOPPED the request may take effect or not.
+        Raises:
+            Refused: Immediately or from the future, with the applier's error, REQUEST_TOO_LARGE,
+                TOO_MANY_REQUESTS, CORRUPT, NOT_PROPOSED, STOPPED or one of the three TIMEOUT
+                errors. After a TIMEOUT or STOPPED, the request may or may not take effect.
         """
-        data, reply = self._registered(request)
+        data, response = self._register(request)
         self._queued.append(data)
         self._wake()
-        return reply
+        return response
 
     async def propose_as_leader(self, request: InternalRaftRequest) -> Message:
-        """Propose what only the leader may: it is appended now, in this term, or never.
+        """Propose a leader-only request, which is appended in the current term or not at all.
 
-        It skips the queue, from which it could be forwarded to another leader. So it may come
-        before queued proposals in the log.
+        The request bypasses the queue, from which it could be forwarded to another leader. It may
+        therefore precede queued proposals in the log.
 
-        Raises ``Refused`` as :meth:`propose` does, and LEADER_CHANGED when this member does not
-        lead, is transferring its leadership, or takes no proposals at the moment.
+        Raises:
+            Refused: As :meth:`propose` does. Also with LEADER_CHANGED if this member is not the
+                leader, is transferring leadership, or is not accepting proposals.
         """
         if self._raft.role is not Role.LEADER:
             raise Refused(LEADER_CHANGED)
-        data, reply = self._registered(request)
+        data, response = self._register(request)
         try:
             self._raft.propose(data)
         except ProposalDropped:
             del self._waiting[data]
             raise Refused(LEADER_CHANGED) from None
-        self._waiting[data].is_given = True
+        self._waiting[data].is_submitted = True
         self._wake()
-        return await reply
+        return await response
 
-    def _registered(self, request: InternalRaftRequest) -> tuple[bytes, asyncio.Future[Message]]:
-        """Register a request and its caller; return its data and the future reply."""
+    def _register(self, request: InternalRaftRequest) -> tuple[bytes, asyncio.Future[Message]]:
+        """Register a request's caller. Return the entry's data and a future for the response."""
         if not self.is_open:
             raise Refused(STOPPED)
         if self.is_fenced and not any(map(request.HasField, _ALLOWED_WHILE_FENCED)):
             raise Refused(CORRUPT)
-        self._refuse_if_behind(request)
+        self._check_backlog(request)
         request.header.ID = self._ids.next()
-        if not request.HasField("cluster_member_attr_set"):  # which has this server's own markers
+        if not request.HasField("cluster_member_attr_set"):  # its markers are unknown fields
             # A client's field with the wrong wire type counts as unknown, and panics etcd 3.6
             request.DiscardUnknownFields()
         data = request.SerializeToString()
         if len(data) > self._max_request_bytes:
             raise Refused(REQUEST_TOO_LARGE)
-        reply: asyncio.Future[Message] = self._wakeups.create_future()
-        self._waiting[data] = _Waiter(request, reply, self._clock())
-        return data, reply
+        response: asyncio.Future[Message] = self._wakeups.create_future()
+        self._waiting[data] = _Waiter(request, response, self._clock())
+        return data, response
 
     def propose_change(
         self, change: raftpb.ConfChange, admit: Callable[[], None] = lambda: None
     ) -> asyncio.Future[None]:
-        """Propose a change of the membership; the future is done when it is applied here.
+        """Propose a membership change, and return a future that is done once it is applied here.
 
-        ``change`` gets an id. ``admit`` raises ``Refused`` if the change must not be proposed now;
-        it is called at once, and again when Raft is given the change, as another change may have
-        been applied by then. Raises ``Refused`` as :meth:`propose` and ``admit`` do; the applier
-        refuses what ``Membership.validate`` refuses.
+        Args:
+            change: The change. Its ID is assigned here.
+            admit: Raises ``Refused`` if the change must not be proposed. It is called now and again
+                on submission to Raft, because another change may be applied in between.
+
+        Raises:
+            Refused: As :meth:`propose`, ``admit`` and ``Membership.validate`` do.
         """
         if not self.is_open:
             raise Refused(STOPPED)
@@ -202,10 +211,10 @@ class Proposals:
 
     @property
     def pending(self) -> int:
-        """How many proposals of this member wait for an answer."""
+        """The number of this member's proposals that are waiting for a result."""
         return len(self._waiting) + len(self._changes)
 
-    def _refuse_if_behind(self, request: InternalRaftRequest) -> None:
+    def _check_backlog(self, request: InternalRaftRequest) -> None:
         unapplied = self._raft.commit_index - self._applier.index
         if unapplied <= MAX_UNAPPLIED_ENTRIES:
             return
@@ -213,23 +222,23 @@ class Proposals:
         if unapplied > MAX_UNAPPLIED_FOR_LEASES or not is_for_leases:
             raise Refused(TOO_MANY_REQUESTS)
 
-    # What consensus calls
+    # Called by Consensus
 
     def submit(self) -> None:
-        """Give Raft the queued proposals, as far as it takes them.
+        """Submit the queued proposals to Raft, until it drops one.
 
-        Called first in every turn, before sending: what a follower forwards to its leader must be
-        sent before the leader can change.
+        Each turn calls this before it sends messages, so that a follower forwards its proposals
+        before the leader can change.
         """
         while self._queued:
             data = self._queued[0]
             waiting = self._waiting.get(data)
-            if waiting is not None:  # else it has timed out
+            if waiting is not None:  # None if it has timed out
                 try:
                     self._raft.propose(data)
                 except ProposalDropped:
                     break
-                waiting.is_given = True
+                waiting.is_submitted = True
             self._queued.popleft()
         while self._queued_changes:
             change = self._changes.get(self._queued_changes[0].id)
@@ -240,7 +249,7 @@ class Proposals:
                 except ProposalDropped:
                     break
                 except Refused as refused:
-                    self._answer_change(change.change.id, refused)
+                    self._finish_change(change.change.id, refused)
             self._queued_changes.popleft()
 
     def request_of(self, data: bytes) -> InternalRaftRequest | None:
@@ -248,49 +257,49 @@ class Proposals:
         waiter = self._waiting.get(data)
         if waiter is None:
             return None
-        waiter.is_applied = True
+        waiter.is_applying = True
         return waiter.request
 
     def applied(self, done: list[AppliedEntry]) -> None:
-        """Answer the callers whose entries were applied."""
+        """Deliver the results of applied entries to their callers."""
         pop, now = self._waiting.pop, self._clock()
         for applied in done:
             if applied.change is not None:
-                self._answer_change(applied.change.id, applied.refused)
+                self._finish_change(applied.change.id, applied.refused)
                 continue
             waiter = pop(applied.entry.Data, None)
             if waiter is None:
                 continue
-            self.durations.observe(applied.kind, applied.refused is None, now - waiter.began)
+            self.durations.observe(applied.kind, applied.refused is None, now - waiter.started)
             if applied.refused is not None:
-                self._refuse_applied(waiter, applied.refused)
-            elif applied.response is not None and not waiter.reply.done():
-                waiter.reply.set_result(applied.response)
+                self._deliver_error(waiter, applied.refused)
+            elif applied.response is not None and not waiter.response.done():
+                waiter.response.set_result(applied.response)
 
     async def run_expiry(self) -> None:
-        """Answer proposals that take too long, forever."""
+        """Call :meth:`expire` periodically, until canceled."""
         while True:
             await asyncio.sleep(EXPIRY_CHECK_SECONDS)
             self.expire()
 
     def expire(self) -> None:
-        """Answer the proposals that took too long."""
-        begun_before = self._clock() - self._timeout_seconds
+        """Fail the proposals that have timed out."""
+        cutoff = self._clock() - self._timeout_seconds
         for data, oldest in list(
-            takewhile(lambda each: each[1].began <= begun_before, self._waiting.items())
+            takewhile(lambda each: each[1].started <= cutoff, self._waiting.items())
         ):
-            if oldest.is_applied:
+            if oldest.is_applying:
                 continue
             del self._waiting[data]
             self._count_failure(oldest)
-            reason = self._timeouts.reason(oldest.began) if oldest.is_given else NOT_PROPOSED
-            _refuse(oldest.reply, Refused(reason))
+            reason = self._timeouts.reason(oldest.started) if oldest.is_submitted else NOT_PROPOSED
+            _fail(oldest.response, Refused(reason))
         while self._changes:
-            number, change = next(iter(self._changes.items()))
-            if change.began > begun_before:
+            change_id, change = next(iter(self._changes.items()))
+            if change.started > cutoff:
                 break
-            del self._changes[number]
-            _refuse(change.done, Refused(self._timeouts.reason(change.began)))
+            del self._changes[change_id]
+            _fail(change.done, Refused(self._timeouts.reason(change.started)))
 
     def fence(self) -> None:
         """Reject writes from now on, and acknowledge none of those in flight.
@@ -303,28 +312,28 @@ class Proposals:
             if not any(map(waiter.request.HasField, _ALLOWED_WHILE_FENCED)):
                 del self._waiting[data]
                 self._count_failure(waiter)
-                _refuse(waiter.reply, Refused(TIMEOUT if waiter.is_given else CORRUPT))
+                _fail(waiter.response, Refused(TIMEOUT if waiter.is_submitted else CORRUPT))
 
     def close(self) -> None:
-        """Refuse new proposals; those that wait go on waiting."""
+        """Reject new proposals. Pending proposals keep waiting."""
         self.is_open = False
 
     async def finish(self, timeout_seconds: float) -> None:
-        """Wait until all proposals are answered, but no longer than this."""
-        waits: list[asyncio.Future[Any]] = [each.reply for each in self._waiting.values()]
+        """Wait up to ``timeout_seconds`` for all pending proposals to finish."""
+        waits: list[asyncio.Future[Any]] = [each.response for each in self._waiting.values()]
         waits += [each.done for each in self._changes.values()]
         waits += self._alarms_to_raise
         if waits:
             await asyncio.wait(waits, timeout=timeout_seconds)
 
-    def give_up(self) -> None:
-        """Refuse new proposals, and answer those that wait with STOPPED."""
+    def abort(self) -> None:
+        """Reject new proposals, and fail the pending ones with STOPPED."""
         self.close()
         for waiter in self._waiting.values():
             self._count_failure(waiter)
-            _refuse(waiter.reply, Refused(STOPPED))
+            _fail(waiter.response, Refused(STOPPED))
         for change in self._changes.values():
-            _refuse(change.done, Refused(STOPPED))
+            _fail(change.done, Refused(STOPPED))
         self._waiting.clear()
         self._changes.clear()
 
@@ -332,12 +341,12 @@ class Proposals:
         self.failed += 1
         fields = (field.name for field, _ in waiter.request.ListFields())
         kind = next(name for name in fields if name != "header")
-        self.durations.observe(kind, False, self._clock() - waiter.began)
+        self.durations.observe(kind, False, self._clock() - waiter.started)
 
-    # Answers
+    # Results
 
-    def _answer_change(self, number: int, refused: Refused | None) -> None:
-        change = self._changes.pop(number, None)
+    def _finish_change(self, change_id: int, refused: Refused | None) -> None:
+        change = self._changes.pop(change_id, None)
         if change is None or change.done.done():
             return
         if refused is None:
@@ -345,25 +354,25 @@ class Proposals:
         else:
             change.done.set_exception(refused)
 
-    def _refuse_applied(self, waiter: _Waiter, refused: Refused) -> None:
-        """Pass a refusal on to the caller; the first NO_SPACE only once the alarm is raised."""
+    def _deliver_error(self, waiter: _Waiter, refused: Refused) -> None:
+        """Deliver the applier's error. NO_SPACE is delayed until the alarm has been raised."""
         if refused.refusal is NO_SPACE and NOSPACE not in self._applier.alarms.active:
-            task = asyncio.create_task(self._raise_alarm_and_refuse(waiter, refused))
+            task = asyncio.create_task(self._raise_alarm_and_fail(waiter, refused))
             self._alarms_to_raise.add(task)
             task.add_done_callback(self._alarms_to_raise.discard)
         else:
-            _refuse(waiter.reply, refused)
+            _fail(waiter.response, refused)
 
-    async def _raise_alarm_and_refuse(self, waiter: _Waiter, refused: Refused) -> None:
+    async def _raise_alarm_and_fail(self, waiter: _Waiter, refused: Refused) -> None:
         log.warning("request exceeded the backend's quota; raising alarm")
         try:
             await self._raise_no_space_alarm()
         except Refused as error:
-            log.error("could not raise the alarm NOSPACE", extra={"reason": str(error)})
-        _refuse(waiter.reply, refused)
+            log.error("failed to raise the NOSPACE alarm", extra={"reason": str(error)})
+        _fail(waiter.response, refused)
 
     async def check_room(self, cost_bytes: int) -> None:
-        """Raise ``Refused(NO_SPACE)`` if this exceeds the quota, once the alarm is raised."""
+        """Raise the NOSPACE alarm and then ``Refused(NO_SPACE)`` if a cost exceeds the quota."""
         if not self._applier.quota.has_room_for(cost_bytes):
             await self._raise_no_space_alarm()
             raise Refused(NO_SPACE)
@@ -373,6 +382,6 @@ class Proposals:
         await self.propose(MEMBER.signed(InternalRaftRequest(alarm=alarm)))
 
 
-def _refuse(waiting: asyncio.Future[Message] | asyncio.Future[None], refused: Refused) -> None:
+def _fail(waiting: asyncio.Future[Message] | asyncio.Future[None], refused: Refused) -> None:
     if not waiting.done():
         waiting.set_exception(refused)

@@ -130,7 +130,7 @@ def test_it_serves_and_stops_cleanly(number: signal.Signals) -> None:
         member.restart()
         with grpc.insecure_channel(member.endpoint) as channel:
             assert get(channel, b"k") == b"v"
-        assert "cut an unfinished write" not in member.output
+        assert "truncated a torn write" not in member.output
 
 
 OpenWatch = Callable[[grpc.Channel], grpc.Call]
@@ -266,7 +266,7 @@ def test_a_damaged_store_is_named_and_rebuilt_from_the_log(tmp_path: Path) -> No
     code, output = refused_start(data_dir=tmp_path)
     assert code == 1
     assert f"backend {store}: is damaged: page " in output
-    assert f"the log is whole: move {store} away and start again" in output
+    assert f"the log is complete: move {store} away and restart" in output
     assert "Traceback" not in output
     store.rename(tmp_path / "damaged")
     with LocalMember(data_dir=tmp_path) as member, grpc.insecure_channel(member.endpoint) as again:

@@ -140,7 +140,7 @@ async def test_a_stop_during_a_large_entry(tmp_path: Path, ending: str) -> None:
         deletion = asyncio.ensure_future(served(rpcs.KV_DELETE_RANGE, **ALL))
         if is_ended:
             await busy(served)
-            served.member.proposals.give_up()  # no caller waits for it any more
+            served.member.proposals.abort()  # no caller waits for it any more
             assert not deletion.done()
             with pytest.raises(Exception, match="stopped"):
                 await deletion

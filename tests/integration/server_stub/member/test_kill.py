@@ -160,11 +160,11 @@ def test_a_tail_torn_by_the_kill_is_cut_and_logged() -> None:
             member.kill()
         tear(member)
         member.restart()
-        assert "cut an unfinished write" in member.output
+        assert "truncated a torn write" in member.output
         check(member, promised)
         member.kill()
         member.restart()
-        assert "cut an unfinished write" not in member.output
+        assert "truncated a torn write" not in member.output
         check(member, promised)
 
 
@@ -206,5 +206,5 @@ def test_a_stop_under_load_loses_nothing() -> None:
             wait_for("the member serves", promised, 50)
             assert member.stop() == 0
         member.restart()
-        assert "cut an unfinished write" not in member.output
+        assert "truncated a torn write" not in member.output
         check(member, promised)

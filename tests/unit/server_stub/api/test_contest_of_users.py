@@ -49,7 +49,7 @@ async def test_a_token_expires_while_its_user_waits(tmp_path: Path) -> None:
         ann = await (await secure(etcd))("ann")
         await ann(rpcs.LOCK_LOCK, name=DOOR)
         second, third = await waiting(etcd, ann), await waiting(etcd, ann)
-        etcd.member.access.store.tokens.clear()
+        etcd.member.authenticator.store.tokens.clear()
         second.cancel()
         with pytest.raises(Refused) as refused:
             async with asyncio.timeout(PATIENCE_SECONDS):

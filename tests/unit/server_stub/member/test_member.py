@@ -302,7 +302,7 @@ async def test_a_log_made_while_a_member_finds_its_cluster_is_not_its_own(
         return await find(settings, fetch)
 
     monkeypatch.setattr(lifecycle, "first_start", first_start)
-    with pytest.raises(DataDirError, match="another process has made a log there"):
+    with pytest.raises(DataDirError, match="another process has created a log there"):
         await Served(tmp_path / "data", wal_dir=log).start()
 
 

@@ -312,7 +312,7 @@ async def test_giving_up_refuses_all_callers(desk: Desk) -> None:
     waiting, change = desk.put(), desk.proposals.propose_change(raftpb.ConfChange())
     await desk.proposals.finish(0.0)
     assert not waiting.done()
-    desk.proposals.give_up()
+    desk.proposals.abort()
     assert refusal(waiting) is refusal(change) is STOPPED
     for propose in (desk.put, lambda: desk.proposals.propose_change(raftpb.ConfChange())):
         with pytest.raises(Refused) as caught:
