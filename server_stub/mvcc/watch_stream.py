@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
@@ -130,8 +131,9 @@ class Watchers:
         self._store = store
         self.synced = WatcherGroup()
         self.unsynced = WatcherGroup()
-        self.victims: dict[Watcher, WatchBatch] = {}
-        """Those whose stream had no room, with the batch that waits for it."""
+        self.victims: set[Watcher] = set()
+        """Watchers whose stream was full. The stream holds one pending batch for each of them."""
+        self.events_sent: int = 0
         self.streams: dict[WatchStream, None] = {}
 
     @property
@@ -150,7 +152,7 @@ class Watchers:
         """Remove a watcher from its group."""
         self.synced.discard(watcher)
         self.unsynced.discard(watcher)
-        self.victims.pop(watcher, None)
+        self.victims.discard(watcher)
 
     def _check(self) -> None:
         for group in (self.synced, self.unsynced):
@@ -183,6 +185,8 @@ class WatchStream:
         client cancels them, as in etcd."""
         self._next_id = 0
         self._queue: list[WatchBatch] = []
+        self._pending: OrderedDict[Watcher, WatchBatch] = OrderedDict()
+        """The batches of this stream's victims, longest waiting first."""
 
     def __len__(self) -> int:
         """Count the watchers."""
@@ -233,6 +237,7 @@ class WatchStream:
         if watcher is None:
             return False
         self._all.discard(watcher)
+        self._pending.pop(watcher, None)
         self._queue = [batch for batch in self._queue if batch.watch_id != watch_id]
         return True
 
@@ -258,15 +263,20 @@ class WatchStream:
         return sum(len(batch.events) for batch in self._queue)
 
     def take(self) -> list[WatchBatch]:
-        """Take what is queued, oldest first."""
+        """Return the queued batches, oldest first, and refill the queue from the victims."""
         taken, self._queue = self._queue, []
+        for _ in range(min(len(self._pending), STREAM_CAPACITY)):
+            watcher, batch = self._pending.popitem(last=False)
+            self.push(batch)
+            self._all.victims.remove(watcher)
+            self._all.add(watcher)
         return taken
 
     def close(self) -> None:
         """End all watches, and the stream."""
+        self._queue.clear()
         for watch_id in list(self._watchers):
             self.cancel(watch_id)
-        self._queue.clear()
         self._all.streams.pop(self, None)
 
     def _free_id(self, wanted: int) -> int:
@@ -283,11 +293,23 @@ class WatchStream:
     def _is_taken(self, watch_id: int) -> bool:
         return watch_id in self._watchers or watch_id in self._ended
 
+    def send(self, watcher: Watcher, batch: WatchBatch) -> bool:
+        """Queue a batch, or return False and make `watcher` a victim if the queue is full.
+
+        The caller must remove a victim from its previous group.
+        """
+        if self.push(batch):
+            return True
+        self._pending[watcher] = batch
+        self._all.victims.add(watcher)
+        return False
+
     def push(self, batch: WatchBatch) -> bool:
         """Queue a batch; return False if there is no room."""
         if len(self._queue) >= STREAM_CAPACITY:
             return False
         self._queue.append(batch)
+        self._all.events_sent += len(batch.events)
         if len(self._queue) == 1:
             self._wake()
         return True

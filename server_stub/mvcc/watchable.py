@@ -37,6 +37,8 @@ _BYTES_PER_PASS: Final = 16 * 2**20
 _REVISIONS_PER_BATCH: Final = 1_000
 _WORK_PER_SLICE: Final = 10_000
 """Changes read and events queued before other work has its turn: some 30 ms."""
+_EVENTS_PER_PUBLISH: Final = 50_000
+"""A revision that yields more events, summed over its watchers, is sent in slices instead."""
 _ENDED: Final = object()
 
 _PUT: Final = Event.PUT
@@ -56,8 +58,11 @@ class WatchableStore(Store):
         self._pass: Iterator[None] | None = None
         """The pass that :meth:`sync_watchers` has begun."""
         self._lowest_is_next = False
-        self.events_sent: int = 0
-        """Events queued for watchers, for metrics."""
+
+    @property
+    def events_sent(self) -> int:
+        """The number of events that were ever queued for watchers."""
+        return self.watchers.events_sent
 
     @property
     def watcher_count(self) -> int:
@@ -95,14 +100,6 @@ class WatchableStore(Store):
             self._pass = None
         return self._pass is not None or len(self.watchers.unsynced) > 0
 
-    def retry_victims(self) -> bool:
-        """Try again to queue what streams had no room for; return whether some still have none."""
-        for watcher, batch in list(self.watchers.victims.items()):
-            if self._send(watcher, batch):
-                del self.watchers.victims[watcher]
-                self.watchers.add(watcher)
-        return bool(self.watchers.victims)
-
     def restore(self, backend: Backend, restored: Restored | None = None) -> None:
         """Go on with another backend; watchers get what they missed."""
         self._pass = None
@@ -117,18 +114,21 @@ class WatchableStore(Store):
             return
         revision = self.revision
         events_of: dict[Watcher, list[Event]] = {}
+        count = 0
         for change in changes:
+            if count > _EVENTS_PER_PUBLISH:
+                self._publish_large()
+                return
             kind = _PUT if change.create_revision else _DELETE
             sharing = _SharedEvent(self, kind, change)
             for watcher in synced.containing(change.key):
+                count += 1
                 if watcher.min_revision <= revision and kind not in watcher.unwanted:
                     events_of.setdefault(watcher, []).append(sharing.for_watcher(watcher))
         for watcher, events in events_of.items():
             watcher.min_revision = revision + 1
-            batch = WatchBatch(watcher.id, revision, events)
-            if not self._send(watcher, batch):
+            if not watcher.stream.send(watcher, WatchBatch(watcher.id, revision, events)):
                 synced.discard(watcher)
-                self.watchers.victims[watcher] = batch
 
     def _publish_large(self) -> None:
         """Send the events of the revision just made as those of the history: in pieces."""
@@ -137,8 +137,8 @@ class WatchableStore(Store):
     def _fall_behind(self, revision: int) -> None:
         """Make all synced watchers unsynced: they were not sent `revision` and later ones."""
         synced, unsynced = self.watchers.synced, self.watchers.unsynced
-        for watcher in list(synced):
-            synced.discard(watcher)
+        self.watchers.synced = WatcherGroup()
+        for watcher in synced:
             watcher.min_revision = max(watcher.min_revision, revision)
             unsynced.add(watcher)
 
@@ -243,18 +243,11 @@ class WatchableStore(Store):
         """Queue `events`, which end before `behind`; return False if that made it a victim."""
         for batch_events in _split(events):
             watcher.min_revision = batch_events[-1].kv.mod_revision + 1
-            batch = WatchBatch(watcher.id, self.revision, batch_events)
-            if not self._send(watcher, batch):
-                self.watchers.victims[watcher] = batch
+            if not watcher.stream.send(
+                watcher, WatchBatch(watcher.id, self.revision, batch_events)
+            ):
                 return False
         watcher.min_revision = behind
-        return True
-
-    def _send(self, watcher: Watcher, batch: WatchBatch) -> bool:
-        """Queue a batch of events, if the stream has room."""
-        if not watcher.stream.push(batch):
-            return False
-        self.events_sent += len(batch.events)
         return True
 
     def _previous(self, kv: KeyValue) -> KeyValue | None:

@@ -12,7 +12,6 @@ from ..mvcc.watchable import WatchableStore
 WATCH_SYNC_SECONDS: Final = 0.1
 WATCH_GATHERING: Final = 10
 """After a pass over the history, watchers gather for this many times as long before the next."""
-VICTIM_RETRY_SECONDS: Final = 0.01
 
 
 class WatcherSync:
@@ -48,9 +47,3 @@ class WatcherSync:
                 has_more = store.sync_watchers()
                 pass_seconds += clock() - began
             await asyncio.sleep(min(WATCH_GATHERING * pass_seconds, WATCH_SYNC_SECONDS))
-
-    async def retry_victims(self) -> None:
-        """Serve those whose stream was full every 10 ms; look for some every 100 ms."""
-        while True:
-            is_stuck = self._store.retry_victims()
-            await asyncio.sleep(VICTIM_RETRY_SECONDS if is_stuck else WATCH_SYNC_SECONDS)

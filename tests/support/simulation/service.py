@@ -159,7 +159,6 @@ class Service:
         if self._ticks % 5 == 0:
             self._publish()
         parts.store.sync_watchers()
-        parts.store.retry_victims()
         if parts.compactions and not parts.compactions[0].step():
             parts.compactions.pop(0)
         if parts.lessor.is_primary:

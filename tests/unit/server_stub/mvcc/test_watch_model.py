@@ -80,7 +80,6 @@ class Program:
             self.take: 5,
             self.progress: 2,
             self.sync: 4,
-            self.retry: 3,
             self.compact: 1,
             self.receive_snapshot: 1,
         }
@@ -141,15 +140,16 @@ class Program:
         number, watch_id = self.random.choice(list(self.watches))
         self.take_from(number)
         assert self.streams[number].cancel(watch_id)
+        self.woken[number] &= bool(self.streams[number]._queue)  # it may drop a refilled batch
         self.over.append(self.watches.pop((number, watch_id)))
 
     def take(self) -> None:
         self.take_from(self.random.randrange(2))
 
     def take_from(self, number: int) -> None:
+        was_woken, self.woken[number] = self.woken[number], False
         batches = self.streams[number].take()
-        assert self.woken[number] == bool(batches)
-        self.woken[number] = False
+        assert was_woken == bool(batches)
         for batch in batches:
             if batch.progress:
                 for watch in self.notices[number].pop(0):
@@ -183,9 +183,6 @@ class Program:
         more = self.store.sync_watchers()
         assert more == (len(self.store.watchers.unsynced) > 0)
         assert self.store.slow_watcher_count <= slow
-
-    def retry(self) -> None:
-        assert self.store.retry_victims() == bool(self.store.watchers.victims)
 
     def compact(self) -> None:
         """Compact the store. Watches that are up to date must not be affected."""
@@ -223,7 +220,6 @@ class Program:
         """Deliver all events, then compare."""
         while self.store.slow_watcher_count:
             self.sync()
-            self.retry()
             for number in (0, 1):
                 self.take_from(number)
         for number in (0, 1):

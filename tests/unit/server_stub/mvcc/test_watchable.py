@@ -87,6 +87,18 @@ class TestNewEvents:
         put(store, b"a")
         assert [batch.revision for batch in stream.take()] == received
 
+    def test_a_revision_with_many_events_in_total_is_sent_in_slices(
+        self, store: WatchableStore, stream: WatchStream, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        monkeypatch.setattr(watchable, "_EVENTS_PER_PUBLISH", 5)
+        ids = [stream.watch(b"a", b"z") for _ in range(3)]
+        with store.write() as txn:
+            for key in (b"a", b"b", b"c"):
+                txn.put(key, b"")
+        assert stream.take() == []
+        assert not store.sync_watchers()
+        assert seen(stream.take()) == [(each, 2, [b"a", b"b", b"c"]) for each in ids]
+
     def test_a_large_revision_is_read_from_the_backend(
         self, store: WatchableStore, stream: WatchStream, monkeypatch: pytest.MonkeyPatch
     ) -> None:
@@ -320,7 +332,7 @@ class TestCancelling:
         store._check()
         assert store.watcher_count == 0
         put(store, b"a")
-        assert (store.sync_watchers(), store.retry_victims(), stream.take()) == (False, False, [])
+        assert (store.sync_watchers(), stream.take()) == (False, [])
 
     def test_closing_removes_all_watchers(self, store: WatchableStore, stream: WatchStream) -> None:
         for key in (b"a", b"b"):
@@ -335,15 +347,22 @@ class TestSlowStreams:
         stream.watch(b"a")
         put(store, *[b"a"] * 500)
         assert (store.slow_watcher_count, store.pending_events) == (1, STREAM_CAPACITY)
-        assert store.retry_victims()
         first = stream.take()
         assert [batch.revision for batch in first] == list(range(2, STREAM_CAPACITY + 2))
-        assert not store.retry_victims()
         assert not store.sync_watchers()
         queued, rest = stream.take()
         assert (queued.revision, len(queued.events)) == (STREAM_CAPACITY + 2, 1)
         assert (rest.revision, len(rest.events)) == (501, 500 - STREAM_CAPACITY - 1)
         assert (store.slow_watcher_count, store.pending_events) == (0, 0)
+
+    def test_refill_their_queue_when_it_is_taken(self, store: WatchableStore) -> None:
+        wakes = []
+        stream = store.watch_stream(lambda: wakes.append(True))
+        ids = [stream.watch(b"a") for _ in range(3 * STREAM_CAPACITY)]
+        put(store, b"a")
+        stream.cancel(ids.pop())
+        assert [batch.watch_id for _ in range(3) for batch in stream.take()] == ids
+        assert (len(wakes), store.slow_watcher_count, store.events_sent) == (3, 0, len(ids))
 
     def test_do_not_delay_others(self, store: WatchableStore, stream: WatchStream) -> None:
         stream.watch(b"a")
@@ -361,7 +380,6 @@ class TestSlowStreams:
         put(store, *[b"a"] * 300)
         store.compact(store.revision)
         stream.take()
-        store.retry_victims()
         store.sync_watchers()
         queued, last = stream.take()
         assert queued.revision == STREAM_CAPACITY + 2
