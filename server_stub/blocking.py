@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TypeVar
 
 T = TypeVar("T")
@@ -25,7 +26,9 @@ async def in_thread(work: Callable[[], T], *, cancelled: threading.Event | None 
     except asyncio.CancelledError:
         if cancelled is not None:
             cancelled.set()
-        await asyncio.wait({working})
+        while not working.done():
+            with suppress(asyncio.CancelledError):  # the caller may be canceled again
+                await asyncio.wait({working})
         if not working.cancelled():
             working.exception()  # mark it as retrieved, so that asyncio does not log it
         raise
