@@ -144,6 +144,7 @@ class LocalMember(AnyMember):
         Raises:
             LocalMemberError: The member was never started.
         """
+        self._started()
         assert self._output is not None
         return self._output.is_ready_in(timeout_seconds)
 

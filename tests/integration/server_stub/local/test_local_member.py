@@ -124,6 +124,13 @@ def test_a_failed_call_can_be_pickled() -> None:
     assert (str(again), vars(again)) == (str(caught.value), vars(caught.value))
 
 
+def test_waiting_for_a_member_that_was_never_started() -> None:
+    member = LocalMember()
+    with pytest.raises(LocalMemberError, match="was never started"):
+        member.wait_until_ready()
+    member.close()
+
+
 def test_a_flag_is_a_string() -> None:
     with pytest.raises(TypeError, match="got 10"):
         LocalMember(10)  # type: ignore[arg-type]
