@@ -116,15 +116,26 @@ class Login:
 
 def status_of(endpoint: str, timeout_seconds: float, login: Login | None = None) -> MemberStatus:
     """Return one member's status. Raises ``CallFailed``."""
-    rpc, request = MAINTENANCE_STATUS, StatusRequest()
+    reply = call_as(login, endpoint, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds)
+    return MemberStatus.of(reply)
+
+
+def call_as(
+    login: Login | None,
+    endpoint: str,
+    rpc: Rpc[Request, Reply],
+    request: Request,
+    timeout_seconds: float,
+) -> Reply:
+    """Send a unary RPC, and log in and resend it if it needs a new token. Raises ``CallFailed``."""
     token = "" if login is None else login.token
     try:
-        return MemberStatus.of(call(endpoint, rpc, request, timeout_seconds, token))
+        return call(endpoint, rpc, request, timeout_seconds, token)
     except CallFailed as failed:
         if login is None or failed.code not in _LOGIN_REQUIRED_CODES:
             raise
     login.renew(endpoint, max(timeout_seconds, _LOGIN_SECONDS))
-    return MemberStatus.of(call(endpoint, rpc, request, timeout_seconds, login.token))
+    return call(endpoint, rpc, request, timeout_seconds, login.token)
 
 
 def statuses_of(

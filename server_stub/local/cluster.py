@@ -11,7 +11,7 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Final, Self
 
 from .base_member import READY_SECONDS, STATUS_SECONDS, AnyMember, Place
-from .calls import CallFailed, Login, MemberStatus, statuses_of
+from .calls import CallFailed, Login, MemberStatus, status_of, statuses_of
 from .errors import LocalMemberError
 from .in_process_member import InProcessMember
 from .loop_thread import LoopThread
@@ -156,10 +156,12 @@ class LocalCluster(Startable):
     # Status and leadership
 
     def log_in(self, username: str, password: str) -> None:
-        """Set the credentials for status requests once authentication is enabled.
+        """Set the credentials for status requests and membership changes.
+
+        They are used only once authentication is enabled.
 
         Args:
-            username: The name of an etcd user.
+            username: The name of an etcd user. Membership changes require the root role.
             password: The user's password.
         """
         self._login = Login(username, password)
@@ -302,8 +304,13 @@ class LocalCluster(Startable):
         self._membership.promote(learner.peer_url, timeout_seconds)
         deadline = time.monotonic() + _CATCH_UP_SECONDS
         with suppress(CallFailed):
-            while learner.status(_CATCH_UP_SECONDS).is_learner and time.monotonic() < deadline:
+            while self._is_learner(learner) and time.monotonic() < deadline:
                 time.sleep(_POLL_SECONDS)
+
+    def _is_learner(self, member: AnyMember) -> bool:
+        if self._login is None:  # the member may have its own credentials
+            return member.status(_CATCH_UP_SECONDS).is_learner
+        return status_of(member.endpoint, _CATCH_UP_SECONDS, self._login).is_learner
 
     def remove(self, member: AnyMember, timeout_seconds: float = CHANGE_SECONDS) -> None:
         """Remove a member from the cluster, and close it.
@@ -542,7 +549,7 @@ class LocalCluster(Startable):
 
     @property
     def _membership(self) -> Membership:
-        return Membership(lambda: self.wait_for_leader().endpoint)
+        return Membership(lambda: self.wait_for_leader().endpoint, self._login)
 
     def _fetch_ids(self) -> None:
         """Fetch missing member IDs, which the proxies need to identify each connection's caller."""

@@ -13,13 +13,14 @@ from ...protos.etcdserverpb import (
     MemberPromoteRequest,
     MemberRemoveRequest,
 )
+from ...protos.rpc import Rpc
 from ...protos.rpcs import (
     CLUSTER_MEMBER_ADD,
     CLUSTER_MEMBER_LIST,
     CLUSTER_MEMBER_PROMOTE,
     CLUSTER_MEMBER_REMOVE,
 )
-from .calls import CallFailed, call
+from .calls import CallFailed, Login, Reply, Request, call_as
 
 T = TypeVar("T")
 CALL_SECONDS: Final = 10.0
@@ -40,8 +41,9 @@ class Membership:
     ``CallFailed`` on a permanent error, or on a transient error that outlasts its timeout.
     """
 
-    def __init__(self, endpoint: Callable[[], str]) -> None:
+    def __init__(self, endpoint: Callable[[], str], login: Login | None) -> None:
         self._endpoint = endpoint
+        self._login = login
 
     def members(self) -> Sequence[Member]:
         """List the current members with a linearizable read."""
@@ -51,7 +53,7 @@ class Membership:
         """Add a member that has not started yet."""
         request = MemberAddRequest(peerURLs=[peer_url], isLearner=is_learner)
         return self._retry(
-            lambda endpoint: call(endpoint, CLUSTER_MEMBER_ADD, request, CALL_SECONDS).member,
+            lambda endpoint: self._call(endpoint, CLUSTER_MEMBER_ADD, request).member,
             lambda members: _find(members, peer_url),
             timeout_seconds,
         )
@@ -62,7 +64,7 @@ class Membership:
         def promote(endpoint: str) -> bool:
             member = _find(self._members(endpoint), peer_url)
             request = MemberPromoteRequest(ID=member.ID if member is not None else 0)
-            call(endpoint, CLUSTER_MEMBER_PROMOTE, request, CALL_SECONDS)
+            self._call(endpoint, CLUSTER_MEMBER_PROMOTE, request)
             return True
 
         def is_promoted(members: Sequence[Member]) -> bool | None:
@@ -78,7 +80,7 @@ class Membership:
             member = _find(self._members(endpoint), peer_url)
             if member is not None:
                 request = MemberRemoveRequest(ID=member.ID)
-                call(endpoint, CLUSTER_MEMBER_REMOVE, request, CALL_SECONDS)
+                self._call(endpoint, CLUSTER_MEMBER_REMOVE, request)
             return True
 
         self._retry(
@@ -87,9 +89,12 @@ class Membership:
             timeout_seconds,
         )
 
+    def _call(self, endpoint: str, rpc: Rpc[Request, Reply], request: Request) -> Reply:
+        return call_as(self._login, endpoint, rpc, request, CALL_SECONDS)
+
     def _members(self, endpoint: str) -> Sequence[Member]:
         request = MemberListRequest(linearizable=True)
-        return call(endpoint, CLUSTER_MEMBER_LIST, request, CALL_SECONDS).members
+        return self._call(endpoint, CLUSTER_MEMBER_LIST, request).members
 
     def _retry(
         self,

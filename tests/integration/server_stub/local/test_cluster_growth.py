@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from etcd_pinwheel.server_stub.local import CallFailed
+from tests.support.mixed_clusters import ROOT, STEADY, enable_auth
 from tests.support.server_stub.driving import (
     CUT_OFF_SECONDS,
     Start,
@@ -87,3 +88,15 @@ def test_a_refused_change_raises(start: Start) -> None:
     assert len(cluster) == 4
     with pytest.raises(CallFailed, match="in sync with leader"):
         cluster.promote(cluster[-1], timeout_seconds=0.1)
+
+
+def test_membership_changes_use_the_cluster_login(start):
+    cluster = start("--bcrypt-cost=4", *STEADY, size=1)
+    enable_auth(cluster[0])
+    cluster.log_in(**ROOT)
+    learner = cluster.add_learner()
+    cluster.promote(learner)
+    learner.log_in(**ROOT)
+    assert in_the_end(lambda: not learner.status(20).is_learner)
+    cluster.remove(learner)
+    assert len(cluster) == 1
