@@ -1,4 +1,4 @@
-"""A histogram of durations, for the metrics."""
+"""Latency histograms for metrics."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from itertools import accumulate
 from typing import Final
 
 DISK_BOUNDS_SECONDS: Final = tuple(0.001 * 2**n for n in range(14))
-"""etcd's: from 1 ms to 8 s."""
+"""etcd's buckets, from 1 ms to 8 s."""
 HASH_BOUNDS_SECONDS: Final = tuple(0.01 * 2**n for n in range(15))
 COPY_BOUNDS_SECONDS: Final = tuple(0.01 * 2**n for n in range(17))
 DEFRAGMENT_BOUNDS_SECONDS: Final = tuple(0.1 * 2**n for n in range(13))
@@ -21,12 +21,12 @@ COMPACTION_PAUSE_BOUNDS_MS: Final = tuple(1.0 * 2**n for n in range(13))
 COMPACTION_BOUNDS_MS: Final = tuple(100.0 * 2**n for n in range(14))
 PEER_SNAPSHOT_BOUNDS_SECONDS: Final = tuple(0.1 * 2**n for n in range(10))
 CALL_BOUNDS_SECONDS: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
-"""Prometheus' own."""
+"""The default buckets of Prometheus."""
 TTL_BOUNDS_SECONDS: Final = tuple(float(2**n) for n in range(24))
 
 
 class Latencies:
-    """Counts durations by bounds. One thread observes; any may read."""
+    """A histogram of durations. One thread may observe, and any thread may read."""
 
     def __init__(self, bounds_seconds: Sequence[float]) -> None:
         self._bounds = bounds_seconds
@@ -34,13 +34,13 @@ class Latencies:
         self.total_seconds = 0.0
 
     def observe(self, seconds: float) -> None:
-        """Count one duration."""
+        """Record one duration."""
         self._counts[bisect_left(self._bounds, seconds)] += 1
         self.total_seconds += seconds
 
     @contextmanager
     def timed(self) -> Iterator[None]:
-        """Count how long a block takes, also one that fails."""
+        """Time a ``with`` block, even if it fails."""
         began = time.perf_counter()
         try:
             yield
@@ -48,20 +48,20 @@ class Latencies:
             self.observe(time.perf_counter() - began)
 
     def buckets(self) -> list[tuple[str, float]]:
-        """Return each bound and how many durations were within it, as Prometheus expects."""
+        """Return each upper bound with its cumulative count, as Prometheus expects."""
         bounds = (*map(go_number, self._bounds), "+Inf")
         return list(zip(bounds, accumulate(self._counts), strict=True))
 
 
 class LatenciesByKind:
-    """Durations of requests, by their kind and whether they succeeded."""
+    """Histograms of request durations, by request type and success."""
 
     def __init__(self, bounds_seconds: Sequence[float]) -> None:
         self._bounds = bounds_seconds
         self.found: dict[tuple[str, bool], Latencies] = {}
 
     def observe(self, kind: str, succeeded: bool, seconds: float) -> None:
-        """Count one duration."""
+        """Record one duration."""
         latencies = self.found.get((kind, succeeded))
         if latencies is None:
             latencies = self.found[kind, succeeded] = Latencies(self._bounds)
@@ -90,7 +90,7 @@ class _Timer:
 
 
 def go_number(value: float) -> str:
-    """Write a number as Go does, from a million on with an exponent: 0.001, 4096, 1.048576e+06."""
+    """Format a number as Go does, with an exponent from a million up: 0.001, 1.048576e+06."""
     if value in (math.inf, -math.inf) or math.isnan(value):
         return "NaN" if math.isnan(value) else f"{value:+}".replace("inf", "Inf")
     if 1e-4 <= abs(value) < 1e6 or not value:

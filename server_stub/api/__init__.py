@@ -29,7 +29,7 @@ def services(member: Member) -> Mapping[str, Method]:
     from .lock import Lock
     from .maintenance import Maintenance
     from .snapshots import Snapshots
-    from .wait_queue import Contest
+    from .wait_queue import WaitQueues
     from .watch import Watch
 
     settings, applier, store = member.settings, member.applier, member.store
@@ -42,7 +42,7 @@ def services(member: Member) -> Mapping[str, Method]:
     lease = LeaseService(
         proposals, member.lease_renewal, member.lessor, member.ids, access, headers
     )
-    contest = Contest(access, kv, lease, watch)
+    queues = WaitQueues(access, kv, lease, watch)
     pauses = settings.not_serving_during_defragment
     health = Health(proposals, member.failed, pauses_for_defragment=pauses)
     member.fence.subscribe(health.fence)
@@ -50,8 +50,8 @@ def services(member: Member) -> Mapping[str, Method]:
         kv,
         watch,
         lease,
-        Lock(contest),
-        Election(contest),
+        Lock(queues),
+        Election(queues),
         Auth(access, member.passwords, proposals, reads, headers),
         Maintenance(
             proposals,

@@ -1,16 +1,16 @@
-"""The interface between the services and the front that carries them.
+"""The interface between the services and the listener.
 
-A service is a class with one ``async`` method per RPC. The front knows only what is in this module:
-it runs a :class:`Method` with a :class:`Call`, and sends back the reply or :class:`Refused`. Rules:
+A service is a class with one ``async`` method per RPC. The listener runs a :class:`Method` with a
+:class:`Call`, and sends back the response or the :class:`Refused` error.
 
-- a unary method takes ``(request, call)`` and returns a reply, or raises ``Refused``;
-- a server-streaming method takes ``(request, call)`` and is an async generator of replies;
-- a bidirectional method takes ``(requests, call)``, where ``requests`` is an async iterator that
-  ends when the client half-closes, and is an async generator of replies;
-- replies are pulled, never pushed: a generator is resumed only once the client has taken its last
-  reply, so a slow client holds back its own producer and nothing else;
-- a reply that is too large to be made in one go may come as :class:`Pieces`;
-- when the client goes away or its deadline passes, the front cancels the task that runs the method.
+- A unary method takes ``(request, call)`` and returns a response, or raises ``Refused``.
+- A server-streaming method takes ``(request, call)`` and is an async generator of responses.
+- A bidirectional method takes ``(requests, call)`` and is an async generator of responses.
+  ``requests`` is an async iterator that ends when the client half-closes.
+- A generator resumes only when flow control has let its last response through, so a slow client
+  delays only its own call.
+- A method may return a response that is already serialized, as :class:`Pieces`.
+- The listener cancels the method when the client disconnects or the deadline passes.
 """
 
 from __future__ import annotations
@@ -25,28 +25,28 @@ from ..auth.user import ANYBODY, User
 from ..latencies import Latencies
 
 MAX_VERSIONS: Final = 100
-"""Versions of clients that are counted apart, for each RPC."""
+"""The maximum number of distinct client versions that are counted per RPC."""
 OTHER_VERSION: Final = "other"
 
 
 @dataclass(slots=True)
 class Call:
-    """What a service knows about the call that it serves."""
+    """The context of a call, as a service sees it."""
 
     metadata: Mapping[str, str | bytes]
-    """The client's own metadata, lower-case keys; ``-bin`` values are decoded bytes."""
+    """The client's metadata, with lowercase keys. ``-bin`` values are decoded to bytes."""
     peer: str = ""
-    """Where the client called from, for logs."""
+    """The client's address, for logs."""
     deadline: float | None = None
-    """On the clock of ``time.monotonic()``; None: the client set none."""
+    """The deadline in ``time.monotonic()`` seconds, or None if the client set none."""
     common_name: str = ""
-    """In the client's certificate, if it has one that was verified."""
+    """The common name of the client's verified certificate, if any."""
     user: User = ANYBODY
-    """Who calls; the guard finds out while authentication is on."""
+    """The caller. The interceptor sets it if authentication is enabled."""
 
     @property
     def requires_leader(self) -> bool:
-        """Whether the client wants "no leader" at once, instead of waiting for one."""
+        """Whether the call should fail with "no leader" instead of waiting for a leader."""
         return self.metadata.get("hasleader") == "true"
 
 
@@ -68,22 +68,22 @@ class Pieces:
 
 @dataclass(slots=True)
 class Counts:
-    """What the front counts about the calls of one RPC, for metrics."""
+    """The metrics of one RPC."""
 
     started: int = 0
     received: int = 0
-    """Messages of clients."""
+    """Messages received from clients."""
     sent: int = 0
-    """Messages to clients."""
+    """Messages sent to clients."""
     ended: dict[Code, int] = field(default_factory=dict)
-    """Calls by the code that they ended with."""
+    """Finished calls by status code."""
     by_version: dict[str, int] = field(default_factory=dict)
-    """Calls by the version of the API that their client has named."""
+    """Calls by the API version that the client reported."""
     durations: Latencies | None = None
-    """None: they are not measured."""
+    """The histogram of call durations, or None if it is disabled."""
 
     def count_version(self, version: str) -> None:
-        """Count a call; from some number on, new versions count as one: a client may name any."""
+        """Count a call. Clients choose the label, so versions beyond the limit share one."""
         if version not in self.by_version and len(self.by_version) >= MAX_VERSIONS:
             version = OTHER_VERSION
         self.by_version[version] = self.by_version.get(version, 0) + 1
@@ -116,34 +116,34 @@ class Method:
 
 @dataclass(frozen=True, slots=True)
 class HttpRequest:
-    """A request on the client port that is not gRPC."""
+    """A non-gRPC request on the client port."""
 
     method: str
     path: str
-    """Without the query."""
+    """The path, without the query."""
     query: Mapping[str, list[str]] = field(default_factory=dict)
     body: bytes = b""
     headers: Mapping[str, str] = field(default_factory=dict)
-    """With lower-case names."""
+    """The headers, with lowercase names."""
     peer: str = ""
-    """Where the client called from, for logs."""
+    """The client's address, for logs."""
     common_name: str = ""
-    """In the client's certificate, if it has one that was verified."""
+    """The common name of the client's verified certificate, if any."""
     is_secure: bool = False
-    """Whether it came over TLS."""
+    """Whether the request arrived over TLS."""
 
 
 @dataclass(frozen=True, slots=True)
 class HttpResponse:
-    """Its answer; the front adds length and connection headers."""
+    """The response to an :class:`HttpRequest`. The listener adds length and connection headers."""
 
     status: int
     body: bytes
     content_type: str = "application/json"
     more: AsyncGenerator[bytes, None] | None = None
-    """What follows the body, in pieces of a length that is not known yet. The front takes the next
-    piece once the client has taken the last one, and closes the generator."""
+    """Chunks that follow the body, for a response of unknown length. The listener pulls the next
+    chunk when the client has accepted the last one, and closes the generator."""
 
 
 HttpHandler = Callable[[HttpRequest], Awaitable[HttpResponse]]
-"""Serves one path, or what else is in a folder like ``/v3/``; 404 when there is none."""
+"""The handler of one path, or of all unrouted paths under a prefix such as ``/v3/``."""

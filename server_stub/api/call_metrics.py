@@ -1,4 +1,4 @@
-"""Metrics about the calls of clients, under the names of grpc-prometheus and etcd."""
+"""Metrics of client RPCs, with the names that grpc-prometheus and etcd use."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def call_metrics(methods: Iterable[Method], traffic: ClientBytes) -> Iterator[Fa
 
 
 def _ended(methods: Iterable[Method]) -> Family:
-    """Count by every code, from 0 on: a rate needs the value before the first call, too."""
+    """Export every status code, including zero counts, because a rate needs a starting value."""
     family = Family(
         "grpc_server_handled_total",
         "Total number of RPCs completed on the server, regardless of success or failure.",

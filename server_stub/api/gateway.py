@@ -114,7 +114,7 @@ _STATUS: Final[Mapping[Code, int]] = {
 _NOT_ALLOWED: Final = Refusal(Code.UNIMPLEMENTED, "Method Not Allowed")
 _NOT_FOUND: Final = Refusal(Code.NOT_FOUND, "Not Found")
 _DEADLINE_EXCEEDED: Final = Refusal(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
-_FAILED: Final = Refusal(Code.INTERNAL, "internal error; the server's log says more")
+_FAILED: Final = Refusal(Code.INTERNAL, "internal error; see the server log")
 _CERTIFICATE_IGNORED: Final = Refusal(
     Code.INVALID_ARGUMENT,
     "CommonName of client sending a request against gateway will be ignored and not used as"

@@ -1,4 +1,4 @@
-"""Long work on the event loop that does not hold up other calls."""
+"""Execution of long work on the event loop without blocking other calls."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ T = TypeVar("T")
 
 
 class SliceRunner:
-    """Does long work in slices: one slice in each turn of the loop, however many callers there are.
+    """A scheduler that runs one slice per event loop iteration, across all of its callers.
 
-    The first slice is done at once: small work has no others, and never waits.
+    The first slice runs immediately, so work that fits in one slice never waits.
     """
 
     def __init__(self) -> None:
         self._turn = asyncio.Lock()
 
     async def run(self, work: Work[T]) -> T:
-        """Return the result of `work`. Raises what it raises."""
+        """Run `work` to completion and return its result. Its exceptions propagate."""
         while True:
             try:
                 next(work)

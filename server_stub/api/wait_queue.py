@@ -1,6 +1,6 @@
-"""Clients that queue for one thing with a key each, the oldest key first: locks and elections.
+"""The wait queues behind locks and elections: one key per client, oldest first.
 
-The keys are those of etcd's concurrency package for Go, so that its users queue here too.
+The keys match those of etcd's Go concurrency package, so its users share the same queues.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ from .lease import LeaseService
 from .watch import Watch
 
 SEPARATOR: Final = b"/"
-"""Between a name and what makes a key under it unique: the lease."""
+"""Separates the queue's name from the lease ID in a key."""
 _AFTER_SEPARATOR: Final = b"0"
 SESSION_SECONDS: Final = 60
-"""The TTL of a lease that is granted for a caller without one; nobody renews it."""
+"""The TTL of the lease that is granted to a caller without one. It is never renewed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,12 +46,12 @@ class Entry:
     key: bytes
     lease: int
     revision: int
-    """At which the key was created: the lowest one is first."""
+    """The key's create revision. The lowest is first in the queue."""
     header: ResponseHeader
 
 
-class Contest:
-    """The queues, as requests to the other services: so users need their permissions."""
+class WaitQueues:
+    """Queue operations. They call the other services, so the caller's permissions apply."""
 
     def __init__(self, access: Authenticator, kv: KV, lease: LeaseService, watch: Watch) -> None:
         self._access = access
@@ -61,7 +61,7 @@ class Contest:
         self._leaving: set[asyncio.Task[object]] = set()
 
     async def enter(self, name: bytes, lease: int, value: bytes, call: Call) -> Entry:
-        """Queue under a name with a lease, or a new one for 0; go on with a key from before."""
+        """Join a queue, reusing the lease's key if it exists. A lease of 0 grants a new lease."""
         if not lease:
             granted = await self._lease.LeaseGrant(LeaseGrantRequest(TTL=SESSION_SECONDS), call)
             lease = granted.ID
@@ -78,12 +78,12 @@ class Contest:
         return Entry(key, lease, revision, done.header)
 
     async def until_first(self, name: bytes, entry: Entry, call: Call) -> None:
-        """Wait until every older key is gone; a caller that gives up leaves the queue."""
+        """Wait until all older keys are deleted. On failure or cancellation, leave the queue."""
         try:
             while (older := await self._last_before(name, entry.revision, call)).kvs:
                 await self._until_deleted(older.kvs[0].key, older.header.revision, call)
         except BaseException:
-            # As who it was when it entered: by now its token may have expired
+            # Delete the key as the user who joined, whose token may have expired since
             call.user = replace(call.user, revision=self._access.store.revision)
             leave = asyncio.ensure_future(self.leave(entry.key, call))
             self._leaving.add(leave)
@@ -91,7 +91,7 @@ class Contest:
             raise
 
     def _left(self, leave: asyncio.Task[object]) -> None:
-        """Forget a task; if it has failed, the key goes with its lease."""
+        """Forget a finished cleanup task. If it failed, the key expires with its lease."""
         self._leaving.discard(leave)
         if not leave.cancelled():
             leave.exception()
@@ -105,10 +105,10 @@ class Contest:
         return (await self._kv.DeleteRange(DeleteRangeRequest(key=key), call)).header
 
     async def read(self, request: RangeRequest, call: Call) -> RangeResponse:
-        """Read few keys.
+        """Read a small range.
 
-        The caller is identified again: while it waited users may have changed, and its token may
-        have expired.
+        The caller is authenticated again, because users may have changed or its token may have
+        expired while it waited.
         """
         if self._access.is_on:
             call.user = await self._access.user_of(call.metadata, call.common_name)
@@ -121,7 +121,7 @@ class Contest:
         failure: Sequence[RequestOp],
         call: Call,
     ) -> TxnResponse:
-        """Run a txn that writes."""
+        """Run a write transaction."""
         request = TxnRequest(compare=[condition], success=success, failure=failure)
         return cast("TxnResponse", await self._kv.Txn(request, call))
 
@@ -147,7 +147,7 @@ class Contest:
                     return
 
     async def _events(self, request: WatchCreateRequest, call: Call) -> AsyncGenerator[Event, None]:
-        """Yield the events of a watch; it ends if they were compacted: the caller reads again."""
+        """Yield the events of a watch. Stop at a compaction, so the caller can read again."""
 
         async def requests() -> AsyncIterator[WatchRequest]:
             yield WatchRequest(create_request=request)
@@ -182,5 +182,5 @@ def _one_under(name: bytes, order: RangeRequest.SortOrder, until: int = 0) -> Ra
 
 
 def unchanged(key: bytes, create_revision: int) -> Compare:
-    """Return the condition that a key was created at this revision; 0: that it does not exist."""
+    """Return the condition that a key has this create revision, or does not exist if it is 0."""
     return Compare(key=key, target=Compare.CREATE, create_revision=create_revision)

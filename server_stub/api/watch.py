@@ -1,4 +1,4 @@
-"""The Watch service: one stream carries any number of watches."""
+"""The Watch service. One stream carries any number of watches."""
 
 from __future__ import annotations
 
@@ -25,19 +25,22 @@ from .call import Call, Method
 from .header import Headers
 
 NO_WATCH_ID: Final = -1
-"""The watch id in the reply for a watch that could not be created."""
-MAX_UNREAD_REPLIES: Final = 128
-"""How many replies a client may leave unread before its next requests wait."""
-MAX_REQUESTS_A_TURN: Final = 128
-"""Requests that are read from a client before other work has its turn."""
-EVENTS_A_TURN: Final = 5_000
-"""Events that are added to a reply before other work has its turn."""
+"""The watch ID in the response to a rejected create request."""
+MAX_UNREAD_RESPONSES: Final = 128
+"""The number of unread responses at which a client's requests are paused."""
+REQUESTS_PER_SLICE: Final = 128
+"""The maximum number of a stream's requests to handle per event loop iteration."""
+EVENTS_PER_SLICE: Final = 5_000
+"""The maximum number of events to add to a response per event loop iteration."""
 GRPC_OVERHEAD_BYTES: Final = 512 * 1024
 _PROGRESS_JITTER: Final = 0.1
+_FILTERS: Final = frozenset({WatchCreateRequest.NOPUT, WatchCreateRequest.NODELETE})
+"""The known filters. A watch does not retain the others, of which a request can have a million."""
+_LENGTH_AND_TAG_BYTES: Final = 6
 
 
 class Watch:
-    """Sends clients the events of the keys that they watch."""
+    """The service that streams events to clients."""
 
     def __init__(
         self,
@@ -54,7 +57,7 @@ class Watch:
         self._settings = settings
 
     def methods(self) -> tuple[Method, ...]:
-        """The RPCs of the service."""
+        """Return the service's RPCs."""
         return (Method(rpcs.WATCH_WATCH, self.Watch),)
 
     async def Watch(
@@ -62,21 +65,21 @@ class Watch:
     ) -> AsyncGenerator[WatchResponse, None]:
         """Create and cancel watches as requested, and yield their events.
 
-        Ends only with the client: one that has half-closed still gets its events.
+        The stream lasts until the client cancels it. A half-closed stream still gets events.
         """
         stream = _Stream(self._store, self._sync, self._headers, self._settings, self._access, call)
         reader = asyncio.create_task(stream.read(requests))
         reader.add_done_callback(lambda _: stream.wake())
         try:
             while True:
-                for reply in stream.answers():
-                    yield reply
+                for response in stream.control_responses():
+                    yield response
                 for batch in stream.batches():
-                    for reply in await stream.replies(batch):
-                        yield reply
+                    for response in await stream.event_responses(batch):
+                        yield response
                 if reader.done():
                     reader.result()
-                await stream.woken()
+                await stream.wait()
         finally:
             reader.cancel()
             stream.close()
@@ -85,8 +88,8 @@ class Watch:
 class _Stream:
     """The watches of one client stream.
 
-    Answers to requests are sent before events: the client learns that a watch exists before it gets
-    its events. The events of a cancelled watch are dropped.
+    Responses to requests are sent before events, so a client sees that a watch was created before
+    it gets that watch's events. The pending events of a canceled watch are dropped.
     """
 
     def __init__(
@@ -104,27 +107,27 @@ class _Stream:
         self._settings = settings
         self._access = access
         self._call = call
-        self._has_replies = asyncio.Event()
+        self._has_output = asyncio.Event()
         self._was_read = asyncio.Event()
-        self._answers: deque[WatchResponse] = deque()
+        self._responses: deque[WatchResponse] = deque()
         self._watches = store.watch_stream(self.wake)
-        self._progress_asked = 0
-        """Progress requests without an answer yet."""
+        self._progress_requests = 0
+        """The number of progress requests that have no response yet."""
         self._fragmented: set[int] = set()
         self._quiet: dict[int, bool] = {}
-        """Watches that want progress notices, and whether they had no event since the last tick."""
+        """For each watch with ``progress_notify``, whether it had no event since the last tick."""
         self._ticker: asyncio.TimerHandle | None = None
 
     def wake(self) -> None:
-        """Wake :meth:`woken`: there is something to send."""
-        self._has_replies.set()
+        """Signal that there is something to send."""
+        self._has_output.set()
 
-    async def woken(self) -> None:
+    async def wait(self) -> None:
         """Wait until there is something to send."""
-        await self._has_replies.wait()
+        await self._has_output.wait()
 
     def close(self) -> None:
-        """End all watches."""
+        """Cancel all watches."""
         if self._ticker is not None:
             self._ticker.cancel()
         self._watches.close()
@@ -132,70 +135,70 @@ class _Stream:
     # From the client
 
     async def read(self, requests: AsyncIterator[WatchRequest]) -> None:
-        """Carry out requests; those of a client that does not read its answers wait."""
+        """Handle requests, pausing while the client does not read the responses."""
         taken = 0
         async for request in requests:
             match request.WhichOneof("request_union"):
                 case "create_request":
-                    await self._progress_answered()
+                    await self._wait_for_progress()
                     try:
                         if self._access.is_on:
                             await self._check(request.create_request)
                     except Refused as refused:
-                        self._answer_refused(_as_go_prints(refused.refusal))
+                        self._reject_create(_format_as_grpc_go(refused.refusal))
                     else:
                         self._create(request.create_request)
                 case "cancel_request":
-                    await self._progress_answered()
+                    await self._wait_for_progress()
                     self._cancel(request.cancel_request)
                 case "progress_request":
-                    self._progress_asked += 1
+                    self._progress_requests += 1
                     self.wake()
             taken += 1
-            if taken % MAX_REQUESTS_A_TURN == 0:
+            if taken % REQUESTS_PER_SLICE == 0:
                 await asyncio.sleep(0)
-            while len(self._answers) + self._progress_asked >= MAX_UNREAD_REPLIES:
+            while len(self._responses) + self._progress_requests >= MAX_UNREAD_RESPONSES:
                 self._was_read.clear()
                 await self._was_read.wait()
 
-    async def _progress_answered(self) -> None:
-        """Wait until earlier progress requests are answered, before the watches change.
+    async def _wait_for_progress(self) -> None:
+        """Wait until earlier progress requests are served. Call this before changing the watches.
 
-        A new watch may have to catch up with the history, and then there is no progress to report.
+        A new watch may have to catch up on history, during which no progress can be reported.
         """
-        while self._progress_asked:
+        while self._progress_requests:
             self._was_read.clear()
             await self._was_read.wait()
 
     async def _check(self, request: WatchCreateRequest) -> None:
-        """Raise ``Refused`` if the caller may not read what it wants to watch."""
+        """Raise ``Refused`` if the caller may not read the watched range."""
         user = await self._access.user_of(self._call.metadata, self._call.common_name)
         self._access.authorizer.check_read(user, request.key or b"\0", request.range_end)
 
     def _create(self, request: WatchCreateRequest) -> None:
-        reply = WatchResponse(created=True)
-        self._headers.fill(reply.header)
+        response = WatchResponse(created=True)
+        self._headers.fill(response.header)
         try:
-            reply.watch_id = self._watches.watch(
+            response.watch_id = self._watches.watch(
                 request.key or b"\0",
                 request.range_end,
                 watch_id=request.watch_id,
                 start_revision=request.start_revision,
-                filters=frozenset(request.filters),
+                filters=_FILTERS.intersection(request.filters),
                 prev_kv=request.prev_kv,
             )
         except (EmptyWatchRange, DuplicateWatchId, Refused) as error:
-            self._answer_refused(str(error))
+            self._reject_create(str(error))
         else:
-            self._set_options(reply.watch_id, request)
-            self._answer(reply)
+            self._set_options(response.watch_id, request)
+            self._respond(response)
 
-    def _answer_refused(self, reason: str) -> None:
-        reply = WatchResponse(
+    def _reject_create(self, reason: str) -> None:
+        response = WatchResponse(
             created=True, watch_id=NO_WATCH_ID, canceled=True, cancel_reason=reason
         )
-        self._headers.fill(reply.header)
-        self._answer(reply)
+        self._headers.fill(response.header)
+        self._respond(response)
 
     def _set_options(self, watch_id: int, request: WatchCreateRequest) -> None:
         if request.fragment:
@@ -208,15 +211,15 @@ class _Stream:
             self._sync.soon()
 
     def _cancel(self, request: WatchCancelRequest) -> None:
-        """Cancel a watch; one that is not there is not answered."""
+        """Cancel a watch. An unknown watch ID gets no response."""
         if self._watches.cancel(request.watch_id):
             self._forget(request.watch_id)
-            reply = WatchResponse(watch_id=request.watch_id, canceled=True)
-            self._headers.fill(reply.header)
-            self._answer(reply)
+            response = WatchResponse(watch_id=request.watch_id, canceled=True)
+            self._headers.fill(response.header)
+            self._respond(response)
 
-    def _answer(self, reply: WatchResponse) -> None:
-        self._answers.append(reply)
+    def _respond(self, response: WatchResponse) -> None:
+        self._responses.append(response)
         self.wake()
 
     def _forget(self, watch_id: int) -> None:
@@ -225,46 +228,46 @@ class _Stream:
 
     # To the client
 
-    def answers(self) -> Iterator[WatchResponse]:
-        """Yield the answers to requests; they are sent before events."""
-        self._has_replies.clear()
-        while self._answers:
+    def control_responses(self) -> Iterator[WatchResponse]:
+        """Yield the pending responses to create and cancel requests."""
+        self._has_output.clear()
+        while self._responses:
             self._was_read.set()
-            yield self._answers.popleft()
+            yield self._responses.popleft()
 
     def batches(self) -> list[WatchBatch]:
-        """Take the batches of the watches, and after them the answers to progress requests.
+        """Take the event batches, followed by one progress notification per progress request.
 
-        All progress requests share one look at the watches, of which there may be very many.
+        Pending progress requests share one scan of the watches, because there may be many watches.
         """
-        asked, self._progress_asked = self._progress_asked, 0
-        has_progress = asked > 0 and self._watches.request_progress()
-        if asked:
+        requested, self._progress_requests = self._progress_requests, 0
+        has_progress = requested > 0 and self._watches.request_progress()
+        if requested:
             self._was_read.set()
         batches = self._watches.take()
-        return batches + batches[-1:] * (asked - 1) if has_progress else batches
+        return batches + batches[-1:] * (requested - 1) if has_progress else batches
 
-    async def replies(self, batch: WatchBatch) -> Iterable[WatchResponse]:
-        """Return the replies for a batch."""
+    async def event_responses(self, batch: WatchBatch) -> Iterable[WatchResponse]:
+        """Return the responses for a batch."""
         watch_id = batch.watch_id
-        reply = WatchResponse(watch_id=watch_id, events=batch.events[:EVENTS_A_TURN])
-        for first in range(EVENTS_A_TURN, len(batch.events), EVENTS_A_TURN):
+        response = WatchResponse(watch_id=watch_id, events=batch.events[:EVENTS_PER_SLICE])
+        for first in range(EVENTS_PER_SLICE, len(batch.events), EVENTS_PER_SLICE):
             await asyncio.sleep(0)
-            reply.events.extend(batch.events[first : first + EVENTS_A_TURN])
-        self._headers.fill(reply.header)
-        reply.header.revision = batch.revision
+            response.events.extend(batch.events[first : first + EVENTS_PER_SLICE])
+        self._headers.fill(response.header)
+        response.header.revision = batch.revision
         if batch.compact_revision:
-            reply.canceled = True
-            reply.compact_revision = batch.compact_revision
+            response.canceled = True
+            response.compact_revision = batch.compact_revision
             self._forget(watch_id)
         if batch.events and watch_id in self._quiet:
             self._quiet[watch_id] = False
         limit_bytes = self._settings.max_request_bytes + GRPC_OVERHEAD_BYTES
         if watch_id in self._fragmented:
-            return fragments(reply, limit_bytes)
-        return (reply,)
+            return fragments(response, limit_bytes)
+        return (response,)
 
-    # Progress notices
+    # Progress notifications
 
     def _set_ticker(self) -> None:
         interval = self._settings.watch_progress_notify_interval_seconds
@@ -272,7 +275,7 @@ class _Stream:
         self._ticker = asyncio.get_running_loop().call_later(interval + jitter, self._tick)
 
     def _tick(self) -> None:
-        """Send a notice to each watch that had no event since the last tick."""
+        """Send a progress notification to each watch that had no event since the last tick."""
         for watch_id, is_quiet in self._quiet.items():
             if is_quiet:
                 self._watches.request_progress(watch_id)
@@ -281,17 +284,14 @@ class _Stream:
 
 
 def fragments(whole: WatchResponse, limit_bytes: int) -> Iterator[WatchResponse]:
-    """Yield `whole` in parts under `limit_bytes`, each with at least one event.
+    """Yield `whole` in fragments under `limit_bytes`, each with at least one event.
 
-    All but the last are marked as fragments.
+    All but the last have ``fragment`` set.
     """
     if whole.ByteSize() < limit_bytes or len(whole.events) < 2:
         yield whole
         return
-    envelope = WatchResponse()
-    envelope.CopyFrom(whole)
-    envelope.ClearField("events")
-    envelope.fragment = True
+    envelope = WatchResponse(header=whole.header, watch_id=whole.watch_id, fragment=True)
     part = _new_part(envelope)
     size_bytes = part.ByteSize()
     for event in whole.events:
@@ -306,12 +306,9 @@ def fragments(whole: WatchResponse, limit_bytes: int) -> Iterator[WatchResponse]
     yield part
 
 
-def _as_go_prints(refusal: Refusal) -> str:
-    """Return a refusal with its code, as clients look for it in the reason of a canceled watch."""
+def _format_as_grpc_go(refusal: Refusal) -> str:
+    """Format an error as grpc-go does, because clients match that text in ``cancel_reason``."""
     return f"rpc error: code = {refusal.wire_code.go_name} desc = {refusal.text}"
-
-
-_LENGTH_AND_TAG_BYTES: Final = 6
 
 
 def _new_part(envelope: WatchResponse) -> WatchResponse:

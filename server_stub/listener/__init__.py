@@ -1,7 +1,7 @@
-"""The client port: gRPC over HTTP/2 and plain HTTP/1.1, with none of etcd's logic.
+"""The client port: gRPC over HTTP/2 and plain HTTP/1.1, independent of etcd's services.
 
-Begin with :class:`.Listener`. ``http2_connection`` is the asyncio side of http2, and
-``grpc_call`` runs one call.
+Start with :class:`.Listener`. ``http2_connection`` drives the sans-I/O ``http2`` package with
+asyncio, and ``grpc_call`` runs one call.
 """
 
 from .limits import GRPC_OVERHEAD_BYTES, Limits

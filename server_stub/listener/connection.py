@@ -1,4 +1,4 @@
-"""A new connection, whose protocol is not known yet."""
+"""Protocol detection for new connections."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ import socket
 from typing import Final
 
 from ...http2.frames import PREFACE
-from .context import FrontContext, peer_name
+from .context import ListenerContext, peer_name
 from .http1 import Http1Connection
 from .http2_connection import Http2Connection
 
 _log = logging.getLogger(__name__)
 
 _KEEPALIVE_SECONDS: Final = 30
-"""As in etcd."""
+"""etcd's TCP keepalive period."""
 
 
 class UnknownConnection(asyncio.Protocol):
-    """Detects HTTP/2 or HTTP/1.1 by ALPN or the first bytes, and switches to its protocol."""
+    """A connection that switches to HTTP/2 or HTTP/1.1, based on ALPN or its first bytes."""
 
-    def __init__(self, context: FrontContext) -> None:
+    def __init__(self, context: ListenerContext) -> None:
         self._context = context
         self._seen = b""
         self._transport: asyncio.Transport | None = None
@@ -33,8 +33,8 @@ class UnknownConnection(asyncio.Protocol):
         _tune(transport)
         tls = transport.get_extra_info("ssl_object")
         if tls is not None and (problem := self._context.callers.problem(tls.getpeercert())):
-            said = {"remote-addr": peer_name(transport), "error": problem}
-            _log.warning("rejected connection on client endpoint", extra=said)
+            fields = {"remote-addr": peer_name(transport), "error": problem}
+            _log.warning("rejected connection on client endpoint", extra=fields)
             transport.abort()
             return
         if tls is not None and tls.selected_alpn_protocol() == "h2":
@@ -55,12 +55,12 @@ class UnknownConnection(asyncio.Protocol):
         self._detach()
 
     async def close(self, grace_seconds: float) -> None:
-        """Close at once: there is no request yet."""
+        """Close immediately, because no request is in flight yet."""
         if self._transport is not None:
             self._transport.abort()
 
     def abort(self) -> None:
-        """Close at once."""
+        """Close immediately."""
         if self._transport is not None:
             self._transport.abort()
 
@@ -84,10 +84,11 @@ class UnknownConnection(asyncio.Protocol):
 
 
 def _tune(transport: asyncio.Transport) -> None:
-    """Set TCP_NODELAY, so that small answers do not wait for an acknowledgement, and SO_KEEPALIVE.
+    """Set TCP_NODELAY and SO_KEEPALIVE.
 
-    asyncio does the former only if the listening socket was created with an explicit protocol
-    number. The latter tells when a client's host is gone: HTTP/1.1 has no pings.
+    TCP_NODELAY keeps small responses from waiting for an acknowledgment. asyncio sets it only if
+    the listening socket was created with an explicit protocol number. SO_KEEPALIVE detects dead
+    client hosts, which HTTP/1.1 cannot do with pings.
     """
     connected = transport.get_extra_info("socket")
     if connected is None or connected.family not in (socket.AF_INET, socket.AF_INET6):

@@ -1,4 +1,4 @@
-"""What all connections of a front share."""
+"""State shared by all connections of a listener."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ class Closable(Protocol):
     """A connection that can be closed."""
 
     async def close(self, grace_seconds: float) -> None:
-        """Close; running requests have ``grace_seconds`` to finish."""
+        """Close the connection, giving in-flight requests ``grace_seconds`` to finish."""
 
     def abort(self) -> None:
-        """Close at once."""
+        """Close immediately."""
 
 
 def _call_later(seconds: float, function: Callable[[], None]) -> asyncio.TimerHandle:
     return asyncio.get_running_loop().call_later(seconds, function)
 
 
-class FrontContext:
-    """The methods and routes served, limits, deadlines and open connections."""
+class ListenerContext:
+    """A listener's methods, routes, limits, deadlines and open connections."""
 
     def __init__(
         self,
@@ -66,5 +66,5 @@ def peer_name(transport: asyncio.BaseTransport) -> str:
 
 
 def common_name(transport: asyncio.BaseTransport) -> str:
-    """Return the common name in a client's verified certificate; empty without one."""
+    """Return the common name of the client's verified certificate, or an empty string."""
     return name_in(transport.get_extra_info("peercert") or {})

@@ -1,4 +1,4 @@
-"""One gRPC call: receives its requests, runs its method and sends the replies."""
+"""The life cycle of a gRPC call: receiving requests, running the method, sending responses."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ...http2.stream import Stream
 from ...protos.errors import Code, Refusal, Refused
 from ..api.call import Call, Method, Pieces
 from ..light_tasks import LightTask
-from .context import FrontContext
+from .context import ListenerContext
 from .rejections import CONTENT_TYPE, status_fields, trailers_only
 from .request_head import RequestHead
 from .request_log import trace_of
@@ -31,17 +31,17 @@ _log = logging.getLogger(__name__)
 
 DEADLINE_EXCEEDED: Final = Refusal(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
 CANCELLED: Final = Refusal(Code.CANCELLED, "context canceled")
-FAILED: Final = Refusal(Code.INTERNAL, "internal error; the server's log says more")
+FAILED: Final = Refusal(Code.INTERNAL, "internal error; see the server log")
 UNREAD: Final = Refusal(
-    Code.RESOURCE_EXHAUSTED, "grpc: too many replies wait for the client to take them"
+    Code.RESOURCE_EXHAUSTED, "grpc: too many responses are waiting for the client to read them"
 )
-CUT_OFF: Final = Refusal(Code.INTERNAL, "unexpected EOF")
+UNEXPECTED_EOF: Final = Refusal(Code.INTERNAL, "unexpected EOF")
 
 _CARDINALITY: Final = Refusal(
     Code.INTERNAL, "cardinality violation: a unary request takes exactly one message"
 )
 _BURST_BYTES: Final = 16 * 1024
-"""What a stream of replies may send before other calls get a turn."""
+"""The bytes that a response stream may send before it yields to other calls."""
 _HEAD: Final = encode([(b":status", b"200"), CONTENT_TYPE])
 _OK: Final = encode([(b"grpc-status", b"0")])
 
@@ -49,42 +49,42 @@ _OK: Final = encode([(b"grpc-status", b"0")])
 if sys.version_info >= (3, 12):
 
     def _spawn(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Start a task and run it up to its first wait; many methods end before that."""
+        """Start a task and run it until it first waits. Many methods finish before that."""
         return asyncio.Task(work, loop=asyncio.get_running_loop(), eager_start=True)
 else:
 
     def _spawn(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Start a task, which runs in the next turn of the loop."""
+        """Start a task, which runs in the next event loop iteration."""
         return asyncio.get_running_loop().create_task(work)
 
 
 class Connection(Protocol):
-    """What a call needs from its connection."""
+    """The part of a connection that a call uses."""
 
-    context: FrontContext
+    context: ListenerContext
     loop: asyncio.AbstractEventLoop
     http2: ServerSide[RequestHead]
     peer: str
     common_name: str
     running: set[GrpcCall]
-    """Calls whose method is running, also if it was cancelled and has not ended yet."""
+    """Calls whose method is still running, including canceled ones."""
 
     def flush_soon(self) -> None:
-        """Write everything sent in this turn of the loop, in one write."""
+        """Schedule one write for all output of this event loop iteration."""
 
     def next_write(self) -> asyncio.Future[None]:
-        """Return a future that is done after the next write; never, on a lost connection."""
+        """Return a future for the next write. It never completes if the connection is lost."""
         raise NotImplementedError
 
     def count_buffered(self, change: int) -> None:
-        """Change the count of bytes received but not consumed yet."""
+        """Adjust the number of bytes that were received but not consumed yet."""
 
 
 class GrpcCall(Stream):
     """One call, from its headers to its trailers.
 
-    Invariant: ``finished`` is set once, by the first event that ends the call (the method, its
-    deadline, the client or the shutdown); later events change nothing.
+    Invariant: ``finished`` is set once, by whichever ends the call first: the method, the deadline,
+    the client or a shutdown. Later events have no effect.
     """
 
     def __init__(
@@ -100,21 +100,21 @@ class GrpcCall(Stream):
         self._drained: asyncio.Future[None] | None = None
         self._head_sent = False
         self.finished = False
-        self._begun = time.monotonic()
+        self._started_at = time.monotonic()
         self.deadline: float | None = None
         self.tick = 0
         if head.timeout_seconds is not None:
-            self.deadline = self._begun + head.timeout_seconds
+            self.deadline = self._started_at + head.timeout_seconds
             connection.context.deadlines.add(self)
         self.call = Call(head.metadata, connection.peer, self.deadline, connection.common_name)
 
-    # Implemented by the two kinds of calls
+    # Implemented by the subclasses
 
-    def _take(self, messages: list[bytes], ended: bool) -> None:
-        """Handle messages from the client. Raises Refused."""
+    def _on_messages(self, messages: list[bytes], ended: bool) -> None:
+        """Handle messages from the client. Raises ``Refused``."""
         raise NotImplementedError
 
-    def _untaken_bytes(self) -> int:
+    def _unconsumed_bytes(self) -> int:
         """Return the size of the messages that the method has not consumed yet."""
         raise NotImplementedError
 
@@ -124,7 +124,7 @@ class GrpcCall(Stream):
         if self.finished:
             return
         try:
-            self._take(self._read(data, ended), ended)
+            self._on_messages(self._read(data, ended), ended)
         except Refused as refused:
             self.abort(refused.refusal)
         else:
@@ -147,7 +147,7 @@ class GrpcCall(Stream):
             reader = self._reader = grpc_wire.MessageReader(max_bytes, self._encoding)
         messages = reader.feed(data)
         if ended and reader.buffered_bytes:
-            raise Refused(CUT_OFF)
+            raise Refused(UNEXPECTED_EOF)
         return messages
 
     def _decode(self, payload: bytes) -> Any:
@@ -159,28 +159,28 @@ class GrpcCall(Stream):
             raise Refused(Refusal(Code.INTERNAL, text)) from error
 
     def _account(self) -> None:
-        """Count what is buffered, and let the client send more once its messages are consumed."""
-        untaken = self._untaken_bytes()
-        buffered = untaken + (self._reader.buffered_bytes if self._reader is not None else 0)
+        """Account for buffered data, and extend the window once all messages are consumed."""
+        unconsumed = self._unconsumed_bytes()
+        buffered = unconsumed + (self._reader.buffered_bytes if self._reader is not None else 0)
         if buffered != self._buffered_bytes:
             change = buffered - self._buffered_bytes
             self._buffered_bytes = buffered
             self._connection.count_buffered(change)
-        if not untaken:
+        if not unconsumed:
             self._connection.http2.credit(self)
 
     # Ending
 
     def abort(self, refusal: Refusal) -> None:
-        """Refuse the call at once, and cancel its method."""
-        self._answer(refusal)
+        """Fail the call immediately, and cancel its method."""
+        self._send_error(refusal)
         self._cancel()
 
     def expire(self) -> None:
         """End the call because its deadline has passed."""
         self.abort(DEADLINE_EXCEEDED)
 
-    def _answer(self, refusal: Refusal) -> None:
+    def _send_error(self, refusal: Refusal) -> None:
         if self.finished:
             return
         outbox = self._connection.http2.outbox
@@ -198,12 +198,12 @@ class GrpcCall(Stream):
         self.finished = True
         ended = self._method.counts.ended
         ended[code] = ended.get(code, 0) + 1
-        seconds = time.monotonic() - self._begun
+        seconds = time.monotonic() - self._started_at
         durations = self._method.counts.durations
         if durations is not None:
             durations.observe(seconds)
         log = self._connection.context.request_log
-        if text or seconds > log.least_seconds:
+        if text or seconds > log.threshold_seconds:
             log.add(self._method.rpc, self.call, seconds, text)
         if self.deadline is not None:
             self._connection.context.deadlines.discard(self)
@@ -215,7 +215,7 @@ class GrpcCall(Stream):
         if isinstance(self.task, LightTask):
             self.task.cancel()
         elif self.task is not None and not self.task.done():
-            # A task cancelled before its first step does not reach the ``finally`` of ``_run``.
+            # A task canceled before its first step never reaches the ``finally`` of ``_run``.
             self.task.add_done_callback(lambda _: self._connection.running.discard(self))
             self.task.cancel()
 
@@ -242,23 +242,23 @@ class GrpcCall(Stream):
                 self._finish(Code.OK)
                 self._connection.flush_soon()
         except Refused as refused:
-            self._answer(refused.refusal)
+            self._send_error(refused.refusal)
         except asyncio.CancelledError:
-            self._answer(CANCELLED)
+            self._send_error(CANCELLED)
             raise
         except Exception:
             ids = trace_of(self.call.metadata)
             path, peer = self._method.rpc.path, self._connection.peer
             _log.exception("%s failed for %s", path, peer, extra=ids)
-            self._answer(FAILED)
+            self._send_error(FAILED)
         finally:
             self._connection.running.discard(self)
 
     async def _serve_many(self, request: Any) -> None:
         burst_bytes = 0
-        async with aclosing(self._method.serve(request, self.call)) as replies:
-            async for reply in replies:
-                burst_bytes += self._send(reply)
+        async with aclosing(self._method.serve(request, self.call)) as responses:
+            async for response in responses:
+                burst_bytes += self._send(response)
                 self._connection.flush_soon()
                 if self.pending:
                     self._drained = asyncio.get_running_loop().create_future()
@@ -317,7 +317,7 @@ def _serialized(response: Any) -> Sequence[bytes]:
 
 
 class OneRequestCall(GrpcCall):
-    """A call with one request. Its method starts when the client has half-closed."""
+    """A call with a single request. The method starts when the client half-closes."""
 
     def __init__(
         self, stream_id: int, connection: Connection, method: Method, head: RequestHead
@@ -325,7 +325,7 @@ class OneRequestCall(GrpcCall):
         super().__init__(stream_id, connection, method, head)
         self._request: bytes | None = None
 
-    def _take(self, messages: list[bytes], ended: bool) -> None:
+    def _on_messages(self, messages: list[bytes], ended: bool) -> None:
         for message in messages:
             if self._request is not None:
                 raise Refused(_CARDINALITY)
@@ -336,28 +336,28 @@ class OneRequestCall(GrpcCall):
             request, self._request = self._request, None
             self._start(self._decode(request))
 
-    def _untaken_bytes(self) -> int:
+    def _unconsumed_bytes(self) -> int:
         return 0 if self._request is None else len(self._request)
 
 
 class ManyRequestsCall(GrpcCall):
-    """A call with a stream of requests. Its method starts at once, and iterates over them."""
+    """A client-streaming call. The method starts immediately and iterates over the requests."""
 
     def __init__(
         self, stream_id: int, connection: Connection, method: Method, head: RequestHead
     ) -> None:
         super().__init__(stream_id, connection, method, head)
-        self._requests = Requests(self._decode, self._on_taken)
+        self._requests = Requests(self._decode, self._on_consumed)
 
     def on_open(self) -> None:
         self._start(self._requests)
 
-    def _take(self, messages: list[bytes], ended: bool) -> None:
+    def _on_messages(self, messages: list[bytes], ended: bool) -> None:
         self._requests.put(messages, ended)
 
-    def _untaken_bytes(self) -> int:
+    def _unconsumed_bytes(self) -> int:
         return self._requests.size_bytes
 
-    def _on_taken(self) -> None:
+    def _on_consumed(self) -> None:
         self._account()
         self._connection.flush_soon()

@@ -13,12 +13,12 @@ from typing import Final
 import h11
 
 from ..api.call import HttpResponse
-from .context import FrontContext, common_name, peer_name
+from .context import ListenerContext, common_name, peer_name
 from .http_dispatch import (
     BODY_TOO_LARGE,
     HEADERS_TOO_LARGE,
     Client,
-    answer,
+    dispatch,
     origin_form,
     plain_text,
 )
@@ -45,7 +45,7 @@ class Http1Connection(asyncio.Protocol):
     limited amount meanwhile, to detect a disconnect.
     """
 
-    def __init__(self, context: FrontContext) -> None:
+    def __init__(self, context: ListenerContext) -> None:
         self._context = context
         limits = context.limits
         self._h11 = h11.Connection(
@@ -230,7 +230,7 @@ class Http1Connection(asyncio.Protocol):
         except ValueError:
             response = plain_text(400, "bad request target")
         else:
-            response = await answer(
+            response = await dispatch(
                 self._context, client, method, target, _text_of(request.headers), body
             )
         self._respond(response)

@@ -1,4 +1,4 @@
-"""The asyncio side of an HTTP/2 connection: reads, writes, timers and shutdown."""
+"""The asyncio driver of an HTTP/2 connection: reads, writes, timers and shutdown."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from ...http2.frames import ErrorCode
 from ...http2.server import Listener, ServerSide
 from ...http2.stream import Stream
 from ...protos import errors
-from .context import FrontContext, common_name, peer_name
+from .context import ListenerContext, common_name, peer_name
 from .grpc_call import GrpcCall, ManyRequestsCall, OneRequestCall
 from .http2_request import PlainRequest
 from .http_dispatch import path_of
 from .limits import Limits
 from .linger import linger
-from .rejections import RejectedStream, refuse_request
+from .rejections import RejectedStream, rejection_for
 from .request_head import HeadParser, RequestHead
 
 _log = logging.getLogger(__name__)
@@ -28,15 +28,15 @@ _log = logging.getLogger(__name__)
 _KEEPALIVE_PING: Final = b"pinwheel"
 _DRAIN_PING: Final = b"draining"
 _DRAIN_SECONDS: Final = 1.0
-"""How long a client may take to answer the ping after the first GOAWAY of a shutdown."""
+"""The timeout for acknowledging the ping that follows the first GOAWAY of a shutdown."""
 _CANCEL_SECONDS: Final = 1.0
-"""The least time that cancelled methods have to clean up."""
+"""The minimum time that canceled methods get to clean up."""
 
 
 def server_side(
     listener: Listener[RequestHead], limits: Limits, clock: Callable[[], float]
 ) -> ServerSide[RequestHead]:
-    """Return the protocol of a connection with these limits."""
+    """Return the HTTP/2 state machine for a connection with these limits."""
     return ServerSide(
         listener,
         HeadParser(),
@@ -48,9 +48,9 @@ def server_side(
 
 
 class Http2Connection(asyncio.Protocol):
-    """One client over HTTP/2."""
+    """One client's HTTP/2 connection."""
 
-    def __init__(self, context: FrontContext) -> None:
+    def __init__(self, context: ListenerContext) -> None:
         self.context = context
         self.running: set[GrpcCall] = set()
         self.peer = ""
@@ -60,11 +60,11 @@ class Http2Connection(asyncio.Protocol):
         self.http2 = server_side(self, context.limits, self.loop.time)
         self._transport: asyncio.Transport | None = None
         self._ended = False
-        """Whether the connection neither reads nor sends any more."""
+        """Whether the connection has stopped reading and sending."""
         self._flush_scheduled = False
         self._write_waiters: list[asyncio.Future[None]] = []
         self._buffered_bytes = 0
-        self._last_heard = self.loop.time()
+        self._last_received = self.loop.time()
         self._head_timer: asyncio.TimerHandle | None = None
         self._keepalive_timer: asyncio.TimerHandle | None = None
         self._linger_timer: asyncio.TimerHandle | None = None
@@ -82,7 +82,7 @@ class Http2Connection(asyncio.Protocol):
         self.is_secure = transport.get_extra_info("ssl_object") is not None
         self.context.connections.add(self)
         limits = self.context.limits
-        self._head_timer = self.loop.call_later(limits.head_seconds, self._on_head_overdue)
+        self._head_timer = self.loop.call_later(limits.head_seconds, self._on_head_timeout)
         self._keepalive_timer = self.loop.call_later(
             limits.keepalive_interval_seconds, self._keep_alive
         )
@@ -91,7 +91,7 @@ class Http2Connection(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         if self._ended:
             return
-        self._last_heard = self.loop.time()
+        self._last_received = self.loop.time()
         self.context.traffic.received += len(data)
         try:
             self.http2.receive(data)
@@ -101,11 +101,11 @@ class Http2Connection(asyncio.Protocol):
             _log.exception("%s: unexpected error in a connection", self.peer)
             self._fail(ErrorCode.INTERNAL_ERROR, "internal error")
         else:
-            self._watch_head()
+            self._update_head_timer()
             self.flush_soon()
 
     def pause_writing(self) -> None:
-        """Stop reading from a client that does not read its replies."""
+        """Stop reading from a client that does not read its responses."""
         self.http2.outbox.writable = False
         if self._transport is not None and not self._ended:
             self._transport.pause_reading()
@@ -138,26 +138,26 @@ class Http2Connection(asyncio.Protocol):
         ):
             return PlainRequest(stream_id, self, head)
         return RejectedStream(
-            stream_id, self.http2.outbox, refuse_request(head, self.context.services)
+            stream_id, self.http2.outbox, rejection_for(head, self.context.services)
         )
 
     def flush_soon(self) -> None:
-        """Write at the end of this turn of the loop, together with everything else sent in it."""
+        """Schedule one write for all output of this event loop iteration."""
         if not self._flush_scheduled:
             self._flush_scheduled = True
             self.loop.call_soon(self._flush)
 
     def next_write(self) -> asyncio.Future[None]:
-        """Return a future that is done after the next write; never, on a lost connection."""
+        """Return a future for the next write. It never completes if the connection is lost."""
         waiter = self.loop.create_future()
         self._write_waiters.append(waiter)
         return waiter
 
     def count_buffered(self, change: int) -> None:
-        """Change the count of bytes received but not consumed yet. Raises ConnectionFailed."""
+        """Adjust the number of received but unconsumed bytes. Raises ``ConnectionFailed``."""
         self._buffered_bytes += change
         if change > 0 and self._buffered_bytes > self.context.limits.max_buffered_bytes:
-            text = "too much data that no call has taken"
+            text = "too much unconsumed request data"
             raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, text)
 
     def on_ping_ack(self, data: bytes) -> None:
@@ -185,10 +185,9 @@ class Http2Connection(asyncio.Protocol):
     # Closing
 
     async def close(self, grace_seconds: float) -> None:
-        """Accept no new calls, and close when the running ones have ended or the grace is over.
+        """Stop accepting calls, and close when the last one ends or the grace period expires.
 
-        GOAWAY is sent twice (RFC 9113, 6.8), so that calls sent before the first one arrives are
-        still served.
+        GOAWAY is sent twice (RFC 9113, 6.8), so calls that cross the first one are still served.
         """
         end = self.loop.time() + grace_seconds
         if not self._ended:
@@ -214,7 +213,7 @@ class Http2Connection(asyncio.Protocol):
             await asyncio.wait(tasks, timeout=max(end - self.loop.time(), _CANCEL_SECONDS))
 
     def abort(self) -> None:
-        """Close at once."""
+        """Close immediately."""
         if self._transport is not None:
             self._transport.abort()
 
@@ -225,7 +224,7 @@ class Http2Connection(asyncio.Protocol):
         self._end()
 
     def _end(self) -> None:
-        """Write what is queued, and close so that the client receives it (see ``linger``)."""
+        """Write the queued output, and close in a way that delivers it (see ``linger``)."""
         transport = self._transport
         if self._ended or transport is None:
             return
@@ -245,41 +244,41 @@ class Http2Connection(asyncio.Protocol):
 
     # Timers
 
-    def _watch_head(self) -> None:
+    def _update_head_timer(self) -> None:
         if not self.http2.in_head:
             if self._head_timer is not None:
                 self._head_timer.cancel()
                 self._head_timer = None
         elif self._head_timer is None:
             seconds = self.context.limits.head_seconds
-            self._head_timer = self.loop.call_later(seconds, self._on_head_overdue)
+            self._head_timer = self.loop.call_later(seconds, self._on_head_timeout)
 
-    def _on_head_overdue(self) -> None:
+    def _on_head_timeout(self) -> None:
         self._fail(ErrorCode.ENHANCE_YOUR_CALM, "headers took too long")
 
     def _keep_alive(self) -> None:
         """Ping the client if nothing has arrived for the keep-alive interval."""
         limits = self.context.limits
-        remaining = self._last_heard + limits.keepalive_interval_seconds - self.loop.time()
+        remaining = self._last_received + limits.keepalive_interval_seconds - self.loop.time()
         if remaining > 0:
             self._keepalive_timer = self.loop.call_later(remaining, self._keep_alive)
             return
         self.http2.outbox.send_frame(frames.ping(_KEEPALIVE_PING))
         self._flush()
         self._keepalive_timer = self.loop.call_later(
-            limits.keepalive_timeout_seconds, self._check_alive, self._last_heard
+            limits.keepalive_timeout_seconds, self._check_alive, self._last_received
         )
 
-    def _check_alive(self, heard_before: float) -> None:
-        if self._last_heard > heard_before:
+    def _check_alive(self, received_before: float) -> None:
+        if self._last_received > received_before:
             self._keep_alive()
         elif self._transport is not None:
-            _log.info("%s: disconnected: no answer to a keep-alive ping", self.peer)
+            _log.info("%s: disconnected: keepalive ping timed out", self.peer)
             self._transport.abort()
 
 
 async def _wait(event: asyncio.Event, seconds: float) -> None:
-    """Wait for an event, for at most this long."""
+    """Wait for an event, but no longer than `seconds`."""
     try:
         async with asyncio.timeout(max(seconds, 0.0)):
             await event.wait()

@@ -1,4 +1,4 @@
-"""A plain HTTP request over HTTP/2, e.g. ``curl https://.../health``."""
+"""Non-gRPC requests over HTTP/2, such as ``curl https://.../health``."""
 
 from __future__ import annotations
 
@@ -12,32 +12,32 @@ from ...http2.header_blocks import encode
 from ...http2.server import ServerSide
 from ...http2.stream import Stream
 from ..api.call import HttpResponse
-from .context import FrontContext
-from .http_dispatch import BODY_TOO_LARGE, HEADERS_TOO_LARGE, Client, answer
+from .context import ListenerContext
+from .http_dispatch import BODY_TOO_LARGE, HEADERS_TOO_LARGE, Client, dispatch
 from .request_head import RequestHead
 
 
 class Connection(Protocol):
-    """What a plain request needs from its connection."""
+    """The part of a connection that a plain request uses."""
 
-    context: FrontContext
+    context: ListenerContext
     http2: ServerSide[RequestHead]
     peer: str
     common_name: str
     is_secure: bool
 
     def flush_soon(self) -> None:
-        """Write everything sent in this turn of the loop, in one write."""
+        """Schedule one write for all output of this event loop iteration."""
 
     def count_buffered(self, change: int) -> None:
-        """Change the count of bytes received but not consumed yet."""
+        """Adjust the number of bytes that were received but not consumed yet."""
 
 
 class PlainRequest(Stream):
-    """One request to a route, answered when its body is complete or too large.
+    """A request to an HTTP route, served once its body is complete or too large.
 
-    Invariant: ``_answered`` is set with the answer, even if that is still queued; the rest of the
-    body is dropped.
+    Invariant: ``_responded`` is set as soon as the response is queued. The rest of the body is then
+    discarded.
     """
 
     def __init__(self, stream_id: int, connection: Connection, head: RequestHead) -> None:
@@ -45,13 +45,13 @@ class PlainRequest(Stream):
         self._connection = connection
         self._head = head
         self._body = bytearray()
-        self._answered = False
+        self._responded = False
         self._task: asyncio.Task[None] | None = None
         self._drained: asyncio.Future[None] | None = None
 
     def on_data(self, data: bytes, ended: bool) -> None:
         self._connection.http2.credit(self)
-        if self._answered:
+        if self._responded:
             return
         self._body += data
         self._connection.count_buffered(len(data))
@@ -72,7 +72,7 @@ class PlainRequest(Stream):
         headers = {name: value for name, value in head.metadata.items() if isinstance(value, str)}
         headers.setdefault("host", head.authority)
         client = Client(connection.peer, connection.common_name, connection.is_secure)
-        response = await answer(connection.context, client, head.method, head.path, headers, body)
+        response = await dispatch(connection.context, client, head.method, head.path, headers, body)
         self._respond(response)
         if response.more is not None:
             await self._send_more(response.more)
@@ -81,7 +81,7 @@ class PlainRequest(Stream):
         outbox = self._connection.http2.outbox
         async with aclosing(more) as pieces:
             async for piece in pieces:
-                if self.local_closed:  # reset by _respond, after which no event ends this
+                if self.local_closed:  # _respond has reset the stream, so nothing cancels this task
                     return
                 outbox.send_data(self, piece)
                 self._connection.flush_soon()
@@ -97,8 +97,8 @@ class PlainRequest(Stream):
             waiter.set_result(None)
 
     def _respond(self, response: HttpResponse) -> None:
-        """Answer, or reset the stream if too much is queued for the client already."""
-        self._answered = True
+        """Send the response, or reset the stream if too much output is already queued."""
+        self._responded = True
         self._release()
         outbox = self._connection.http2.outbox
         if outbox.pending_bytes > self._connection.context.limits.max_buffered_bytes:

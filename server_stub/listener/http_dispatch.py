@@ -1,4 +1,4 @@
-"""Runs the handler of a plain HTTP request, for HTTP/1.1 and HTTP/2."""
+"""Routing of non-gRPC requests, for HTTP/1.1 and HTTP/2."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Final
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from ..api.call import HttpRequest, HttpResponse
-from .context import FrontContext
+from .context import ListenerContext
 
 _log = logging.getLogger(__name__)
 
@@ -25,7 +25,7 @@ _OLD_PREFIX: Final = "/v3beta/"
 
 @dataclass(frozen=True, slots=True)
 class Client:
-    """Who sent a request, as its connection knows it."""
+    """The connection-level identity of a request's sender."""
 
     peer: str
     common_name: str
@@ -33,14 +33,15 @@ class Client:
 
 
 def plain_text(status: int, text: str) -> HttpResponse:
-    """Return a response of one line of text."""
+    """Return a response with one line of text."""
     return HttpResponse(status, text.encode() + b"\n", _TEXT)
 
 
 def origin_form(target: str) -> str:
-    """Return path and query of an HTTP/1.1 target, also of the form for proxies (RFC 9112, 3.2.2).
+    """Return the path and query of an HTTP/1.1 target, which may be in absolute form.
 
-    The host is ignored, like the Host header. Raises ValueError if the target is not a URL.
+    The host of an absolute form (RFC 9112, 3.2.2) is ignored. Raises ``ValueError`` if the target
+    is not a valid URL.
     """
     if _ABSOLUTE_FORM.match(target) is None:
         return target
@@ -54,19 +55,21 @@ def path_of(target: str) -> str:
     return "/v3/" + path.removeprefix(_OLD_PREFIX) if path.startswith(_OLD_PREFIX) else path
 
 
-async def answer(
-    context: FrontContext,
+async def dispatch(
+    context: ListenerContext,
     client: Client,
     method: str,
     target: str,
     headers: Mapping[str, str],
     body: bytes,
 ) -> HttpResponse:
-    """Run the request's handler; log its exceptions and answer them with 500."""
+    """Run the request's handler. An exception is logged and becomes a 500 response."""
     host = headers.get("host", "")
     if not client.is_secure and not context.origins.allows_host(host):
-        _log.warning("%s: refused a request for another host", client.peer, extra={"host": host})
-        text = f"this server is not {host!r}: --host-whitelist has the names that it answers to"
+        _log.warning(
+            "%s: rejected a request for an unknown host", client.peer, extra={"host": host}
+        )
+        text = f"host {host!r} is not allowed; add it to --host-whitelist"
         return plain_text(421, text)
     if method == "OPTIONS":
         return HttpResponse(200, b"", _TEXT)
@@ -86,5 +89,5 @@ async def answer(
         return await handler(request)
     except Exception:
         _log.exception("%s %s failed", method, path)
-        failure = {"error": "internal error; the server's log says more"}
+        failure = {"error": "internal error; see the server log"}
         return HttpResponse(500, json.dumps(failure).encode())

@@ -1,4 +1,4 @@
-"""Closes a connection so that the client still receives the last message."""
+"""Lingering close, which lets the client receive the last message."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import asyncio
 
 
 def linger(transport: asyncio.Transport, seconds: float) -> asyncio.TimerHandle:
-    """Half-close after the data written, and abort if the client has not closed in time.
+    """Half-close after the pending output, and abort if the client does not close in time.
 
-    Closing a socket with unread input resets the connection, and the client may lose the data
-    written last. So the protocol must keep reading and dropping input. TLS cannot half-close.
+    Closing a socket with unread input resets the connection, and the client may lose the last data
+    written. The protocol must therefore keep reading and discarding input. TLS cannot half-close.
     """
     if transport.can_write_eof():
         transport.resume_reading()

@@ -17,17 +17,16 @@ from ..acceptor import (
 from ..api.call import ClientBytes, HttpHandler, Method
 from ..client_certificates import ANY_CALLER, CallerRules
 from .connection import UnknownConnection
-from .context import FrontContext
+from .context import ListenerContext
 from .limits import Limits
 from .origins import Origins
 from .request_log import RequestLog
 
 
 class Listener:
-    """Serves gRPC methods and HTTP handlers at the client port.
+    """The server on the client port, for gRPC methods and HTTP handlers.
 
-    ``methods`` are the RPCs by path, ``routes`` the HTTP handlers by path. Not thread-safe: use it
-    on one event loop.
+    ``methods`` and ``routes`` are keyed by path. A listener is not thread-safe.
     """
 
     def __init__(
@@ -40,8 +39,8 @@ class Listener:
         traffic: ClientBytes | None = None,
         slow_seconds: float = 0.3,
     ) -> None:
-        """``slow_seconds``: unary calls that take longer are logged."""
-        self._context = FrontContext(
+        """Create a listener that logs unary calls slower than ``slow_seconds``."""
+        self._context = ListenerContext(
             methods,
             routes or {},
             limits or Limits(),
@@ -71,19 +70,20 @@ class Listener:
         *,
         also_plain: bool = False,
     ) -> tuple[str, int]:
-        """Accept connections; return the host and port bound, e.g. for port 0.
+        """Accept connections at an address, and return the bound host and port.
 
-        A host name is bound at one of its addresses, IPv4 if there is one, as in Go; an empty host
-        means every address. ``ssl`` is changed to offer ``h2`` and ``http/1.1`` by ALPN;
-        ``also_plain`` serves callers without TLS, too. Raises OSError, naming the address, when it
-        cannot be bound: a port is never shared. May be called several times.
+        Call this once per address. A host name is bound to one of its addresses, preferably IPv4,
+        as in Go. An empty host means all addresses. ``ssl`` is modified to offer ``h2`` and
+        ``http/1.1`` through ALPN. With ``also_plain``, the port also serves clients without TLS.
+
+        Raises ``OSError``, naming the address, if it cannot be bound. A port is never shared.
         """
         return self._serve(await bind(host, port), ssl, also_plain)
 
     def listen_at(
         self, path: str, ssl: tls.SSLContext | None = None, *, also_plain: bool = False
     ) -> tuple[str, int]:
-        """Accept connections at a unix socket; return its file and 0. Raises OSError."""
+        """Accept connections at a Unix socket, and return its path and 0. Raises ``OSError``."""
         return self._serve(bind_path(path), ssl, also_plain)
 
     def _serve(
@@ -95,8 +95,8 @@ class Listener:
     async def close(self, grace_seconds: float = 0.0) -> None:
         """Stop listening and close all connections.
 
-        Clients are told at once to use another server. Running calls have ``grace_seconds`` to
-        finish, and are then refused with "etcdserver: server stopped" and cancelled.
+        Clients get a GOAWAY immediately. In-flight calls have ``grace_seconds`` to finish. After
+        that, they fail with "etcdserver: server stopped" and are canceled.
         """
         await self._server.close()
         connections = list(self._context.connections)
@@ -104,7 +104,7 @@ class Listener:
         self._context.deadlines.close()
 
     async def abort(self) -> None:
-        """Stop listening and drop all connections, as if the process was killed."""
+        """Stop listening and drop all connections, as if the process had been killed."""
         await self._server.close()
         for connection in list(self._context.connections):
             connection.abort()

@@ -1,8 +1,8 @@
-"""Which web pages may use the client port: those of some hosts, and of some origins.
+"""Host and origin checks that protect the client port from web pages.
 
-A page of any site can make its visitor's browser send requests here, where the browser may reach
-but the site may not. Its requests name the site's host (which is how DNS rebinding shows), and the
-browser asks whether the page may read the answers (CORS).
+Any site can make a visitor's browser send requests to a port that the site itself cannot reach. The
+host whitelist stops DNS rebinding, because such requests carry the site's host name. CORS decides
+whether the page may read the responses.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ _ALLOWED: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Origins:
-    """``--host-whitelist`` and ``--cors``; an empty set allows none, ``*`` allows all."""
+    """The values of ``--host-whitelist`` and ``--cors``. ``*`` allows everything."""
 
     hosts: frozenset[str] = frozenset({ANY})
-    """Names that requests without TLS may give this server; TLS checks the name itself."""
+    """The host names allowed without TLS, which verifies the name itself. Empty allows all."""
     pages: frozenset[str] = frozenset({ANY})
-    """Origins whose pages may read the answers, such as ``https://example.com``."""
+    """The origins that may read responses, such as ``https://example.com``. Empty allows none."""
 
     def allows_host(self, host: str) -> bool:
-        """Return whether a request may give this server such a name, perhaps with a port."""
+        """Return whether a Host header, which may include a port, is allowed."""
         if ANY in self.hosts or not self.hosts:
             return True
         name, colon, port = host.rpartition(":")
@@ -36,7 +36,7 @@ class Origins:
         return without_port.strip("[]") in self.hosts
 
     def headers_for(self, request_headers: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-        """Return the headers that let a page read the answer; none if it may not."""
+        """Return the CORS headers of a response, or none if the origin is not allowed."""
         origin = ANY if ANY in self.pages else request_headers.get("origin", "")
         if origin != ANY and origin not in self.pages:
             return ()

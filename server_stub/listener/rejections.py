@@ -1,4 +1,4 @@
-"""The answers to HTTP/2 requests that are refused."""
+"""Responses to rejected HTTP/2 requests."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ CONTENT_TYPE: Final[Header] = (b"content-type", b"application/grpc")
 
 
 def status_fields(refusal: Refusal) -> tuple[Header, Header]:
-    """Return the trailers of a refused call."""
+    """Return the trailers of a failed call."""
     return (
         (b"grpc-status", b"%d" % refusal.wire_code),
         (b"grpc-message", grpc_wire.percent_encode(refusal.text)),
@@ -25,13 +25,13 @@ def status_fields(refusal: Refusal) -> tuple[Header, Header]:
 
 
 def trailers_only(refusal: Refusal, status: int = 200, *more: Header) -> bytes:
-    """Return the header block of a response that is only a refusal, without a message."""
+    """Return the header block of a trailers-only response, which has a status and no message."""
     head = (b":status", b"%d" % status)
     return encode((head, CONTENT_TYPE, *status_fields(refusal), *more))
 
 
-def refuse_request(head: RequestHead, services: Collection[str]) -> bytes:
-    """Return the answer to a request that is not a valid gRPC call, as in grpc-go's server."""
+def rejection_for(head: RequestHead, services: Collection[str]) -> bytes:
+    """Return grpc-go's response to a request that is not a valid gRPC call."""
     if not head.is_grpc:
         text = f'invalid gRPC request content-type "{head.content_type}"'
         return trailers_only(Refusal(Code.INVALID_ARGUMENT, text), 415)
@@ -54,7 +54,7 @@ def _unknown(path: str, services: Collection[str]) -> str:
 
 
 class RejectedStream(Stream):
-    """A stream that is refused as soon as it opens; what the client sends is dropped."""
+    """A stream that is rejected as soon as it opens. Its data is discarded."""
 
     def __init__(self, stream_id: int, outbox: Outbox, block: bytes) -> None:
         super().__init__(stream_id)

@@ -1,4 +1,4 @@
-"""Parses the headers of HTTP/2 requests, gRPC or not."""
+"""Parsing of HTTP/2 request headers, for gRPC and plain requests."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ _PROTOCOL_HEADERS: Final = frozenset(
     {b"te", b"content-type", b"grpc-timeout", b"grpc-encoding", b"grpc-accept-encoding"}
 )
 _GRPC: Final = re.compile(r"application/grpc(\+.*)?", re.IGNORECASE)
-"""The subtype names the encoding of messages; as in grpc-go, it is ignored."""
+"""The subtype names the message encoding. It is ignored, as in grpc-go."""
 _NAME: Final = re.compile(rb"[!#$%&'*+\-.^_`|~0-9a-z]+")
 _BAD_IN_VALUE: Final = re.compile(rb"[\x00\r\n]")
 _CACHED_HEADS: Final = 16
 
 
 class RequestHead(NamedTuple):
-    """The parsed headers of a request, shared by all requests with the same headers."""
+    """The parsed headers of a request. Requests with identical headers share an instance."""
 
     method: str
     path: str
@@ -39,7 +39,7 @@ class RequestHead(NamedTuple):
     timeout_seconds: float | None
     metadata: Mapping[str, str | bytes]
     refusal: Refusal | None
-    """Why a gRPC call with these headers is refused, whatever its method."""
+    """The error for any gRPC call with these headers, if they are invalid."""
     is_oversized: bool = False
 
 
@@ -73,7 +73,7 @@ class HeadParser:
 
 
 def parse(headers: Iterable[Header], oversized: bool = False) -> RequestHead:
-    """Parse a request's headers; ``oversized``: they exceed the limit. Raises Malformed."""
+    """Parse request headers, which may be ``oversized``. Raises ``Malformed``."""
     fields = _fields(headers)
     refusal: Refusal | None = None
     timeout: float | None = None
@@ -106,13 +106,13 @@ def parse(headers: Iterable[Header], oversized: bool = False) -> RequestHead:
 
 
 def _fields(headers: Iterable[Header]) -> dict[bytes, bytes]:
-    """Check headers; return the first value of each name, as etcd reads metadata."""
+    """Validate headers, and return the first value of each name, which is the one etcd reads."""
     fields: dict[bytes, bytes] = {}
     regular = False
     for name, value in headers:
         if name.startswith(b":"):
             if regular or name not in _PSEUDO or name in fields:
-                raise Malformed(f"pseudo-header {name!r} is unknown, repeated or late")
+                raise Malformed(f"pseudo-header {name!r} is unknown, repeated or out of order")
         else:
             regular = True
             if _NAME.fullmatch(name) is None or name in _CONNECTION_HEADERS:
@@ -123,12 +123,12 @@ def _fields(headers: Iterable[Header]) -> dict[bytes, bytes]:
     if not fields.keys() >= _REQUIRED or not fields[b":path"]:
         raise Malformed("a pseudo-header is missing")
     if fields.get(b"te", b"trailers") != b"trailers":
-        raise Malformed("te is not trailers")
+        raise Malformed("header te must be 'trailers'")
     return fields
 
 
 def _metadata(fields: Mapping[bytes, bytes]) -> dict[str, str | bytes]:
-    """Return the client's metadata. Raises ValueError on an invalid ``-bin`` value."""
+    """Return the client's metadata. Raises ``ValueError`` for an invalid ``-bin`` value."""
     metadata: dict[str, str | bytes] = {}
     for name, value in fields.items():
         if name in _PSEUDO or name in _PROTOCOL_HEADERS:

@@ -1,9 +1,8 @@
-"""Logs how unary calls went, with the trace that their caller has begun.
+"""The request log of unary calls, with the caller's trace context.
 
-The lines are etcd's "request stats": a warning for a slow call, and at debug level one for every
-call. When very many are slow, most are left out: the log would slow down an overloaded server
-further. A call that was refused while its caller records a trace is logged at info level, at most
-once a second for the same reason.
+The lines are etcd's "request stats". A slow call is logged as a warning, and every call is logged
+at debug level. A failed call with a sampled trace is logged at info level, at most once per second.
+Warnings are rate-limited too, because logging would slow an overloaded server further.
 """
 
 from __future__ import annotations
@@ -32,16 +31,16 @@ _TRACE_PARENT: Final = re.compile(
     """,
     re.VERBOSE,
 )
-"""The W3C's format; later versions may add more."""
+"""The W3C Trace Context format. Later versions may append fields."""
 _SAMPLED: Final = 1
 _TEXT: Final = "request stats"
-_MOST_SLOW_CALLS: Final = 100
-"""Logged in a second."""
+_MAX_SLOW_CALLS: Final = 100
+"""The maximum number of slow calls that are logged per second."""
 _NUMBER: Final = re.compile(r"\d+")
 
 
 def trace_of(metadata: Mapping[str, str | bytes]) -> dict[str, str]:
-    """Return the ids of the caller's trace and span, for a log; nothing for a malformed header."""
+    """Return the caller's trace and span IDs as log fields, or none if the header is invalid."""
     found = _match(metadata)
     return {} if found is None else {name: found[name] for name in ("trace_id", "span_id")}
 
@@ -52,42 +51,42 @@ def _match(metadata: Mapping[str, str | bytes]) -> re.Match[str] | None:
 
 
 class RequestLog:
-    """The log of one front's calls, at the level that is set when the front is made."""
+    """The request log of one listener. The log level is read once, in the constructor."""
 
     def __init__(self, slow_seconds: float) -> None:
         self._slow_seconds = slow_seconds
-        self.least_seconds: Final = 0.0 if _log.isEnabledFor(logging.DEBUG) else slow_seconds
-        """Calls that take longer are logged; 0: all. Every call compares its time with this."""
-        self._slow_calls = RateLimitedLog(_log, 1.0, time.monotonic, _MOST_SLOW_CALLS)
-        self._refusals = RateLimitedLog(_log, 1.0, time.monotonic)
+        self.threshold_seconds: Final = 0.0 if _log.isEnabledFor(logging.DEBUG) else slow_seconds
+        """The duration above which a call is logged. 0 logs every call."""
+        self._slow_calls = RateLimitedLog(_log, 1.0, time.monotonic, _MAX_SLOW_CALLS)
+        self._failures = RateLimitedLog(_log, 1.0, time.monotonic)
 
-    def add(self, rpc: Rpc[Any, Any], call: Call, seconds: float, refusal: str) -> None:
-        """Log a call, if it is to be; ``refusal``: why it failed, or nothing."""
+    def add(self, rpc: Rpc[Any, Any], call: Call, seconds: float, error: str) -> None:
+        """Log a call if it qualifies. ``error`` is empty for a successful call."""
         if rpc.client_streaming or rpc.server_streaming:
             return
-        facts = partial(_facts, rpc, call, seconds, refusal)
-        if seconds > self.least_seconds > 0:
-            self._slow_calls.log("", _TEXT, extra=facts)
-        elif seconds > self.least_seconds:
+        fields = partial(_fields, rpc, call, seconds, error)
+        if seconds > self.threshold_seconds > 0:
+            self._slow_calls.log("", _TEXT, extra=fields)
+        elif seconds > self.threshold_seconds:
             level = logging.WARNING if seconds > self._slow_seconds else logging.DEBUG
-            _log.log(level, _TEXT, extra=facts())
-        elif refusal and (found := _match(call.metadata)) and int(found["flags"], 16) & _SAMPLED:
-            reason = rpc.path, _NUMBER.sub("", refusal)  # a client can choose some of the numbers
-            self._refusals.log(reason, _TEXT, level=logging.INFO, extra=facts)
+            _log.log(level, _TEXT, extra=fields())
+        elif error and (found := _match(call.metadata)) and int(found["flags"], 16) & _SAMPLED:
+            reason = rpc.path, _NUMBER.sub("", error)  # a client can choose some of the numbers
+            self._failures.log(reason, _TEXT, level=logging.INFO, extra=fields)
 
 
-def _facts(rpc: Rpc[Any, Any], call: Call, seconds: float, refusal: str) -> dict[str, str]:
+def _fields(rpc: Rpc[Any, Any], call: Call, seconds: float, error: str) -> dict[str, str]:
     return {
-        "start time": _before(seconds),
+        "start time": _time_ago(seconds),
         "time spent": f"{seconds * 1000:.3f}ms",
         "remote": call.peer,
         "response type": rpc.path,
-        **({"error": refusal} if refusal else {}),
+        **({"error": error} if error else {}),
         **trace_of(call.metadata),
     }
 
 
-def _before(seconds: float) -> str:
-    """Return when something began that has taken so long."""
+def _time_ago(seconds: float) -> str:
+    """Return the timestamp of `seconds` ago."""
     began = datetime.fromtimestamp(time.time() - seconds, UTC)
     return began.isoformat(timespec="milliseconds").replace("+00:00", "Z")

@@ -1,4 +1,4 @@
-"""The stream of requests that a streaming method iterates over."""
+"""The request iterator of a client-streaming call."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from collections.abc import AsyncIterator, Callable
 from typing import Any, Final
 
 _MESSAGE_BYTES: Final = 64
-"""The overhead of a stored message."""
+"""The memory overhead of a buffered message."""
 
 
 class Requests(AsyncIterator[Any]):
-    """An iterator that waits for the client's requests, and ends when the client half-closes.
+    """An async iterator over the client's requests, which ends when the client half-closes.
 
-    ``decode`` is called when a request is consumed, not when it arrives. ``emptied`` is called when
-    all requests received are consumed, so that the client may send more.
+    ``decode`` runs when a request is consumed, not when it arrives. ``emptied`` runs when every
+    received request has been consumed, so that flow control can let the client send more.
     """
 
     __slots__ = ("_decode", "_emptied", "_ended", "_messages", "_waiter", "size_bytes")
@@ -26,11 +26,11 @@ class Requests(AsyncIterator[Any]):
         self._messages: deque[bytes] = deque()
         self._ended = False
         self.size_bytes = 0
-        """Size of the requests that are not consumed yet."""
+        """The size of the unconsumed requests."""
         self._waiter: asyncio.Future[None] | None = None
 
     def put(self, messages: list[bytes], ended: bool) -> None:
-        """Add received messages; ``ended``: they are the last."""
+        """Add received messages. ``ended`` means that no more will follow."""
         self._messages += messages
         self.size_bytes += sum(len(message) + _MESSAGE_BYTES for message in messages)
         self._ended = self._ended or ended

@@ -1,4 +1,4 @@
-"""How long entries take to be applied, by their kind; slow ones are logged."""
+"""Apply durations by request type, and the warning about slow entries."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ SLOW_APPLY_SECONDS: Final = 0.1
 
 
 class ApplyTimes:
-    """Counts durations. Entries that are applied together share the time that they took."""
+    """Histograms of apply durations. Entries that are applied together split the time evenly."""
 
     def __init__(self, slow_seconds: float) -> None:
         self._slow_seconds = slow_seconds
         self._seconds = 0.0
-        """Spent on an entry that is not wholly applied yet."""
+        """The time spent so far on a partly applied entry."""
         self.durations = LatenciesByKind(APPLY_BOUNDS_SECONDS)
         self.slow = 0
 
     def passed(self, applied: Sequence[AppliedEntry], seconds: float) -> None:
-        """Record time spent on applying, and the entries that were finished in it."""
+        """Record the time spent on one slice, and the entries that it finished."""
         self._seconds += seconds
         if not applied:
             return

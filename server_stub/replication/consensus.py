@@ -1,18 +1,18 @@
-"""The driver of Raft: lets time pass, carries messages, saves the log and applies it.
+"""The Raft driver: ticks, messages, log persistence and the apply loop.
 
-All work is done in *turns* (:meth:`Consensus._turn`). Inputs ask for a turn by
-:meth:`Consensus.wake`, and share it. A turn
+All work happens in *turns* (:meth:`Consensus._turn`). Inputs request a turn with
+:meth:`Consensus.wake`, and those that arrive together share it. A turn has five steps:
 
-1. gives Raft the proposals and reads that are waiting;
-2. sends messages: a leader's appends go out before it has saved them itself;
-3. gives the log's thread what to save next, unless it is still busy: everything that comes in
-   meanwhile is one batch, with one fsync (group commit);
-4. applies committed and saved entries and answers their callers, for a few milliseconds at most:
-   the rest, perhaps half an entry, is left to the next turn;
-5. delivers the results of ReadIndex requests.
+1. Pass the queued proposals and reads to Raft.
+2. Send messages. A leader sends its appends before it has saved them itself.
+3. Hand the next batch to the log thread, unless a save is in flight. Everything that arrives during
+   a save forms the next batch, with one fsync (group commit).
+4. Apply committed and saved entries, and complete their callers. After a few milliseconds, the rest
+   is left for the next turn, even in the middle of an entry.
+5. Deliver the results of ReadIndex requests.
 
-Raft holds back what depends on a save (votes, acknowledgements) until it is told that the save is
-done. All else, heartbeats and read indexes above all, never waits for the disk.
+Raft holds back votes and acknowledgments until the save that they depend on completes. Other
+messages, such as heartbeats and read indexes, never wait for the disk.
 """
 
 from __future__ import annotations
@@ -42,9 +42,9 @@ log = logging.getLogger(__name__)
 
 APPLIED_PER_TURN: Final = 100
 APPLYING_SECONDS: Final = 0.005
-"""Entries applied, and time spent on it, before other work in the event loop has its turn."""
+"""The limits on entries and time for applying in one turn."""
 _APPLIED_AT_ONCE: Final = 4
-"""Entries between two looks at the clock."""
+"""The number of entries to apply between two checks of the clock."""
 GATHERING_SECONDS: Final = 0.01
 """The time limit for batching proposals, so that a stalled disk or member delays no other."""
 _EXPECTED: Final = (BackendError, LogLost, WalFailed, UnknownRequest)
@@ -74,9 +74,9 @@ class Consensus:
         tick_seconds: float,
         slow_apply_seconds: float = SLOW_APPLY_SECONDS,
     ) -> None:
-        """``log_thread`` is a single thread, for all work on the write-ahead log.
+        """Create the driver. ``log_thread`` must be the single thread that accesses the WAL.
 
-        Entries that take longer than ``slow_apply_seconds`` are logged.
+        Entries that take longer than ``slow_apply_seconds`` to apply are logged.
         """
         self.replica = replica
         self.apply_times = ApplyTimes(slow_apply_seconds)
@@ -94,13 +94,13 @@ class Consensus:
         self.failure = self._loop.create_future()
         self._log_thread = log_thread
         self._idle = asyncio.Event()
-        """Set while nothing is being saved."""
+        """Set while no save is in flight."""
         self._idle.set()
         self._saving_since = 0.0
         self._is_running = False
         self._is_woken = False
         self._waiting: list[tuple[float, Message]] = []
-        """Proposals of others that wait for a leader or a save, with their time of arrival."""
+        """Forwarded proposals that wait for a leader or a save, with their arrival times."""
         self._installing: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._due = 0.0
@@ -109,7 +109,7 @@ class Consensus:
     # Inputs
 
     def start(self, events: RaftEvents) -> None:
-        """Let time pass and take messages from now on; report what happens to ``events``."""
+        """Start ticking and accepting messages, and report Raft's events to ``events``."""
         self._events = events
         self._is_running = True
         self._due = self._loop.time() + self._tick_seconds
@@ -117,13 +117,13 @@ class Consensus:
         self.wake()
 
     def wake(self) -> None:
-        """Run a turn soon, because there is an input; all inputs until then share it."""
+        """Schedule a turn, unless one is already scheduled."""
         if not self._is_woken and self._is_running:
             self._is_woken = True
-            self._loop.call_soon(self._woken)
+            self._loop.call_soon(self._on_wake)
 
     def step(self, message: Message) -> None:
-        """Give Raft a message of another member."""
+        """Pass a message from another member to Raft."""
         if not self._is_running:
             return
         if message.type == raftpb.MsgProp and self._must_wait():
@@ -133,7 +133,7 @@ class Consensus:
             self.replica.drop_first_entry()
         try:
             self.raft.step(message)
-        except Exception as error:  # the log was lost, or a bug: the state is in doubt
+        except Exception as error:  # the log was lost, or a bug: the state is unreliable
             self.fail(error)
         self.wake()
 
@@ -146,15 +146,15 @@ class Consensus:
         )
 
     def _must_wait(self) -> bool:
-        """Whether a proposal of another member is better taken later."""
+        """Return whether a forwarded proposal should be queued for later."""
         return len(self._waiting) < MAX_WAITING and (self._is_between_leaders or self.is_gathering)
 
     @property
     def _is_between_leaders(self) -> bool:
-        """Whether Raft would drop a proposal of another member now, but not in a moment.
+        """Whether Raft would drop a forwarded proposal now, but may accept it shortly.
 
-        That is so during a leader transfer. The member that sent the proposal does not learn that
-        it was dropped, and its caller would wait until the timeout.
+        This happens during a leader transfer or an election. The sender is not told about a dropped
+        proposal, so its caller would wait until the timeout.
         """
         return self.raft.transferee != NO_MEMBER or self.raft.leader == NO_MEMBER
 
@@ -162,8 +162,8 @@ class Consensus:
     def is_gathering(self) -> bool:
         """Whether new proposals should wait for the batch in flight and form the next one.
 
-        A leader sends entries as soon as it has them. Sent in the small pieces in which they come,
-        a few entries would cost every member many messages and saves.
+        A leader sends entries as soon as it has them. Without batching, every few entries would
+        cost each member a message and a save.
         """
         log = self.raft.log
         return (
@@ -174,7 +174,7 @@ class Consensus:
 
     @property
     def is_installing(self) -> bool:
-        """Whether the state of another member is replacing this one's."""
+        """Whether a snapshot from another member is being installed."""
         return self._installing is not None and not self._installing.done()
 
     async def stop(self) -> None:
@@ -185,15 +185,15 @@ class Consensus:
             await asyncio.wait([self._installing])
 
     def fail(self, error: BaseException) -> None:
-        """Stop because of an error; :attr:`failure` raises it."""
+        """Stop because of a fatal error, which :attr:`failure` then raises."""
         if self.failure.done():
             return
         self._end()
         self._events.failed()
-        if isinstance(error, _EXPECTED):  # its text says all
-            log.error("the member stops: %s", error)
+        if isinstance(error, _EXPECTED):  # the message is enough without a traceback
+            log.error("the member is stopping after a fatal error: %s", error)
         else:
-            log.critical("the member stops: %s", error, exc_info=error)
+            log.critical("the member is stopping after a fatal error: %s", error, exc_info=error)
         self.failure.set_exception(error)
         self.failure.exception()  # marks it as retrieved: it need not be awaited
 
@@ -205,10 +205,10 @@ class Consensus:
     # Time
 
     def _tick(self) -> None:
-        """Let one tick pass, never several at once.
+        """Advance Raft by one tick, skipping any that were missed.
 
-        After a pause of the process there may be messages that are not read yet. Catching up on
-        ticks would make this member campaign before it has read them.
+        After a process pause, messages may be waiting unread. Catching up on ticks would make this
+        member campaign before it reads them.
         """
         now = self._loop.time()
         self._due += self._tick_seconds
@@ -222,7 +222,7 @@ class Consensus:
 
     # One turn
 
-    def _woken(self) -> None:
+    def _on_wake(self) -> None:
         self._is_woken = False
         self._turn()
 
@@ -230,7 +230,7 @@ class Consensus:
         if not self._is_running:
             return
         try:
-            self._look_at_state()
+            self._report_state_change()
             if self._waiting and not (self._is_between_leaders or self.is_gathering):
                 self._step_waiting()
             self._events.turn_begins()
@@ -238,13 +238,13 @@ class Consensus:
             self._save_next()
             self._apply()
             if answers := self.raft.reads():
-                self._look_at_state()
+                self._report_state_change()
                 self._events.read_indexes(answers)
-        except Exception as error:  # the backend failed, or a bug: the state is in doubt
+        except Exception as error:  # the backend failed, or a bug: the state is unreliable
             self.fail(error)
 
     def _step_waiting(self) -> None:
-        """Give Raft the proposals that waited; if another member leads now, Raft forwards them."""
+        """Pass the queued proposals to Raft, which forwards them if the leader has changed."""
         waiting, self._waiting = self._waiting, []
         oldest = self._clock() - MAX_WAITING_SECONDS
         for came_at, message in waiting:
@@ -259,7 +259,7 @@ class Consensus:
         raft = self.raft
         return raft.term, raft.leader, raft.role
 
-    def _look_at_state(self) -> None:
+    def _report_state_change(self) -> None:
         state = self._state()
         if state != self._known_state:
             self._known_state = state
@@ -310,7 +310,7 @@ class Consensus:
             self._installing = asyncio.create_task(self._install_snapshot(ready))
 
     def _save(self, ready: Ready) -> None:
-        """Make a batch durable; in the thread of the log."""
+        """Make a batch durable. This runs on the log thread."""
         failure: BaseException | None = None
         try:
             self._wal.save(ready.hard_state, ready.entries)
@@ -330,7 +330,7 @@ class Consensus:
                 self._loop.call_later(GATHERING_SECONDS, self.wake)
 
     async def _install_snapshot(self, ready: Ready) -> None:
-        while self.replica.is_applying:  # an entry from before the snapshot takes long
+        while self.replica.is_applying:  # a slow entry from before the snapshot
             if not self._is_running:
                 self._idle.set()
                 return

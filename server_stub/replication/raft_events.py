@@ -1,4 +1,4 @@
-"""What the parts of a member do after a step of Raft."""
+"""Dispatch of Raft events to a member's services."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .periodic_snapshots import PeriodicSnapshots
 
 
 class RaftEvents:
-    """Passes the events of :class:`.consensus.Consensus` on to the parts, in the right order.
+    """The fan-out of :class:`.consensus.Consensus` events to the services, in a fixed order.
 
     Only :meth:`applied` may raise.
     """
@@ -52,7 +52,7 @@ class RaftEvents:
         self._watcher_sync = watcher_sync
 
     def turn_begins(self) -> None:
-        """Give Raft the proposals and read indexes that callers wait for."""
+        """Pass the queued proposals and ReadIndex requests to Raft."""
         self.proposals.submit()
         self._reads.ask_leader()
 
@@ -61,11 +61,11 @@ class RaftEvents:
         self._leadership.ticked()
 
     def state_changed(self) -> None:
-        """Follow a change of the term, the role or the leader; called before the answers below."""
+        """Handle a new term, role or leader. This comes before any result is reported."""
         self._leadership.refresh()
 
     def applied(self, done: list[AppliedEntry]) -> None:
-        """Answer what waits for applied entries; they are in the order of the log."""
+        """Notify everything that waits for these applied entries, which are in log order."""
         self.proposals.applied(done)
         log_changes(self._own_id, done)
         for applied in done:
@@ -77,11 +77,11 @@ class RaftEvents:
         self._snapshots.applied()
 
     def read_indexes(self, answers: list[ReadState]) -> None:
-        """Pass on the answers to ``raft.read_index``."""
+        """Deliver the results of ``raft.read_index``."""
         self._reads.answered(answers)
 
     def installed(self) -> None:
-        """Go on with the state that another member sent."""
+        """Update the services after a snapshot from another member was installed."""
         self._peer_addresses.update()
         if self._own_id in self._membership.removed:
             self._removal.removed()
@@ -91,9 +91,9 @@ class RaftEvents:
         self._watcher_sync.soon()
 
     def failed(self) -> None:
-        """Stop all callers: the member cannot go on. Called once, before anything else happens.
+        """Fail all callers after a fatal error. This is called once, before any other cleanup.
 
-        What may be half an entry must not reach the disk.
+        The backend is abandoned, because a partly applied entry must not reach the disk.
         """
         self._backend.abandon()
         self.proposals.abort()

@@ -1,27 +1,26 @@
-"""Linearizable reads: when a member may answer a read from its own store.
+"""Linearizable reads through Raft's ReadIndex.
 
-A read must see everything that was acknowledged before it was requested. The member asks the leader
-for the *read index*, the commit index that the leader had while a quorum still followed it, and
-answers once it has applied the log that far. :class:`ReadQueue` decides; :class:`Reads` waits.
+A read must see every write that was acknowledged before the read began. The member requests the
+*read index* from the leader: its commit index at a time when a quorum still followed it. The member
+serves the read once it has applied the log that far. :class:`ReadQueue` holds the sans-I/O logic,
+and :class:`Reads` drives it.
 
-Why no answer can be stale. Everything rests on one rule: *an answer releases only readers that had
-joined before the question was asked*, which :class:`ReadQueue` ensures by counting, not by timing.
-The leader takes the index after it got the question. So the index covers whatever was acknowledged
-before, and still does when the answer comes late. It follows that
+Safety rests on one rule: *a response releases only the readers that joined before its request was
+sent*. :class:`ReadQueue` enforces it by counting readers, not by timing. The leader takes the index
+after it receives the request, so the index covers every earlier write, however late the response
+arrives. This handles three known hazards:
 
-- a process that was paused (etcd issue 21417) between question, answer and read may get an old
-  answer, but never one too old for the readers that it releases; readers that came meanwhile wait
-  for the answer to a later question;
-- a change of leader (etcd issue 21378) before, after or together with the answer cannot make it
-  wrong: what an answer proves was proved before it was sent. Readers get "leader changed" only so
-  that they need not wait for an answer that may never come; the same step forgets the questions, so
-  a late answer releases no reader;
-- a question that is asked again (etcd issue 20418) has a new id, so a leader never takes the
-  confirmation of one for that of another; and ids start at random, so a restarted member does not
-  take the answer to a question from before the restart for one to its own.
+- A paused process (etcd issue 21417) may get an old response, but the response is recent enough for
+  the readers that it releases. Readers that joined later wait for a later request.
+- A leader change (etcd issue 21378) cannot invalidate a response, because the quorum confirmed it
+  before it was sent. Readers fail with "leader changed" only to avoid waiting for a response that
+  may never come. Their requests are forgotten at the same time, so a late response releases nobody.
+- A retried request (etcd issue 20418) has a new ID, so the leader cannot confuse the confirmations
+  of the two. IDs start at a random value, so a restarted member ignores responses to requests from
+  before the restart.
 
-What the leader itself must ensure (confirm after it has noted the index, and only once it has
-committed in its own term) is in :mod:`..raft.reads`.
+:mod:`..raft.reads` has the leader's part: it confirms its leadership after recording the index, and
+only once it has committed an entry in its own term.
 """
 
 from __future__ import annotations
@@ -49,7 +48,7 @@ from ..raft.messages import NO_MEMBER
 Ticket = TypeVar("Ticket")
 
 RETRY_SECONDS: Final = 0.5
-"""After how long a question is asked again, as in etcd."""
+"""The delay before a ReadIndex request is retried, as in etcd."""
 _ID_BYTES: Final = 8
 _IDS: Final = 2 ** (8 * _ID_BYTES)
 
@@ -62,82 +61,81 @@ class _Reader(Generic[Ticket]):
 
 
 class ReadQueue(Generic[Ticket]):
-    """The readers that wait for a read index, and the questions asked for them.
+    """The readers that wait for a read index, and the ReadIndex requests sent for them.
 
-    It has no clock (``now`` is an argument, in seconds) and sends nothing. A ticket is whatever the
-    caller uses for a reader. All readers that wait when a question is asked share it.
+    This class is sans-I/O, and ``now`` is in seconds. A ticket is any object that the caller uses
+    to identify a reader. All readers that are waiting when a request is sent share it.
 
-    Invariants: readers leave ``_waiting`` in the order in which they joined; the position of a
-    question is the number of readers that had joined by then, so its answer covers exactly the
-    readers before it.
+    Invariants: readers leave ``_waiting`` in the order in which they joined. A request's position
+    is the number of readers that had joined when it was sent, so its response covers exactly those.
     """
 
     def __init__(
         self, first_id: int, *, timeout_seconds: float, retry_seconds: float = RETRY_SECONDS
     ) -> None:
-        """``first_id`` must be random; see the module."""
+        """Create an empty queue. ``first_id`` must be random; see the module docstring."""
         self._next_id = first_id
         self._timeout_seconds = timeout_seconds
         self._retry_seconds = retry_seconds
         self._leader = NO_MEMBER
         self._waiting: deque[_Reader[Ticket]] = deque()
         self._released = 0
-        """How many readers have left the front of the queue, for any reason."""
+        """The number of readers that have left ``_waiting``, for any reason."""
         self._positions: dict[bytes, int] = {}
-        """The open questions, by id, with their positions."""
-        self._asked_at = 0.0
+        """The position of each in-flight request, by ID."""
+        self._sent_at = 0.0
         self._confirmed: deque[tuple[int, list[_Reader[Ticket]]]] = deque()
-        """Readers whose index is known but not applied yet; 0 for those that need no more."""
+        """Readers by the index that they wait to see applied, or 0 if they need none."""
 
     def __len__(self) -> int:
-        """How many readers wait, for an answer or for the applier."""
+        """Return the number of readers that wait for the leader or for the applier."""
         return len(self._waiting) + sum(len(readers) for _, readers in self._confirmed)
 
     def join(self, ticket: Ticket, now: float, *, applied: bool = True) -> None:
-        """Add a reader; the next question is asked for it too.
+        """Add a reader, which the next request will cover.
 
-        ``applied``: whether it also waits until the index in the answer is applied here.
+        With ``applied``, the reader also waits until this member has applied the read index.
         """
         self._waiting.append(_Reader(ticket, now + self._timeout_seconds, applied))
 
     def ask(self, now: float) -> bytes | None:
-        """Return the id of a question to ask now; None if there is no need, or no leader.
+        """Return the ID of a request to send now, or None if none is needed or there is no leader.
 
-        There is one question at a time. One that is not answered in time is asked again with a new
-        id, then also for the readers that have joined since.
+        One request is in flight at a time. An overdue request is retried with a new ID, which also
+        covers the readers that have joined since.
         """
         if not self._waiting or self._leader == NO_MEMBER:
             return None
         if self._positions and not self.is_overdue(now):
             return None
-        return self._new_question(now)
+        return self._new_request(now)
 
     def is_overdue(self, now: float) -> bool:
-        """Whether a question is open that should have been answered by now."""
-        return bool(self._positions) and now >= self._asked_at + self._retry_seconds
+        """Return whether an in-flight request is due for a retry."""
+        return bool(self._positions) and now >= self._sent_at + self._retry_seconds
 
     def retry_in(self, now: float) -> float:
-        """Return after how many seconds to call :meth:`expired` and :meth:`ask` again."""
+        """Return the delay in seconds until :meth:`expired` and :meth:`ask` are due again."""
         if not self._positions:
             return self._retry_seconds
-        return max(self._asked_at + self._retry_seconds - now, 0.0)
+        return max(self._sent_at + self._retry_seconds - now, 0.0)
 
     def ask_again(self, now: float) -> bytes | None:
-        """Return an id to ask again with at once, if a question is open.
+        """Return the ID of an immediate retry, or None if no request is in flight.
 
-        For a leader that has now committed in its term, and can answer at last.
+        Use this when the leader has committed in its term and can finally respond.
         """
-        return self._new_question(now) if self._positions and self._leader != NO_MEMBER else None
+        return self._new_request(now) if self._positions and self._leader != NO_MEMBER else None
 
     def answered(self, context: bytes, index: int) -> None:
-        """Record the read index in the answer to a question; unknown ids are ignored.
+        """Record the response to a request. Unknown IDs are ignored.
 
-        :meth:`applied` returns the readers that it releases.
+        :meth:`applied` returns the readers that the response releases.
         """
         position = self._positions.get(context)
         if position is None:
             return
-        self._forget_questions_up_to(position)
+        self._forget_requests_up_to(position)
         covered = position - self._released
         if covered > 0:
             readers = list(self._take(covered))
@@ -157,11 +155,11 @@ class ReadQueue(Generic[Ticket]):
         return ready
 
     def led_by(self, leader: int) -> list[Ticket]:
-        """Record who leads (0: no member); return the readers to refuse with "leader changed".
+        """Record the leader (0 for none), and return the readers to fail with "leader changed".
 
-        Those are the readers for which another leader was asked. Readers that joined while there
-        was no leader wait for the next one. Losing the leader is no change yet, as in etcd: if its
-        answer is on the way, it counts.
+        Those are the readers whose request went to another leader. Readers that joined while there
+        was no leader wait for the next one. As in etcd, losing the leader does not count as a
+        change, so a response that is already in flight is still accepted.
         """
         changed = leader not in (NO_MEMBER, self._leader)
         self._leader = leader
@@ -172,7 +170,7 @@ class ReadQueue(Generic[Ticket]):
         return [reader.ticket for reader in self._take(position - self._released)]
 
     def expired(self, now: float) -> list[tuple[Ticket, Refusal]]:
-        """Return the readers that waited too long, with their refusals."""
+        """Remove and return the readers that timed out, each with its error."""
         late: list[tuple[Ticket, Refusal]] = []
         while self._waiting and self._waiting[0].deadline <= now:
             late.extend((reader.ticket, TIMEOUT) for reader in self._take(1))
@@ -180,26 +178,26 @@ class ReadQueue(Generic[Ticket]):
             gone = [reader for reader in readers if reader.deadline <= now]
             late.extend((reader.ticket, TIMEOUT_APPLIED_INDEX) for reader in gone)
             readers[:] = [reader for reader in readers if reader.deadline > now]
-        self._forget_questions_up_to(self._released)
+        self._forget_requests_up_to(self._released)
         return late
 
     def clear(self) -> list[Ticket]:
-        """Empty the queue; return the readers that were in it."""
+        """Remove and return all readers."""
         tickets = [reader.ticket for _, readers in self._confirmed for reader in readers]
         self._confirmed.clear()
         tickets += [reader.ticket for reader in self._take(len(self._waiting))]
         self._positions.clear()
         return tickets
 
-    def _new_question(self, now: float) -> bytes:
+    def _new_request(self, now: float) -> bytes:
         context = self._next_id.to_bytes(_ID_BYTES, "big")
         self._next_id = (self._next_id + 1) % _IDS
         self._positions[context] = self._released + len(self._waiting)
-        self._asked_at = now
+        self._sent_at = now
         return context
 
-    def _forget_questions_up_to(self, position: int) -> None:
-        """Drop the questions that have no readers left."""
+    def _forget_requests_up_to(self, position: int) -> None:
+        """Drop the requests that cover no remaining reader."""
         for context in [each for each, at in self._positions.items() if at <= position]:
             del self._positions[context]
 
@@ -210,7 +208,7 @@ class ReadQueue(Generic[Ticket]):
 
 
 class Reads:
-    """The linearizable reads of one member; belongs to one event loop."""
+    """The read barrier of one member. It is bound to one event loop."""
 
     def __init__(
         self,
@@ -222,14 +220,13 @@ class Reads:
         timeout_seconds: float,
         wake: Callable[[], None],
     ) -> None:
-        """``wake`` is :meth:`.replication.consensus.Consensus.wake`: the turn calls
-        :meth:`ask_leader`."""
+        """Create the barrier. ``wake`` schedules a Raft turn, which calls :meth:`ask_leader`."""
         self.timed_out = 0
-        """Readers that were not answered in time, for metrics."""
+        """The number of readers that timed out, for metrics."""
         self.slow = 0
-        """Questions that had to be asked again, for metrics."""
+        """The number of retried ReadIndex requests, for metrics."""
         self.range_durations = LatenciesByKind(APPLY_BOUNDS_SECONDS)
-        """How long ranges of keys took to be read, once they could be."""
+        """The time that ranges spent reading the store, after the barrier."""
         self._raft = raft
         self._applier = applier
         self._clock = clock
@@ -240,117 +237,117 @@ class Reads:
         self._loop = asyncio.get_running_loop()
         self._wakeups = Wakeups(self._loop)
         self._alone_from: int | None = None
-        """The commit index from which on this member has been the whole cluster, if it is."""
-        self._wants_to_ask = False
-        self._looking: asyncio.TimerHandle | None = None
+        """The commit index at which this member became the only member, or None if it is not."""
+        self._needs_request = False
+        self._timer: asyncio.TimerHandle | None = None
         self._is_stopped = False
 
     async def barrier(self) -> None:
-        """Return when a local read sees everything that was acknowledged before the call.
+        """Wait until a local read sees every write that was acknowledged before this call.
 
-        Raises ``Refused``: LEADER_CHANGED, TIMEOUT, TIMEOUT_APPLIED_INDEX, STOPPED.
+        Raises ``Refused`` (LEADER_CHANGED, TIMEOUT, TIMEOUT_APPLIED_INDEX, STOPPED).
         """
         if not (self._is_alone() and self._has_applied_all()):
-            await self._answer(applied=True)
+            await self._wait_for_index(applied=True)
 
     async def confirmation(self) -> None:
-        """Return when a quorum has followed the leader at some time after the call.
+        """Wait until a quorum has confirmed the leader at some point after this call.
 
-        Unlike :meth:`barrier` it does not wait until the index in the answer is applied. Raises
-        ``Refused``: LEADER_CHANGED, TIMEOUT, STOPPED.
+        Unlike :meth:`barrier`, this does not wait for the read index to be applied. Raises
+        ``Refused`` (LEADER_CHANGED, TIMEOUT, STOPPED).
         """
         if not self._is_alone():
-            await self._answer(applied=False)
+            await self._wait_for_index(applied=False)
 
-    async def _answer(self, *, applied: bool) -> None:
-        """Wait for the answer to the next question, and for the applier if ``applied``."""
+    async def _wait_for_index(self, *, applied: bool) -> None:
+        """Wait for the next read index and, with ``applied``, until it is applied."""
         if self._is_stopped:
             raise Refused(STOPPED)
         ticket: asyncio.Future[None] = self._wakeups.create_future()
         self._queue.join(ticket, self._clock(), applied=applied)
-        if not self._wants_to_ask:
-            self._wants_to_ask = True
+        if not self._needs_request:
+            self._needs_request = True
             self._wake()
         await ticket
 
     def _is_alone(self) -> bool:
-        """Whether this member leads, and is a quorum on its own."""
+        """Return whether this member is the leader and the only voter."""
         return self._raft.leader == self._raft.id and self._raft.is_sole_voter
 
     def _has_applied_all(self) -> bool:
-        """Whether a sole voter has applied everything that was acknowledged.
+        """Return whether a sole voter has applied every acknowledged entry.
 
-        An applied entry of its own term proves that everything before it in its log is committed.
+        An applied entry of its own term proves that all earlier entries in its log are committed.
         """
         applier = self._applier
         return applier.term == self._raft.term and applier.index >= self.needed_index
 
     @property
     def needed_index(self) -> int:
-        """The index up to which this member must apply the log to show everything acknowledged.
+        """The index that this member must have applied to show every acknowledged write.
 
-        That is the commit index. But without any other member, an entry is acknowledged only once
-        it is applied here, so reads need not wait for an entry that takes long.
+        This is normally the commit index. A single member acknowledges an entry only after applying
+        it, so its reads need not wait for a slow entry.
         """
         return self._raft.commit_index if self._alone_from is None else self._alone_from
 
-    def _note_whether_alone(self) -> None:
+    def _update_alone_from(self) -> None:
         raft = self._raft
         if not (raft.leader == raft.id and raft.is_alone and self._applier.term == raft.term):
             self._alone_from = None
         elif self._alone_from is None:
             self._alone_from = raft.commit_index
 
-    # What happens in Raft
+    # Raft events
 
     def ask_leader(self) -> None:
-        """Ask for the readers that have joined; called before Raft's messages are sent.
+        """Request a read index for the waiting readers. Call this before Raft's messages are sent.
 
-        All readers that join in one turn of the event loop share a question.
+        All readers that join in one event loop iteration share a request.
         """
-        if self._wants_to_ask and not self._is_stopped:
-            self._wants_to_ask = False
+        if self._needs_request and not self._is_stopped:
+            self._needs_request = False
             self._ask()
 
     def led_by(self, leader: int) -> None:
-        """Record who leads; call it before passing on later answers."""
+        """Record the leader. Call this before passing on any later read index."""
         for ticket in self._queue.led_by(leader):
-            _refuse(ticket, LEADER_CHANGED)
+            _fail(ticket, LEADER_CHANGED)
         self._ask_soon()
 
     def answered(self, answers: Iterable[ReadState]) -> None:
-        """Release the readers of these answers."""
+        """Release the readers that these read indexes cover."""
         for answer in answers:
             self._queue.answered(answer.context, answer.index)
         self.applied()
         self._ask_soon()
 
     def applied(self) -> None:
-        """Release the readers whose index is applied; call it after each batch of entries."""
-        self._note_whether_alone()
+        """Release the readers whose index is applied. Call this after each batch of entries."""
+        self._update_alone_from()
         if self._queue:
             for ticket in self._queue.applied(self._applier.index):
                 if not ticket.done():
                     ticket.set_result(None)
 
     def term_began(self) -> None:
-        """Ask again: the leader has applied the first entry of its term, so now it can answer."""
+        """Retry now, because the leader has applied the first entry of its term and can respond."""
         context = self._queue.ask_again(self._clock())
         if context is not None:
             self._raft.read_index(context)
             self._wake()
 
     def stop(self) -> None:
-        """Answer all readers with STOPPED."""
+        """Fail all readers with STOPPED."""
         self._is_stopped = True
-        if self._looking is not None:
-            self._looking.cancel()
+        if self._timer is not None:
+            self._timer.cancel()
         for ticket in self._queue.clear():
-            _refuse(ticket, STOPPED)
+            _fail(ticket, STOPPED)
 
     def _ask_soon(self) -> None:
-        if self._queue and not self._wants_to_ask:
-            self._wants_to_ask = True
+        if self._queue and not self._needs_request:
+            self._needs_request = True
             self._wake()
 
     def _ask(self) -> None:
@@ -358,21 +355,21 @@ class Reads:
         context = self._queue.ask(now)
         if context is not None:
             self._raft.read_index(context)
-        if self._looking is None and self._queue:
-            self._looking = self._loop.call_later(self._queue.retry_in(now), self._look)
+        if self._timer is None and self._queue:
+            self._timer = self._loop.call_later(self._queue.retry_in(now), self._on_timer)
 
-    def _look(self) -> None:
-        """Repeat questions without an answer, and refuse the readers that waited too long."""
-        self._looking = None
+    def _on_timer(self) -> None:
+        """Retry an overdue request, and fail the readers that timed out."""
+        self._timer = None
         now = self._clock()
         for ticket, refusal in self._queue.expired(now):
             self.timed_out += not ticket.done()
-            _refuse(ticket, refusal)
+            _fail(ticket, refusal)
         self.slow += self._queue.is_overdue(now)
         self._ask()
         self._wake()
 
 
-def _refuse(ticket: asyncio.Future[None], refusal: Refusal) -> None:
+def _fail(ticket: asyncio.Future[None], refusal: Refusal) -> None:
     if not ticket.done():
         ticket.set_exception(Refused(refusal))

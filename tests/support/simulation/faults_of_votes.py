@@ -160,11 +160,11 @@ def reads_at_followers(patch: Patch) -> None:
 
 def repeated_read_index_with_the_old_id(patch: Patch) -> None:
     """15: a late answer to a read index counts for the repeated question (etcd#20418)."""
-    new_question = ReadQueue._new_question
+    new_request = ReadQueue._new_request
 
     def same_id(queue: ReadQueue[Any], now: float) -> bytes:
         if queue._positions:
             queue._next_id -= 1
-        return new_question(queue, now)
+        return new_request(queue, now)
 
-    patch(ReadQueue, "_new_question", same_id)
+    patch(ReadQueue, "_new_request", same_id)

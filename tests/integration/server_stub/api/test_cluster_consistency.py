@@ -135,7 +135,7 @@ async def test_a_member_without_a_leader_reads_only_what_it_has(
     await asyncio.wait([reading], timeout=0.2)
     assert not reading.done()
     monkeypatch.setattr(lonely.member.reads, "_clock", lambda: lonely.member.clock() + 100.0)
-    lonely.member.reads._look()
+    lonely.member.reads._on_timer()
     with pytest.raises(Refused) as caught:
         await reading
     assert caught.value.refusal is TIMEOUT

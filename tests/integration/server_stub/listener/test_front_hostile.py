@@ -268,7 +268,7 @@ async def test_incomplete_messages_are_limited(serve: Any, raw: Any) -> None:
 
     goaway = await flood(client, chunk)
     assert goaway is not None
-    assert goaway.additional_data == b"too much data that no call has taken"
+    assert goaway.additional_data == b"too much unconsumed request data"
     await still_serves(served, raw)
 
 

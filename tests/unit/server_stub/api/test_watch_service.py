@@ -16,8 +16,8 @@ from etcd_pinwheel.protos.etcdserverpb import WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event
 from etcd_pinwheel.server_stub.api import watch
 from etcd_pinwheel.server_stub.api.watch import (
-    MAX_REQUESTS_A_TURN,
-    MAX_UNREAD_REPLIES,
+    MAX_UNREAD_RESPONSES,
+    REQUESTS_PER_SLICE,
     fragments,
 )
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
@@ -204,9 +204,9 @@ async def test_progress_requests_are_all_answered_and_share_looks(
         return looks[-1]
 
     monkeypatch.setattr(WatchStream, "request_progress", counted)
-    for _ in range(4 * MAX_UNREAD_REPLIES + 3):
+    for _ in range(4 * MAX_UNREAD_RESPONSES + 3):
         stream.send(progress_request={})
-    for _ in range(4 * MAX_UNREAD_REPLIES + 3):
+    for _ in range(4 * MAX_UNREAD_RESPONSES + 3):
         notice = await stream.next()
         assert (notice.watch_id, notice.header.revision, list(notice.events)) == (-1, 1, [])
     assert looks == [True] * 5
@@ -218,20 +218,20 @@ async def test_unanswered_progress_requests_hold_up_the_next(
     served: Served, stream: Stream
 ) -> None:
     await create(stream)
-    for _ in range(2 * MAX_UNREAD_REPLIES):
+    for _ in range(2 * MAX_UNREAD_RESPONSES):
         stream.send(progress_request={})
     stream.send(create_request={"key": b"k"})
     assert (await stream.next()).watch_id == -1
     for _ in range(10):
         await asyncio.sleep(0)
     assert served.member.store.watcher_count == 1
-    replies = [await stream.next() for _ in range(2 * MAX_UNREAD_REPLIES)]
+    replies = [await stream.next() for _ in range(2 * MAX_UNREAD_RESPONSES)]
     assert sum(reply.created for reply in replies) == 1
 
 
 async def test_many_requests_do_not_hold_up_others(served: Served, stream: Stream) -> None:
     await create(stream)
-    for _ in range(50 * MAX_REQUESTS_A_TURN):
+    for _ in range(50 * REQUESTS_PER_SLICE):
         stream.send(cancel_request={"watch_id": 77})
     answer = asyncio.create_task(create(stream))
     turns = 0
@@ -279,12 +279,12 @@ async def test_a_slow_client_holds_back_only_itself(served: Served, stream: Stre
 
 
 async def test_a_client_that_reads_no_answers_is_held_back(served: Served, stream: Stream) -> None:
-    total = MAX_UNREAD_REPLIES + 50
+    total = MAX_UNREAD_RESPONSES + 50
     for _ in range(total):
         stream.send(create_request={"key": b"k"})
     assert (await stream.next()).created
     await asyncio.sleep(0)
-    assert served.member.store.watcher_count <= MAX_UNREAD_REPLIES + 1
+    assert served.member.store.watcher_count <= MAX_UNREAD_RESPONSES + 1
     for _ in range(total - 1):
         assert (await stream.next()).created
     assert served.member.store.watcher_count == total
@@ -353,7 +353,7 @@ async def test_watches_that_come_back_together_share_the_history(
 async def test_a_revision_with_very_many_events_is_one_reply(
     served: Served, stream: Stream, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(watch, "EVENTS_A_TURN", 3)
+    monkeypatch.setattr(watch, "EVENTS_PER_SLICE", 3)
     with served.member.store.write() as txn:
         for number in range(20):
             txn.put(b"k%02d" % number, b"")
