@@ -56,6 +56,12 @@ def name_too_long_for_bbolt(request: Request) -> bool:
     return is_add and len(request.message.name) > 32_768
 
 
+def unknown_sort_target(request: Request) -> bool:
+    """etcd 3.5 does not validate the sort options, and panics when it sorts by such a target."""
+    ops = operations(request.message) if request.rpc is rpcs.KV_TXN else ()
+    return any(op.request_range.sort_target not in range(5) for op in ops)
+
+
 class RecreatingRevisions:
     """The revisions in which a txn may have deleted a key and put it again.
 
@@ -89,6 +95,7 @@ RULES: dict[Callable[[Request], bool], tuple[str, ...]] = {
     put_that_keeps_part_of_a_deleted_key: _ALL_RELEASES,
     member_update_with_invalid_urls: _ALL_RELEASES,
     name_too_long_for_bbolt: _ALL_RELEASES,
+    unknown_sort_target: ("3.5",),
 }
 """Each rule, and the releases that need it."""
 
