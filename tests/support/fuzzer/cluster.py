@@ -23,6 +23,8 @@ from .messages import PASSWORD, Request, Token, lenient, request
 
 ETCDS = 2
 """The number of etcds. They are the first members."""
+_ENVIRONMENT = {"ETCD_DIVERGENCE_CHECK_TIME": "1s"}
+"""Frequent self-checks expose false positives. etcd ignores the variable but not the flag."""
 _CALL_SECONDS = 30
 _RETRY_SECONDS = 90
 _CHANNEL_OPTIONS = (
@@ -92,7 +94,8 @@ class Cluster:
             urls = [f"http://{HOST}:{port}".encode() for port in ports.numbers]
             self.view = ClusterView(learner_urls=urls)
             binaries = [*[release.etcd] * ETCDS, *[None] * bundled]
-            self.members = stack.enter_context(LocalCluster(*flags, binaries=binaries)).members
+            local = LocalCluster(*flags, binaries=binaries, environment=_ENVIRONMENT)
+            self.members = stack.enter_context(local).members
             self._channels = [
                 stack.enter_context(grpc.insecure_channel(member.endpoint, _CHANNEL_OPTIONS))
                 for member in self.members

@@ -62,6 +62,11 @@ def unknown_sort_target(request: Request) -> bool:
     return any(op.request_range.sort_target not in range(5) for op in ops)
 
 
+def unknown_alarm_action(request: Request) -> bool:
+    """The entry has no effect, but the etcd that proposed it panics on the missing response."""
+    return request.rpc is rpcs.MAINTENANCE_ALARM and request.message.action not in range(3)
+
+
 class RecreatingRevisions:
     """The revisions in which a txn may have deleted a key and put it again.
 
@@ -96,6 +101,7 @@ RULES: dict[Callable[[Request], bool], tuple[str, ...]] = {
     member_update_with_invalid_urls: _ALL_RELEASES,
     name_too_long_for_bbolt: _ALL_RELEASES,
     unknown_sort_target: ("3.5",),
+    unknown_alarm_action: _ALL_RELEASES,
 }
 """Each rule, and the releases that need it."""
 
