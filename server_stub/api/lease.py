@@ -17,18 +17,19 @@ from ...protos.etcdserverpb import (
     LeaseLeasesResponse,
     LeaseRevokeRequest,
     LeaseRevokeResponse,
-    LeaseStatus,
     LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
 )
 from ..apply.quota import LEASE_COST_BYTES
 from ..lease.lessor import Lessor
+from ..mvcc.slices import Pacer, Work
 from ..services.authentication import Authenticator
 from ..services.lease_renewal import LeaseRenewal
 from ..services.proposals import Proposals
 from ..services.request_ids import RequestIds
 from .call import Call, Method
 from .header import Headers
+from .slice_runner import SliceRunner
 
 
 class LeaseService:
@@ -50,6 +51,7 @@ class LeaseService:
         self._authenticator = authenticator
         self._authorizer = authenticator.authorizer
         self._headers = headers
+        self._slices = SliceRunner()
 
     def methods(self) -> tuple[Method, ...]:
         """Return the service's RPCs."""
@@ -114,10 +116,18 @@ class LeaseService:
 
     async def LeaseLeases(self, request: LeaseLeasesRequest, call: Call) -> LeaseLeasesResponse:
         """List the leases in order of expiry."""
-        leases = self._lessor.leases()
-        if self._authenticator.is_on:
-            for lease in leases:
-                self._authorizer.check_lease_reads(call.user, lease.id)
-        response = LeaseLeasesResponse(leases=[LeaseStatus(ID=lease.id) for lease in leases])
+        response = await self._slices.run(self._list(call))
         self._headers.fill(response.header)
+        return response
+
+    def _list(self, call: Call) -> Work[LeaseLeasesResponse]:
+        """List the leases that exist at the first slice, if the user may read all their keys."""
+        response, pacer = LeaseLeasesResponse(), Pacer()
+        is_checked = self._authenticator.is_on
+        for lease in self._lessor.leases():
+            if is_checked:
+                self._authorizer.check_lease_reads(call.user, lease.id)
+            response.leases.add(ID=lease.id)
+            if pacer.is_due():
+                yield
         return response

@@ -18,7 +18,7 @@ from etcd_pinwheel.server_stub.api.call import Pieces
 from etcd_pinwheel.server_stub.api.header import Headers
 from etcd_pinwheel.server_stub.apply import leases, ranges, sorting
 from etcd_pinwheel.server_stub.member import lifecycle
-from etcd_pinwheel.server_stub.mvcc import index
+from etcd_pinwheel.server_stub.mvcc import index, slices
 from etcd_pinwheel.server_stub.replication import consensus
 from etcd_pinwheel.server_stub.services import lease_renewal
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
@@ -127,6 +127,19 @@ async def test_the_keys_of_a_lease_are_consistent(
     assert (await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=LEASE)).grantedTTL == 60
     await deletion
     assert await keys() == 0
+
+
+async def test_leases_are_listed_in_slices(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+    await asyncio.gather(*(served(rpcs.LEASE_LEASE_GRANT, TTL=60) for _ in range(40)))
+    monkeypatch.setattr(slices, "KEYS_PER_SLICE", 2)
+    listing = asyncio.ensure_future(served(rpcs.LEASE_LEASE_LEASES))
+    turns = 0
+    while not listing.done():
+        turns += 1
+        await asyncio.sleep(0)
+    assert turns > 20
+    listed = [lease.ID for lease in (await listing).leases]
+    assert listed == [lease.id for lease in served.member.lessor.leases()]
 
 
 @pytest.mark.parametrize("ending", ["kill", "stop"])
