@@ -9,7 +9,7 @@ from typing import Final
 
 from ...protos.errors import KEY_NOT_FOUND, Refused
 from ...protos.etcdserverpb import RequestOp, TxnRequest, TxnResponse
-from ..mvcc.index import FROM_KEY
+from ..apply.txn import lowest_open_start
 from ..mvcc.slices import Pacer, Work
 
 CHECKS_ALL_RANGES: Final = (3, 7)
@@ -17,30 +17,28 @@ CHECKS_ALL_RANGES: Final = (3, 7)
 
 
 def check_puts(request: TxnRequest) -> Work[None]:
-    """Reject a put that keeps the value or lease of a key that the same branch may delete.
+    """Reject a put that keeps the value or lease of a key that an earlier operation may delete.
 
-    etcd's validation overlooks a deletion without an end. Every etcd member then panics on the
-    entry, and again at each restart.
+    etcd's validation overlooks an open-ended deletion. Every etcd member then panics on the entry,
+    and again at each restart. Both branches of a nested transaction count as if they ran.
     """
     pacer = Pacer()
     for branch in (request.success, request.failure):
-        kept: list[bytes] = []
-        deleted_from: list[bytes] = []
-        ops = list(branch)
+        deleted_from: bytes | None = None
+        ops = branch[::-1]  # a stack, with the next operation on top
         while ops:
             op = ops.pop()
             kind = op.WhichOneof("request")
             if kind == "request_txn":
-                ops += (*op.request_txn.success, *op.request_txn.failure)
-            elif kind == "request_put":
-                if op.request_put.ignore_value or op.request_put.ignore_lease:
-                    kept.append(op.request_put.key)
-            elif op.request_delete_range.range_end == FROM_KEY:
-                deleted_from.append(op.request_delete_range.key)
+                ops += reversed((*op.request_txn.success, *op.request_txn.failure))
+            elif kind == "request_delete_range":
+                deleted_from = lowest_open_start(op.request_delete_range, deleted_from)
+            elif kind == "request_put" and deleted_from is not None:
+                put = op.request_put
+                if (put.ignore_value or put.ignore_lease) and put.key >= deleted_from:
+                    raise Refused(KEY_NOT_FOUND)
             if pacer.is_due():
                 yield
-        if kept and deleted_from and min(deleted_from) <= max(kept):
-            raise Refused(KEY_NOT_FOUND)
 
 
 def can_fail_on_ranges(request: TxnRequest, *, may_read_all: bool) -> bool:

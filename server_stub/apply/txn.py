@@ -141,12 +141,12 @@ def check(state: State, path: Path) -> Work[None]:
         elif kind == "request_range":
             _check_range(state, op.request_range)
         elif kind == "request_delete_range":
-            deleted_from = _lowest_open_start(op.request_delete_range, deleted_from)
+            deleted_from = lowest_open_start(op.request_delete_range, deleted_from)
         if pacer.is_due():
             yield
 
 
-def _lowest_open_start(deletion: DeleteRangeRequest, lowest: bytes | None) -> bytes | None:
+def lowest_open_start(deletion: DeleteRangeRequest, lowest: bytes | None) -> bytes | None:
     """Return the lowest start key of the open-ended deletions so far.
 
     Other deletions need no tracking, because validation rejects a later put of a key they cover.

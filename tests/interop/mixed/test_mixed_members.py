@@ -165,6 +165,7 @@ def test_txns_that_etcd_mistakes_do_not_reach_the_log(etcd):
                 with pytest.raises(refusal):
                     client.txn().then(*ops).commit()
             client.txn().then(get("k", revision=revision), put("k", ignore_value=True)).commit()
+            client.txn().then(put("k", ignore_value=True), delete("a", from_key=True)).commit()
         assert_alike(cluster)
 
 

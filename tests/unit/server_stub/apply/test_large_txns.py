@@ -3,7 +3,7 @@
 import pytest
 from google.protobuf.message import DecodeError
 
-from etcd_pinwheel.protos.errors import NO_SPACE, USER_EMPTY, Refused
+from etcd_pinwheel.protos.errors import KEY_NOT_FOUND, NO_SPACE, USER_EMPTY, Refused
 from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmRequest, InternalRaftRequest, TxnRequest
 from etcd_pinwheel.server_stub.api.txn_compat import check_puts
 from etcd_pinwheel.server_stub.apply.lenient_parser import merge_leniently
@@ -129,3 +129,20 @@ def test_the_cost_and_the_permissions_of_a_long_txn_are_checked_in_slices():
         machine.applier.authorizer.check_txn(root, request),
     ):
         assert sum(1 for _ in work) == 5000 // KEYS_PER_SLICE
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_a_put_that_keeps_a_value_is_rejected_only_after_an_open_ended_delete(is_nested):
+    def check(*ops):
+        branch = [{"request_txn": {"success": ops}}] if is_nested else ops
+        run_to_end(check_puts(TxnRequest(failure=branch)))
+
+    def delete_from(key):
+        return {"request_delete_range": {"key": key, "range_end": b"\0"}}
+
+    keep = {"request_put": {"key": b"k", "ignore_value": True}}
+    check(keep, delete_from(b"a"))
+    check(delete_from(b"l"), keep)
+    with pytest.raises(Refused) as raised:
+        check(delete_from(b"k"), delete_from(b"l"), keep)
+    assert raised.value.refusal is KEY_NOT_FOUND
