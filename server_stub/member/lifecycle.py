@@ -216,10 +216,11 @@ async def _publish(member: Member) -> None:
     """Publish the member's attributes. The first leader also sets the cluster version."""
     # A snapshot installed meanwhile may include the entry, which is then never applied here.
     while not await completes(
-        publish(member.id, member.settings, member.proposals, marker=member.rules_upgrade.marker),
+        publish(member.id, member.settings, member.proposals),
         before=member.state_transfer.installed.wait(),
     ):
         pass
+    await member.rules_upgrade.review()
     await member.versions.review()
 
 

@@ -206,7 +206,7 @@ class Member:
         self.kinds = MemberKinds(self.id, membership, peers)
         self.applier.rules.has_etcd = self.kinds.has_etcd
         self.rules_upgrade = RulesUpgrade(
-            self.id, settings, self.applier.rules, self.kinds, self.proposals
+            self.id, settings, self.applier.rules, self.kinds, self.proposals, self.reads
         )
         self.removal = Removal(self.id)
         self.leader_transfer = LeaderTransfer(

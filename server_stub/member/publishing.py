@@ -9,7 +9,6 @@ from typing import Final
 
 from ...protos.errors import STOPPED, Refused
 from ..apply.requests import publish_request
-from ..apply.rules import RulesMarker
 from ..config import Settings
 from ..services.proposals import Proposals
 
@@ -22,20 +21,16 @@ RETRY_SECONDS: Final = 0.1
 
 
 async def publish(
-    own_id: int,
-    settings: Settings,
-    proposals: Proposals,
-    sleep: Sleep = asyncio.sleep,
-    marker: Callable[[], RulesMarker] = lambda: RulesMarker.KEEP,
+    own_id: int, settings: Settings, proposals: Proposals, sleep: Sleep = asyncio.sleep
 ) -> None:
     """Propose this member's name and client URLs, and retry until they are applied.
 
-    ``marker`` returns the entry's effect on the apply rules. Raises ``Refused(STOPPED)``.
+    Raises ``Refused(STOPPED)``.
     """
     while True:
         try:
             await proposals.propose(
-                publish_request(own_id, settings.name, settings.advertise_client_urls, marker())
+                publish_request(own_id, settings.name, settings.advertise_client_urls)
             )
             log.info(
                 "published local member to cluster through raft",

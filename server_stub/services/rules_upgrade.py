@@ -14,6 +14,7 @@ from ..config import Settings
 from ..peers.headers import Program
 from .member_kinds import MemberKinds
 from .proposals import Proposals
+from .reads import Reads
 
 log = logging.getLogger(__name__)
 
@@ -48,24 +49,33 @@ class RulesUpgrade:
         rules: Rules,
         kinds: MemberKinds,
         proposals: Proposals,
+        reads: Reads,
     ) -> None:
         self._own_id = own_id
         self._settings = settings
         self._rules = rules
         self._kinds = kinds
         self._proposals = proposals
-
-    def marker(self) -> RulesMarker:
-        """Return the marker that this member's attributes should carry now."""
-        return choose_marker(self._rules.selects_legacy, self._kinds.other_programs())
+        self._reads = reads
 
     async def run(self) -> None:
-        """Republish this member's attributes whenever the rules must change."""
-        name, urls = self._settings.name, self._settings.advertise_client_urls
+        """Call :meth:`review` periodically, until canceled."""
         while True:
             await asyncio.sleep(CHECK_SECONDS)
-            if (marker := self.marker()) is not RulesMarker.KEEP:
-                try:
-                    await self._proposals.propose(publish_request(self._own_id, name, urls, marker))
-                except Refused as refused:
-                    log.warning("cannot switch the apply rules yet: %s", refused)
+            await self.review()
+
+    async def review(self) -> None:
+        """Republish this member's attributes with a marker, if the rules must change."""
+        if self._marker() is RulesMarker.KEEP:
+            return
+        name, urls = self._settings.name, self._settings.advertise_client_urls
+        try:
+            # A member that is behind may not know yet that a legacy member has joined.
+            await self._reads.barrier()
+            if (marker := self._marker()) is not RulesMarker.KEEP:
+                await self._proposals.propose(publish_request(self._own_id, name, urls, marker))
+        except Refused as refused:
+            log.warning("cannot switch the apply rules yet: %s", refused)
+
+    def _marker(self) -> RulesMarker:
+        return choose_marker(self._rules.selects_legacy, self._kinds.other_programs())

@@ -1,14 +1,16 @@
 """The apply rules that a log selects, and the entries whose effect depends on them."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from etcd_pinwheel.protos.errors import PERMISSION_DENIED
 from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmRequest
-from etcd_pinwheel.server_stub.apply.requests import parse_request, publish_request
+from etcd_pinwheel.server_stub.apply.requests import parse_request, publish_request, rules_marker
 from etcd_pinwheel.server_stub.apply.rules import RulesMarker
 from etcd_pinwheel.server_stub.mvcc.backend import RULES_KEY, Bucket
 from etcd_pinwheel.server_stub.peers.headers import Identity, Program
-from etcd_pinwheel.server_stub.services.rules_upgrade import choose_marker
+from etcd_pinwheel.server_stub.services.rules_upgrade import RulesUpgrade, choose_marker
 from tests.support.server_stub.machine import Machine, put
 
 KEEP, USE_ETCD, USE_LEGACY = RulesMarker
@@ -75,6 +77,27 @@ def test_a_store_without_a_selection_is_legacy_unless_the_cluster_has_an_etcd():
 )
 def test_the_rules_follow_the_members(selects_legacy, others, marker):
     assert choose_marker(selects_legacy, others) is marker
+
+
+@pytest.mark.parametrize(("joined", "markers"), [(NEW, [USE_ETCD]), (OLD, [])])
+async def test_a_member_catches_up_before_it_switches_the_rules(joined, markers):
+    others, proposed = [NEW], []
+
+    async def barrier():
+        others.append(joined)
+
+    async def propose(request):
+        proposed.append(rules_marker(request.cluster_member_attr_set.member_attributes))
+
+    await RulesUpgrade(
+        1,
+        SimpleNamespace(name="a", advertise_client_urls=()),
+        SimpleNamespace(selects_legacy=True),
+        SimpleNamespace(other_programs=lambda: others),
+        SimpleNamespace(propose=propose),
+        SimpleNamespace(barrier=barrier),
+    ).review()
+    assert proposed == markers
 
 
 def test_headers_tell_old_and_new_members_apart():
