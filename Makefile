@@ -25,7 +25,8 @@ CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' |
 
 .PHONY: help demo test test-all prove proofs releases versions combinations coverage etcds check fast \
 	integration docs docs-check soak lint mypy types format clean bench-throughput bench-failover \
-	bench-cluster bench-membership bench-startup bench-memory bench-fleet bench-registry $(RELEASES)
+	bench-cluster bench-membership bench-startup bench-memory bench-fleet bench-registry \
+	bench-store $(RELEASES)
 
 help:  ## list the targets
 	@grep -E '^[a-z-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 20
@@ -132,6 +133,9 @@ bench-registry: $(STAMP)  ## how services find each other while etcd restarts
 
 bench-memory: $(STAMP)  ## what a store of a million keys takes
 	$(BIN)/python -m benchmarks.memory
+
+bench-store: $(STAMP)  ## bytes written by compaction and latency of limited reads, versus etcd
+	$(BIN)/python -m benchmarks.store
 
 clean:  ## remove what the targets above made
 	rm -rf $(VENV) .venvs .etcds build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis
