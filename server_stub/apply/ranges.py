@@ -1,4 +1,4 @@
-"""Range requests: limit, filters and sorting as in etcd, in slices for large ranges."""
+"""Range requests with etcd's limits, filters and sorting, run in slices for large ranges."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from .sorting import ROWS_PER_SLICE, Row, sort_in_slices
 _KVS: Final = 2
 _RESPONSES: Final = 3
 _RESPONSE_RANGE: Final = 1
-"""Fields of ``RangeResponse``, ``TxnResponse`` and ``ResponseOp``."""
+"""Field numbers in ``RangeResponse``, ``TxnResponse`` and ``ResponseOp``."""
 _LENGTH_DELIMITED: Final = 2
 _MAX_INT64: Final = 2**63 - 1
-"""As a limit it means no limit: one more would overflow the wire format and ``islice``."""
+"""Treated as no limit, because adding one would overflow the wire format and ``islice``."""
 _SORT_FIELDS: Final[dict[int, Any]] = {
     RangeRequest.KEY: attrgetter("key"),
     RangeRequest.VERSION: attrgetter("version"),
@@ -47,29 +47,29 @@ class RangeView(Protocol):
 
 @dataclass(slots=True)
 class RangeAnswer:
-    """The answer to a range request, in pieces: building one large message takes too long."""
+    """A range response in pieces, because building one large message blocks the loop too long."""
 
     head: RangeResponse
-    """Everything but the key-values; the header has only the store's revision."""
+    """Every field except the key-values. The header has only the store's revision."""
     pieces: list[bytes]
     """Serialized ``RangeResponse`` messages that have only key-values."""
 
     def message(self) -> RangeResponse:
-        """Return the answer as one message."""
-        reply = RangeResponse.FromString(b"".join(self.pieces))
-        reply.MergeFrom(self.head)
-        return reply
+        """Return the response as one message."""
+        response = RangeResponse.FromString(b"".join(self.pieces))
+        response.MergeFrom(self.head)
+        return response
 
     def in_txn(self) -> list[bytes]:
-        """Return the pieces of a serialized ``TxnResponse`` that has only this answer."""
+        """Return the pieces of a serialized ``TxnResponse`` that contains only this response."""
         whole = [self.head.SerializeToString(), *self.pieces]
         size = sum(map(len, whole))
-        answer = _prefix(_RESPONSE_RANGE, size)
-        return [_prefix(_RESPONSES, len(answer) + size) + answer, *whole]
+        op_prefix = _prefix(_RESPONSE_RANGE, size)
+        return [_prefix(_RESPONSES, len(op_prefix) + size) + op_prefix, *whole]
 
 
 def read_range(store: Store, request: RangeRequest) -> RangeResponse:
-    """Answer a range request in one go; the header has only the store's current revision.
+    """Execute a range request without pausing. The header has only the store's revision.
 
     Raises ``Refused`` (COMPACTED, FUTURE_REVISION).
     """
@@ -77,7 +77,10 @@ def read_range(store: Store, request: RangeRequest) -> RangeResponse:
 
 
 def read_range_in_slices(view: RangeView, request: RangeRequest) -> Work[RangeAnswer]:
-    """Answer a range request as :func:`read_range` does, but in slices."""
+    """Execute a range request like :func:`read_range`, in slices.
+
+    A request in key order without filters reads only the keys that it returns.
+    """
     key, end, limit = request.key, request.range_end, max(request.limit, 0)
     head = RangeResponse()
     if request.count_only or not (request.sort_target or has_filters(request)):
@@ -123,8 +126,8 @@ def response_of(values: Iterable[bytes]) -> RangeResponse:
 def serialized_response(values: Iterable[bytes]) -> bytes:
     """Return a serialized ``RangeResponse`` with these serialized key-values.
 
-    A stored value lacks only its tag and length to be an element of ``kvs``. Parsing the whole
-    response in one go takes an eighth of the time of parsing and adding the values one by one.
+    A stored value needs only a tag and a length to become an element of ``kvs``. Parsing the whole
+    response at once takes an eighth of the time of parsing and adding each value.
     """
     parts: list[bytes] = []
     for value in values:
@@ -145,10 +148,10 @@ def _prefix(field: int, size: int) -> bytes:
 
 
 def without_value(pair: KeyValue, request: RangeRequest) -> KeyValue:
-    """Strip a key-value for an answer with keys only.
+    """Strip a key-value for a ``keys_only`` response.
 
-    The lease goes too, as in etcd since 3.7, which takes such answers from its index, except when
-    it has to sort by value.
+    The lease is also removed, unless the request sorts by value. This matches etcd 3.7, which
+    serves such responses from its index.
     """
     pair.ClearField("value")
     if request.sort_target != RangeRequest.VALUE:
@@ -157,7 +160,7 @@ def without_value(pair: KeyValue, request: RangeRequest) -> KeyValue:
 
 
 def has_filters(request: RangeRequest) -> bool:
-    """Whether the answer leaves out keys by their revisions."""
+    """Return whether the request filters keys by their revisions."""
     return bool(
         request.min_mod_revision
         or request.max_mod_revision
@@ -167,10 +170,10 @@ def has_filters(request: RangeRequest) -> bool:
 
 
 def _fetch_limit(request: RangeRequest, limit: int) -> int:
-    """Return how many keys to read: one more than the limit, or all if filtered or sorted.
+    """Return how many keys to read: one more than the limit, or 0 (all) to filter or sort.
 
-    For a sort target without an order, etcd sorts in ascending order, but only after fetching the
-    first keys of the range as if unsorted. This does the same.
+    Given a sort target without an order, etcd fetches the first keys of the range and sorts only
+    those, in ascending order. This function reproduces that behavior.
     """
     if limit in (0, _MAX_INT64) or request.sort_order != RangeRequest.NONE or has_filters(request):
         return 0
@@ -203,7 +206,7 @@ def _filter_and_sort(request: RangeRequest, values: list[bytes]) -> Work[list[by
 
 
 def _passes(request: RangeRequest, pair: KeyValue) -> bool:
-    """Whether a key-value is within the revision bounds; a bound of 0 means none."""
+    """Return whether a key-value is within the revision bounds. A bound of 0 is unset."""
     return not (
         (request.max_mod_revision and pair.mod_revision > request.max_mod_revision)
         or (request.min_mod_revision and pair.mod_revision < request.min_mod_revision)

@@ -1,7 +1,7 @@
-"""Sorting in slices. ``list.sort`` cannot pause.
+"""A sample sort that runs in slices, because ``list.sort`` cannot pause.
 
-A sample of the rows determines bounds that split them into many small ranges, and each range is
-sorted separately. The sample is random, because every n-th row could match a pattern in the data.
+A sample of the rows provides bounds that split them into many small buckets, which are sorted
+separately. The sample is random, because taking every n-th row could match a pattern in the data.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ Row: TypeAlias = tuple[Any, bytes]
 """A sort key and the item."""
 
 ROWS_PER_SLICE: Final = 2_000
-"""How many rows to distribute or sort in one slice: a few milliseconds."""
+"""The rows to distribute or sort in one slice, which takes a few milliseconds."""
 _SAMPLES_PER_BUCKET: Final = 8
-"""Enough samples that hardly any range has more than twice the average size."""
+"""Enough samples that a bucket rarely exceeds twice the average size."""
 _field = itemgetter(0)
 
 
 def sort_in_slices(rows: list[Row], *, descending: bool) -> Work[list[bytes]]:
-    """Return the items in order; the sort is stable. Empties `rows`."""
+    """Return the items in stable sorted order. May empty `rows`."""
     if len(rows) <= ROWS_PER_SLICE:
         return _items_in_order(rows, descending)
     sampled = _SAMPLES_PER_BUCKET * len(rows) // ROWS_PER_SLICE

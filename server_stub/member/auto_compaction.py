@@ -31,7 +31,7 @@ async def compact_automatically(
     kinds: MemberKinds,
     clock: Callable[[], float],
 ) -> None:
-    """Compact whenever ``retention`` says so and this member leads, forever."""
+    """Propose a compaction whenever `retention` is due and this member is the leader."""
     while True:
         revision = retention.due(store.revision, clock())
         if revision is not None and raft.is_leader:
@@ -47,17 +47,18 @@ async def _compact(revision: int, proposals: Proposals, mode: str) -> None:
         await proposals.propose(MEMBER.signed(InternalRaftRequest(compaction=request)))
     except Refused as refused:
         if refused.refusal is not COMPACTED:
-            said = {"revision": revision, "error": str(refused)}
-            log.warning("failed auto %s compaction", mode, extra=said)
+            fields = {"revision": revision, "error": str(refused)}
+            log.warning("failed auto %s compaction", mode, extra=fields)
     else:
         log.info("completed auto %s compaction", mode, extra={"revision": revision})
 
 
 class PeriodicRetention:
-    """Compacts to what was current a period ago: ``--auto-compaction-mode=periodic``.
+    """Time-based retention, for ``--auto-compaction-mode=periodic``.
 
-    The revision is sampled ten times a period (of an hour, if the period is longer). Once the
-    samples span the period, the oldest of them is compacted to, every period or every hour.
+    A window is the retention period or one hour, whichever is shorter. The revision is sampled ten
+    times per window. Once the samples span the period, the store is compacted to the oldest sample
+    once per window.
     """
 
     mode = "periodic"
@@ -73,7 +74,7 @@ class PeriodicRetention:
         self._previous = 0
 
     def due(self, revision: int, now: float) -> int | None:
-        """Record the current revision; return the one to compact to, if it is time for that."""
+        """Sample the current revision; return the revision to compact to, or None if not due."""
         self._samples.append(revision)
         if len(self._samples) > self._max_samples:
             self._samples.popleft()
@@ -88,7 +89,7 @@ class PeriodicRetention:
 
 
 class RevisionRetention:
-    """Keeps a number of revisions: ``--auto-compaction-mode=revision``."""
+    """Retention of a fixed number of revisions, for ``--auto-compaction-mode=revision``."""
 
     mode = "revision"
     interval_seconds = REVISION_MODE_INTERVAL_SECONDS
@@ -98,7 +99,7 @@ class RevisionRetention:
         self._previous = 0
 
     def due(self, revision: int, now: float) -> int | None:
-        """Return the revision to compact to, if that is another one than last time."""
+        """Return the revision to compact to, or None if it has not changed since the last call."""
         wanted = revision - self._revisions
         if wanted <= 0 or wanted == self._previous:
             return None
@@ -110,7 +111,7 @@ Retention = PeriodicRetention | RevisionRetention
 
 
 def retention_of(mode: str, period_seconds: float, revisions: int) -> Retention | None:
-    """Return what the flags ask for; None: no automatic compaction."""
+    """Return the retention that the flags select, or None if automatic compaction is off."""
     if mode == "revision":
         return RevisionRetention(revisions) if revisions else None
     return PeriodicRetention(period_seconds) if period_seconds else None

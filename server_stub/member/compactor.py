@@ -1,4 +1,4 @@
-"""Deletes in the background what compactions gave up."""
+"""The background task that deletes compacted revisions."""
 
 from __future__ import annotations
 
@@ -15,41 +15,41 @@ log = logging.getLogger(__name__)
 
 
 class Compactor:
-    """Carries out compactions one after the other, a batch and a pause at a time."""
+    """A queue that runs compactions in order, with a delay between batches."""
 
     def __init__(self, pause_seconds: float) -> None:
         self._pause_seconds = pause_seconds
-        self._todo: deque[tuple[Compaction, asyncio.Event]] = deque()
+        self._queue: deque[tuple[Compaction, asyncio.Event]] = deque()
         self._has_work = asyncio.Event()
         self.durations_ms = Latencies(COMPACTION_BOUNDS_MS)
         self.pauses_ms = Latencies(COMPACTION_PAUSE_BOUNDS_MS)
-        """How long each batch kept other work waiting."""
+        """How long each batch blocked the event loop."""
         self.deleted = 0
-        """Revisions that compactions have deleted."""
+        """The number of revisions that compactions have deleted."""
         self.last_at = 0.0
-        """When the last compaction ended, in seconds since 1970; 0: there was none."""
+        """The Unix time at which the last compaction finished; 0 if there was none."""
 
     def add(self, compaction: Compaction) -> None:
         """Queue a compaction."""
-        self._todo.append((compaction, asyncio.Event()))
+        self._queue.append((compaction, asyncio.Event()))
         self._has_work.set()
 
     async def finished(self) -> None:
-        """Wait until everything that is queued now is deleted, and durably so."""
-        if self._todo:
-            await self._todo[-1][1].wait()
+        """Wait until every compaction that is queued now has finished and is committed."""
+        if self._queue:
+            await self._queue[-1][1].wait()
 
     async def run(self, backend: LmdbBackend) -> None:
-        """Work forever. Each batch is committed before the next, so deletes never pile up."""
+        """Run compactions forever, committing each batch so that deletions never accumulate."""
         while True:
             await self._has_work.wait()
-            compaction, is_finished = self._todo[0]
+            compaction, is_finished = self._queue[0]
             began = time.monotonic()
             while self._step(compaction):
                 await backend.commit_async()
                 await asyncio.sleep(self._pause_seconds)
             await backend.commit_async()
-            self._todo.popleft()
+            self._queue.popleft()
             is_finished.set()
             seconds = time.monotonic() - began
             self.durations_ms.observe(seconds * 1000)
@@ -59,7 +59,7 @@ class Compactor:
                 "finished scheduled compaction",
                 extra={"compact-revision": compaction.revision, "took": f"{seconds:.6f}s"},
             )
-            if not self._todo:
+            if not self._queue:
                 self._has_work.clear()
 
     def _step(self, compaction: Compaction) -> bool:

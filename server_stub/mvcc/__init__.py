@@ -1,5 +1,5 @@
-"""The multi-version store: an index of keys in memory over a persistent B+tree of revisions.
+"""The MVCC store: an in-memory key index over a persistent B+tree of revisions.
 
-Start at :mod:`.store`; below it are :mod:`.index`, :mod:`.key_index` and :mod:`.backend`. Terms are
-those of etcd's data model; all code here is synchronous and deterministic.
+Start with :mod:`.store`, which builds on :mod:`.index`, :mod:`.key_index` and :mod:`.backend`. The
+terms come from etcd's data model. All code in this package is synchronous and deterministic.
 """

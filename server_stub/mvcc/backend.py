@@ -8,7 +8,7 @@ from typing import Final, Protocol
 
 
 class Bucket(StrEnum):
-    """The buckets of the B+tree; each is a key space of its own."""
+    """The buckets of the B+tree. Each bucket is a separate key space."""
 
     KEY = "key"
     META = "meta"
@@ -29,19 +29,19 @@ FINISHED_COMPACT_KEY: Final = b"finishedCompactRev"
 UNHASHED_KEY: Final = b"unhashedRevisions"
 """In META: the concatenated revision keys of the rows that HashKV skips; see :mod:`.hashing`."""
 CLUSTER_VERSION_KEY: Final = b"clusterVersion"
-"""In CLUSTER: the version that all members speak, such as 3.7.0."""
+"""In CLUSTER: the cluster version, such as 3.7.0."""
 DOWNGRADE_KEY: Final = b"downgrade"
 """In CLUSTER: whether a downgrade is in progress, and to which version, as JSON."""
 BUNDLED_KEY: Final = b"bundledMembers"
-"""In CLUSTER: the ids of the members that have said that they run this server, as JSON."""
+"""In CLUSTER: the IDs of the members that identified themselves as bundled servers, as JSON."""
 RULES_KEY: Final = b"applyRules"
 """In CLUSTER: the rules by which entries are applied; see :mod:`..apply.rules`."""
 CLUSTER_KEYS: Final = (CLUSTER_VERSION_KEY, DOWNGRADE_KEY, BUNDLED_KEY, RULES_KEY)
-"""They mean nothing in a cluster that is restored from a snapshot."""
+"""The keys in CLUSTER that do not carry over to a cluster restored from a snapshot."""
 
 PAGE_ROWS: Final = 2_000
 PAGE_BYTES: Final = 2 * 2**20
-"""The page size for walking the B+tree: a few milliseconds of an event loop."""
+"""The page size for scans of the B+tree. A page takes a few milliseconds of the event loop."""
 
 
 class Rows(Protocol):
@@ -60,11 +60,11 @@ class Rows(Protocol):
         limit_bytes: int = 0,
         /,
     ) -> list[tuple[bytes, bytes]]:
-        """Return the pairs with start <= key < end in key order.
+        """Return the pairs with start <= key < end, in key order.
 
-        An `end` of None means no upper limit. The result has at most `limit` pairs, and it ends
-        with the pair at which keys and values reach `limit_bytes`; 0 means no limit. Set
-        `limit_bytes` to read much data: a value may be as large as a request.
+        An `end` of None means no upper bound. The result has at most `limit` pairs, and ends with
+        the pair whose key and value bring the total to `limit_bytes`. A limit of 0 means no limit.
+        Always set `limit_bytes` for a scan, because one value can be as large as a request.
         """
         ...
 
@@ -72,13 +72,13 @@ class Rows(Protocol):
 class Backend(Rows, Protocol):
     """A persistent B+tree of buckets, with buffered writes.
 
-    - Reads see every write made before them, committed or not.
-    - Writes reach the disk in order, in atomic batches. Writes made within one turn of the event
-      loop are never split over two batches. So applying an entry and recording its index in one
-      turn needs no transaction. A caller that needs several turns for it holds the batch meanwhile.
-    - A failed write (disk full, map full) is kept: the writes stay readable, and the next ``put``,
-      ``delete`` or ``commit`` raises a ``BackendError``. The caller must stop then. The log has
-      every acknowledged write and applies it again at the next start.
+    - Reads see every earlier write, committed or not.
+    - Writes reach the disk in order, in atomic batches. Writes from one event loop iteration always
+      share a batch, so applying an entry and recording its index needs no transaction. A caller
+      that needs several iterations must :meth:`hold` the batch.
+    - After a failed commit (full disk or map), the writes stay readable, and the next ``put``,
+      ``delete`` or ``commit`` raises ``BackendError``. The caller must then stop. Every
+      acknowledged write is in the log, which is replayed at the next start.
     """
 
     def put(self, bucket: Bucket, key: bytes, value: bytes, /) -> None:
@@ -90,10 +90,9 @@ class Backend(Rows, Protocol):
         ...
 
     def hold(self) -> None:
-        """Keep all writes since the beginning of this turn of the loop in one batch.
+        """Keep the writes from the start of this loop iteration until :meth:`release` in one batch.
 
-        The batch ends with :meth:`release`. If the backend is closed before that, the batch is
-        dropped.
+        Closing the backend before the release discards the batch.
         """
         ...
 
@@ -102,24 +101,24 @@ class Backend(Rows, Protocol):
         ...
 
     def commit(self) -> None:
-        """Return when every write so far is durable."""
+        """Block until every earlier write is durable."""
         ...
 
     @property
     def size_bytes(self) -> int:
-        """Size of the B+tree on disk, including free pages."""
+        """The size of the B+tree on disk, including free pages."""
         ...
 
     @property
     def size_in_use_bytes(self) -> int:
-        """Size of the B+tree without free pages."""
+        """The size of the B+tree, excluding free pages."""
         ...
 
 
 def pages(
     rows: Rows, bucket: Bucket, end: bytes | None = None
 ) -> Iterator[list[tuple[bytes, bytes]]]:
-    """Yield the pairs before `end` in pages; each page is read when it is requested."""
+    """Yield the pairs before `end` in pages, reading each page on demand."""
     start = b""
     while page := rows.range(bucket, start, end, PAGE_ROWS, PAGE_BYTES):
         yield page

@@ -1,9 +1,9 @@
-"""The index, in memory: user key -> the revisions of the key.
+"""The in-memory index from each user key to its revisions.
 
-Most keys in most stores are written once. Such a key has no :class:`KeyIndex`, only the revision
-key of its put, which implies the rest (created then, version 1) and takes a quarter of the memory.
-If the key was deleted since, the revision key of the tombstone follows it. Only :class:`Index`
-knows this encoding.
+Most keys in most stores are written once. For such a key, the index stores only the revision key of
+its put instead of a :class:`KeyIndex`. That implies the create revision and version 1, and takes a
+quarter of the memory. If the key is then deleted, the revision key of the tombstone is appended.
+The encoding is private to :class:`Index`.
 """
 
 from __future__ import annotations
@@ -19,38 +19,37 @@ from .slices import KEYS_PER_SLICE
 from .sorted_map import SortedMap
 
 FROM_KEY: Final = b"\0"
-"""As the end of a range: no upper limit. (An empty end means the single key.)"""
+"""The range end that means no upper bound. An empty range end selects a single key."""
 
 _Entry: TypeAlias = bytes | KeyIndex
-"""The key of a put, or of a put and the tombstone that ended it (17 bytes each); or a full
-index."""
+"""The revision key of a put, optionally followed by that of its tombstone, or a full index."""
 
 
 class Index:
     """All keys of the store, in key order.
 
-    Ranges are as in etcd's API: [key, end), where end ``b""`` means the single key and ``b"\\0"``
-    every key from `key` on. An end at or before the key is an empty range. ``before`` selects a
-    past state: the one just before that revision key. None means now.
+    Ranges are [key, end), as in etcd's API. An empty `end` selects a single key, ``FROM_KEY``
+    selects all keys from `key` on, and any other `end` at or before `key` selects nothing.
+
+    `before` selects the state just before that revision key. None selects the current state.
     """
 
     def __init__(self) -> None:
         self._tree: SortedMap[_Entry] = SortedMap()
         self._deleted: SortedMap[None] = SortedMap()
-        """The keys in the tree that are deleted, so that existing ones can be counted without a
-        walk."""
+        """The deleted keys in the tree. They let the index count live keys without a scan."""
         self._recreated: dict[int, set[bytes]] = {}
         """The keys that a revision deleted and then put again, by main revision."""
         self._keys_changed_at: RevisionKey = b""
         """The newest revision that created or deleted a key."""
 
     def __len__(self) -> int:
-        """Number of keys, including deleted ones until they are compacted."""
+        """Return the number of keys, including deleted keys that are not compacted yet."""
         return len(self._tree)
 
     @property
-    def living_count(self) -> int:
-        """Number of keys that exist now."""
+    def live_count(self) -> int:
+        """The number of keys that currently exist."""
         return len(self._tree) - len(self._deleted)
 
     def put(self, key: bytes, revision: RevisionKey) -> tuple[int, int]:
@@ -135,17 +134,17 @@ class Index:
         return before is None or self._keys_changed_at < before
 
     def count(self, key: bytes, end: bytes, before: RevisionKey | None = None) -> int:
-        """Count the keys of a range. Counting a past state is far slower."""
+        """Count the keys in a range. This scans the range if keys have changed since `before`."""
         if not end or not self.has_same_keys_since(before):
             return len(self.revisions(key, end, before))
         return self.count_with_deleted(key, end) - self.count_deleted(key, end)
 
     def count_with_deleted(self, key: bytes, end: bytes) -> int:
-        """Count the keys of a range (not of a single key), including deleted ones."""
+        """Count the keys in a range (not a single key), including deleted keys."""
         return self._tree.count(*_bounds(key, end))
 
     def count_deleted(self, key: bytes, end: bytes) -> int:
-        """Count the deleted keys of a range (not of a single key)."""
+        """Count the deleted keys in a range (not a single key)."""
         return self._deleted.count(*_bounds(key, end))
 
     def first_revisions(
@@ -227,7 +226,7 @@ class Index:
         return deleted.key_at(in_deleted + offsets[length - 1])
 
     def _put_again(self, key: bytes, entry: _Entry, revision: RevisionKey) -> tuple[int, int]:
-        """Add a put to a known key."""
+        """Add a put to a key that is already in the index."""
         index = self._expand(key, entry)
         if not index.version:
             del self._deleted[key]
@@ -237,7 +236,7 @@ class Index:
         return index.put(revision)
 
     def _expand(self, key: bytes, entry: _Entry) -> KeyIndex:
-        """Return the key's full index; create it if there is none."""
+        """Return the key's :class:`KeyIndex`, converting a short entry if necessary."""
         if isinstance(entry, KeyIndex):
             return entry
         index = KeyIndex.restored(entry[:REVISION_KEY_BYTES], main_of(entry), 1)
@@ -267,7 +266,7 @@ class Index:
 
 
 def _revision_of(entry: _Entry, before: RevisionKey | None) -> RevisionKey | None:
-    """Return the visible revision of `entry` just before the revision key `before`, or now."""
+    """Return the revision of `entry` that is visible in the state that `before` selects."""
     if isinstance(entry, bytes):
         if len(entry) == REVISION_KEY_BYTES:
             return entry if before is None or entry < before else None
@@ -277,10 +276,10 @@ def _revision_of(entry: _Entry, before: RevisionKey | None) -> RevisionKey | Non
 
 
 def _bounds(key: bytes, end: bytes) -> tuple[bytes, bytes | None]:
-    """Return a range (not of a single key) as the tree has it."""
+    """Convert a range (not a single key) to :class:`SortedMap` bounds."""
     return key, None if end == FROM_KEY else end
 
 
 def _next_after(key: bytes) -> bytes:
-    """Return the first key that can follow this one."""
+    """Return the smallest key that is greater than `key`."""
     return key + b"\0"

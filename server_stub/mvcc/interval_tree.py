@@ -1,4 +1,4 @@
-"""Finds the key ranges that contain a key: a treap of intervals."""
+"""An interval tree, implemented as a treap, that finds the key ranges containing a key."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from typing import Generic, TypeAlias, TypeVar
 Member = TypeVar("Member", bound=Hashable)
 
 _Bound: TypeAlias = tuple[bool, bytes]
-"""The end of an interval, ordered: (False, end), or (True, b"") for one without an end."""
+"""The sortable end of an interval: (False, end), or (True, b"") if it is unbounded."""
 
 
 class _Node(Generic[Member]):
     """An interval and its members.
 
-    Invariants: smaller intervals are to the left; no child has a higher priority; ``furthest`` is
-    the greatest bound in the subtree.
+    Invariants: smaller intervals are on the left, no child has a higher priority than its parent,
+    and ``max_bound`` is the greatest bound in the subtree.
     """
 
-    __slots__ = ("bound", "furthest", "left", "members", "priority", "right", "start")
+    __slots__ = ("bound", "left", "max_bound", "members", "priority", "right", "start")
 
     def __init__(self, start: bytes, bound: _Bound) -> None:
         self.start = start
@@ -29,19 +29,19 @@ class _Node(Generic[Member]):
         self.members: dict[Member, None] = {}
         self.left: _Node[Member] | None = None
         self.right: _Node[Member] | None = None
-        self.furthest = bound
+        self.max_bound = bound
 
     def update(self) -> None:
-        """Recompute ``furthest`` after the children changed."""
-        self.furthest = self.bound
-        if self.left is not None and self.left.furthest > self.furthest:
-            self.furthest = self.left.furthest
-        if self.right is not None and self.right.furthest > self.furthest:
-            self.furthest = self.right.furthest
+        """Recompute ``max_bound`` after the children changed."""
+        self.max_bound = self.bound
+        if self.left is not None and self.left.max_bound > self.max_bound:
+            self.max_bound = self.left.max_bound
+        if self.right is not None and self.right.max_bound > self.max_bound:
+            self.max_bound = self.right.max_bound
 
 
 class IntervalTree(Generic[Member]):
-    """Members stored by interval [start, end) of keys; an end of None means no upper limit."""
+    """Members indexed by key interval [start, end). An end of None means no upper bound."""
 
     def __init__(self) -> None:
         self._root: _Node[Member] | None = None
@@ -51,22 +51,22 @@ class IntervalTree(Generic[Member]):
         self._root = _added(self._root, start, _bound_of(end), member)
 
     def remove(self, start: bytes, end: bytes | None, member: Member) -> None:
-        """Remove `member` from the interval; raises ``KeyError`` if it was not added."""
+        """Remove `member` from the interval. Raises ``KeyError`` if it was never added."""
         self._root = _removed(self._root, start, _bound_of(end), member)
 
     def containing(self, key: bytes) -> Iterator[Member]:
         """Yield the members whose interval contains `key`."""
         bound = (False, key)
-        todo = [self._root]
-        while todo:
-            node = todo.pop()
-            if node is None or node.furthest <= bound:
+        stack = [self._root]
+        while stack:
+            node = stack.pop()
+            if node is None or node.max_bound <= bound:
                 continue
-            todo.append(node.left)
+            stack.append(node.left)
             if node.start <= key:
                 if node.bound > bound:
                     yield from node.members
-                todo.append(node.right)
+                stack.append(node.right)
 
     def _check(self) -> None:
         _check_node(self._root)
@@ -117,7 +117,7 @@ def _removed(
 
 
 def _joined(left: _Node[Member] | None, right: _Node[Member] | None) -> _Node[Member] | None:
-    """Return the union of two trees; all of `left` is before all of `right`."""
+    """Merge two trees, where every interval in `left` precedes every interval in `right`."""
     if left is None or right is None:
         return left or right
     if left.priority >= right.priority:
@@ -138,5 +138,5 @@ def _check_node(node: _Node[Member] | None) -> list[tuple[bytes, _Bound]]:
     assert node.members
     here = [*_check_node(node.left), (node.start, node.bound), *_check_node(node.right)]
     assert here == sorted(set(here))
-    assert node.furthest == max(bound for _, bound in here)
+    assert node.max_bound == max(bound for _, bound in here)
     return here

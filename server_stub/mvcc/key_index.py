@@ -1,18 +1,18 @@
 """The revisions of one key, grouped into generations.
 
-A generation is one life of the key, from its creation to the tombstone that ends it. The last one
-is open. It is empty while the key does not exist:
+A generation lasts from the creation of the key to its tombstone. The last generation is open, and
+is empty while the key does not exist:
 
     put@2  put@5  delete@6  put@9      ->    [[2, 5, 6(tombstone)], [9]]
     compact(5)                         ->    [[5, 6(tombstone)], [9]]
     compact(6)                         ->    [[6(tombstone)], [9]]
     compact(7)                         ->    [[9]]
 
-Invariants, checked by :meth:`KeyIndex._check`:
+:meth:`KeyIndex._check` verifies these invariants:
 
-- there is at least one generation; all but the last are non-empty and end with a tombstone;
-- revisions ascend, within a generation and from one to the next;
-- ``version`` is 0 exactly when the open generation is empty, and else at least its length.
+- There is at least one generation. All but the last are non-empty and end with a tombstone.
+- Revisions increase within a generation and across generations.
+- ``version`` is 0 if the open generation is empty, and at least its length otherwise.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ class KeyIndex:
 
     def __init__(self) -> None:
         self.created: int = 0
-        """The main revision that began the last generation; 0 if that is empty."""
+        """The main revision that started the open generation; 0 if that generation is empty."""
         self.version: int = 0
-        """Puts since then. After a compaction, more than the revisions in the list."""
+        """The number of puts in the open generation, including compacted ones."""
         self.generations: list[list[RevisionKey]] = [[]]
 
     @classmethod
@@ -49,14 +49,14 @@ class KeyIndex:
 
     @classmethod
     def restored_tombstone(cls, revision: RevisionKey) -> KeyIndex:
-        """Return the index of a key of which only a tombstone is left."""
+        """Return the index of a key whose only remaining revision is a tombstone."""
         index = cls()
         index.generations.insert(0, [revision])
         return index
 
     @property
     def is_empty(self) -> bool:
-        """Whether no revision of the key is left."""
+        """Whether the key has no revisions left."""
         return len(self.generations) == 1 and not self.generations[0]
 
     def put(self, revision: RevisionKey) -> tuple[int, int]:

@@ -1,4 +1,4 @@
-"""Rebuilding the index from the B+tree."""
+"""Recovery of the index from the B+tree."""
 
 from __future__ import annotations
 
@@ -24,19 +24,19 @@ class Restored:
     compacted: int
     """The oldest revision that can be read; -1 if the store was never compacted."""
     compaction_is_unfinished: bool
-    """Whether revisions that this compaction removed may still be stored."""
+    """Whether the B+tree may still contain revisions that the last compaction made obsolete."""
     leased: dict[bytes, int]
     """The lease of each key that has one."""
 
 
 def restore(backend: Rows) -> Restored:
-    """Read the whole bucket KEY; return the state of the store.
+    """Scan the bucket KEY and return the state of the store.
 
-    This takes seconds for millions of keys. It has no side effects, so it may run in its own thread
-    if `backend` can be read there.
+    This takes seconds for millions of keys. It has no side effects, so it can run in any thread
+    that may read `backend`.
 
-    Revisions that were compacted away still count. The last transactions may have been deletions
-    whose tombstones are gone, so the revision is at least that of the last compaction.
+    The store's revision is at least the compacted revision, because a compaction may have removed
+    the tombstones of the latest transactions.
     """
     index = Index()
     leased: dict[bytes, int] = {}
@@ -51,10 +51,11 @@ def restore(backend: Rows) -> Restored:
 
 
 def bump_revision(backend: Backend, amount: int) -> None:
-    """Raise the revision of a store that no member uses, and compact it up to there.
+    """Increase the revision of an offline store by `amount`, and compact it to that revision.
 
-    After an old snapshot is restored, clients know later revisions than the store. They are told
-    that these are compacted, and read anew, instead of waiting until the store gets there.
+    After an old snapshot is restored, clients know revisions that the store has not reached. The
+    bump makes those revisions compacted, so clients reload instead of waiting for the store to
+    catch up.
     """
     scheduled = _main_at(backend, SCHEDULED_COMPACT_KEY)
     finished = _main_at(backend, FINISHED_COMPACT_KEY)
@@ -63,7 +64,7 @@ def bump_revision(backend: Backend, amount: int) -> None:
 
 
 def _last_stored(backend: Rows) -> int:
-    """Return the main revision of the last row in the bucket KEY, by bisection; 0: it is empty."""
+    """Find the main revision of the last row in the bucket KEY by bisection; 0 if it is empty."""
     found, none_from = 0, _END
     while found + 1 < none_from:
         middle = (found + none_from) // 2

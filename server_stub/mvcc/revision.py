@@ -1,10 +1,10 @@
-"""The keys of revisions in the B+tree.
+"""The encoding of revisions in the B+tree.
 
-A revision key is 8 bytes of main, ``_``, and 8 bytes of sub, both big-endian, so byte order is
-revision order. The index and the compaction compare and store revision keys without decoding them.
-The key of a tombstone in the B+tree ends with a ``t``.
+A revision key is the 8-byte main revision, ``_`` and the 8-byte sub revision. Both are big-endian,
+so byte order equals revision order, and the index and compactions can compare keys without decoding
+them. In the B+tree, the key of a tombstone has the suffix ``t``.
 
-Source: etcd's data-model page.
+Source: etcd's data model documentation.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from struct import Struct
 from typing import Final, TypeAlias
 
 RevisionKey: TypeAlias = bytes
-"""The key of a revision: 17 bytes, without a tombstone's mark."""
+"""A 17-byte revision key, without the tombstone suffix."""
 
 REVISION_KEY_BYTES: Final = 17
 TOMBSTONE_MARK: Final = b"t"
@@ -23,12 +23,12 @@ _KEY_TAG: Final = 0x0A
 
 
 def revision_key(main: int, sub: int = 0) -> RevisionKey:
-    """Return the key of revision ``main``/``sub``; of ``main`` alone, the first possible key."""
+    """Encode a revision. Without `sub`, return the first possible key of revision `main`."""
     return _LAYOUT.pack(main, b"_", sub)
 
 
 def main_of(key: bytes) -> int:
-    """Return the main part of a revision key, with or without a tombstone's mark."""
+    """Return the main revision of a revision key, which may have the tombstone suffix."""
     return int.from_bytes(key[:8], "big")
 
 

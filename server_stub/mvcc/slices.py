@@ -1,9 +1,9 @@
-"""Long work in slices, so that other tasks run in between.
+"""Cooperative slicing of long-running work, so that other tasks can run in between.
 
-Work whose length depends on the store is a generator: it yields after each slice and returns the
-result. :func:`run_to_end` runs it in one go. Where heartbeats and small calls must not wait, the
-event loop runs one slice per turn: log entries in :mod:`..replication.consensus`, reads in
-:mod:`..api.slice_runner`.
+Work whose cost depends on the size of the store is a generator that yields after each slice and
+returns its result. :func:`run_to_end` runs it without pausing. To keep heartbeats and small
+requests responsive, :mod:`..replication.consensus` (log entries) and :mod:`..api.slice_runner`
+(reads) return to the event loop between slices.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from typing import Final, TypeAlias, TypeVar
 T = TypeVar("T")
 
 Work: TypeAlias = Generator[None, None, T]
-"""Yields after each slice; returns the result."""
+"""A generator that yields after each slice and returns the result."""
 
 KEYS_PER_SLICE: Final = 500
 BYTES_PER_SLICE: Final = 2 * 2**20
-"""Keys, and bytes of values, to read or delete in one slice: a few milliseconds."""
+"""The keys and value bytes to read or delete in one slice, which takes a few milliseconds."""
 
 
 class Pacer:
@@ -39,7 +39,7 @@ class Pacer:
 
 
 def run_to_end(work: Work[T]) -> T:
-    """Run a work to its end and return its result."""
+    """Run all slices of `work` and return its result."""
     while True:
         try:
             next(work)
@@ -49,7 +49,7 @@ def run_to_end(work: Work[T]) -> T:
 
 
 def drain(items: list[T], count: int) -> Iterator[list[T]]:
-    """Yield all items, `count` at a time, and remove them: freeing a million at once takes long."""
+    """Remove and yield `count` items at a time, because freeing a million at once is slow."""
     items.reverse()
     while items:
         page = items[: -count - 1 : -1]
@@ -58,7 +58,7 @@ def drain(items: list[T], count: int) -> Iterator[list[T]]:
 
 
 def drain_values(values: list[bytes], count: int) -> Iterator[list[bytes]]:
-    """Yield as :func:`drain` does, but fewer at a time if they are large."""
+    """Remove and yield values like :func:`drain`, in smaller pages if the values are large."""
     values.reverse()
     while values:
         page = values[: -count - 1 : -1]

@@ -1,4 +1,4 @@
-"""A mapping in key order, as the leaves of a B+ tree."""
+"""A sorted mapping, stored like the leaves of a B+tree."""
 
 from __future__ import annotations
 
@@ -9,26 +9,26 @@ from typing import Final, Generic, TypeVar
 
 V = TypeVar("V")
 
-LARGEST_LEAF: Final = 512
+MAX_LEAF_KEYS: Final = 512
 _FEW_LEAVES: Final = 16
 """A count over at most this many leaves adds up their sizes instead of using the offsets."""
 
 
 class SortedMap(Generic[V]):
-    """Values by key, in key order.
+    """A mapping that iterates in key order.
 
-    A leaf is two lists, of keys and of their values. So a pair takes no more than its two
-    references, and finding, inserting and copying are what Python's lists do fastest. There is no
-    tree above the leaves: a million keys have a few thousand leaves, which are lists in a list.
+    A leaf is a list of keys and a list of values. Each pair therefore costs only two references,
+    and lookups, insertions and copies use fast list operations. There are no inner nodes, because a
+    million keys need only a few thousand leaves.
 
-    A range is [first, end); ``end`` None means no upper limit. An iterator does not see what
-    changes after it has entered a leaf, so do not keep one while keys are added or removed.
+    A range is [first, end), and an `end` of None means no upper bound. Iterators copy one leaf at a
+    time, so do not keep one while keys are added or removed.
     """
 
-    def __init__(self, largest_leaf: int = LARGEST_LEAF) -> None:
-        self._largest_leaf = largest_leaf
+    def __init__(self, max_leaf_keys: int = MAX_LEAF_KEYS) -> None:
+        self._max_leaf_keys = max_leaf_keys
         self._starts = [b""]
-        """For each leaf a key that is at or before all of its keys, and after all earlier ones."""
+        """A lower bound for each leaf, which is greater than every key in the earlier leaves."""
         self._keys: list[list[bytes]] = [[]]
         self._values: list[list[V]] = [[]]
         self._length = 0
@@ -61,7 +61,7 @@ class SortedMap(Generic[V]):
             self._insert(key, value, keys, values, at)
 
     def add(self, key: bytes, value: V) -> V | None:
-        """Add a key that is new; for another one change nothing, and return its value."""
+        """Insert a new key and return None, or return the value of an existing key unchanged."""
         keys, values, at = self._find(key)
         if at < len(keys) and keys[at] == key:
             return values[at]
@@ -75,7 +75,7 @@ class SortedMap(Generic[V]):
         del keys[at], values[at]
         self._length -= 1
         self._offsets = None
-        if len(keys) < self._largest_leaf // 4:
+        if len(keys) < self._max_leaf_keys // 4:
             self._join(bisect_right(self._starts, key) - 1)
 
     def __iter__(self) -> Iterator[bytes]:
@@ -96,11 +96,11 @@ class SortedMap(Generic[V]):
         return chain.from_iterable(values for _, values in self._leaves(first, end))
 
     def count(self, first: bytes, end: bytes | None = None) -> int:
-        """Return how many keys a range has, without a walk over them."""
+        """Return the number of keys in a range, without iterating over them."""
         if end is not None and end <= first:
             return 0
-        leaf, at = self._place(first)
-        last, stop = self._place(end)
+        leaf, at = self._locate(first)
+        last, stop = self._locate(end)
         if last - leaf <= _FEW_LEAVES:
             return sum(map(len, self._keys[leaf:last])) - at + stop
         offsets = self._leaf_offsets()
@@ -118,7 +118,7 @@ class SortedMap(Generic[V]):
         return self._offsets
 
     def _find(self, key: bytes) -> tuple[list[bytes], list[V], int]:
-        """Return the leaf for a key, and where in it the key is or would be."""
+        """Return the leaf for a key, and the key's position or insertion point in it."""
         leaf = bisect_right(self._starts, key) - 1
         keys = self._keys[leaf]
         return keys, self._values[leaf], bisect_left(keys, key)
@@ -128,11 +128,11 @@ class SortedMap(Generic[V]):
         values.insert(at, value)
         self._length += 1
         self._offsets = None
-        if len(keys) > self._largest_leaf:
+        if len(keys) > self._max_leaf_keys:
             self._split(bisect_right(self._starts, key) - 1)
 
-    def _place(self, key: bytes | None) -> tuple[int, int]:
-        """Return the number of that leaf and the place in it; None is after all keys."""
+    def _locate(self, key: bytes | None) -> tuple[int, int]:
+        """Return the leaf number and the position for a key. None sorts after all keys."""
         if key is None:
             return len(self._keys) - 1, len(self._keys[-1])
         leaf = bisect_right(self._starts, key) - 1
@@ -142,32 +142,32 @@ class SortedMap(Generic[V]):
         self, first: bytes, end: bytes | None, *, descending: bool = False
     ) -> Iterator[tuple[list[bytes], list[V]]]:
         """Yield the part of each leaf that is in a range."""
-        first_leaf, start = self._place(first)
-        last_leaf, stop = self._place(end)
+        first_leaf, start = self._locate(first)
+        last_leaf, stop = self._locate(end)
         leaves = range(first_leaf, last_leaf + 1)
         for leaf in reversed(leaves) if descending else leaves:
             part = slice(start if leaf == first_leaf else 0, stop if leaf == last_leaf else None)
             yield self._keys[leaf][part], self._values[leaf][part]
 
     def _split(self, leaf: int) -> None:
-        """Make two leaves of one."""
-        keys, values, half = self._keys[leaf], self._values[leaf], self._largest_leaf // 2
+        """Split a leaf in half."""
+        keys, values, half = self._keys[leaf], self._values[leaf], self._max_leaf_keys // 2
         self._starts.insert(leaf + 1, keys[half])
         self._keys.insert(leaf + 1, keys[half:])
         self._values.insert(leaf + 1, values[half:])
         del keys[half:], values[half:]
 
     def _join(self, leaf: int) -> None:
-        """Make one leaf of two: this one, and the one before it or after it.
+        """Merge a leaf with a neighbor if both are small or either is empty.
 
-        Both have to be small, or one empty: no deletion would come back to an empty one.
+        An empty leaf must be merged now, because no later deletion would visit it.
         """
         left = max(leaf - 1, 0)
         right = left + 1
         if right == len(self._keys):
             return
         sizes = len(self._keys[left]), len(self._keys[right])
-        if sum(sizes) <= self._largest_leaf // 2 or 0 in sizes:
+        if sum(sizes) <= self._max_leaf_keys // 2 or 0 in sizes:
             self._keys[left] += self._keys.pop(right)
             self._values[left] += self._values.pop(right)
             del self._starts[right]
@@ -182,5 +182,5 @@ class SortedMap(Generic[V]):
         for start, end, keys, values in zip(
             self._starts, ends, self._keys, self._values, strict=True
         ):
-            assert len(keys) == len(values) <= self._largest_leaf
+            assert len(keys) == len(values) <= self._max_leaf_keys
             assert all(start <= key and (end is None or key < end) for key in keys)

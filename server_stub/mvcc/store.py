@@ -1,12 +1,11 @@
-"""The store: every revision of every key, until it is compacted.
+"""The MVCC store, which keeps every revision of every key until it is compacted.
 
-The index (:mod:`.index`), which is in memory, maps each key to its revisions. The B+tree
-(:mod:`.backend`) maps each revision to its ``mvccpb.KeyValue``. One :class:`WriteTxn` creates at
-most one revision of the store.
+The in-memory index (:mod:`.index`) maps each key to its revisions. The B+tree (:mod:`.backend`)
+maps each revision to its ``mvccpb.KeyValue``. A :class:`WriteTxn` creates at most one revision.
 
-A write with many changes and a read of many keys may take several turns of the event loop
-(:mod:`.slices`). Until such a write ends, only the transaction itself sees its changes; all other
-reads return the revision before it, which the index and the B+tree still have.
+Large writes and reads can span several event loop iterations (:mod:`.slices`). Until a write
+transaction ends, only that transaction sees its changes. Other reads see the previous revision,
+which is still in the index and the B+tree.
 """
 
 from __future__ import annotations
@@ -29,23 +28,22 @@ from .slices import BYTES_PER_SLICE, Work, run_to_end
 
 _KEY: Final = Bucket.KEY
 _FEW_KEYS: Final = 500
-"""Ranges of up to this many keys are counted key by key."""
+"""At a past revision, a range with at most this many keys is counted key by key."""
 _FEW_CHANGES: Final = 5_000
 _FEW_BYTES: Final = 8 * 2**20
 _KEYS_PER_CHANGE: Final = 40
-"""Looking at this many keys takes as long as undoing one change."""
+"""Examining this many keys costs as much as undoing one change."""
 _BYTES_PER_KEY: Final = 256
-"""Reading this many bytes takes as long as looking at one key."""
+"""Reading this many bytes costs as much as examining one key."""
 _MISSING_ROW: Final = "the index refers to a revision that is missing from the B+tree"
 KEPT_HASHES: Final = 10
-"""How many hashes of compactions are kept, as in etcd."""
+"""The number of compaction hashes to keep, as in etcd."""
 MAX_PUBLISHED_CHANGES: Final = 1_000
-"""Watchers get the changes of a revision from memory up to this number, and else from the
-B+tree."""
+"""The largest revision that watchers receive from memory instead of from the B+tree."""
 
 
 class KeyLeases(Protocol):
-    """The leases that keys are attached to: the part of the lessor that the store needs."""
+    """The part of the lessor that the store needs to attach keys to leases."""
 
     def exists(self, lease_id: int, /) -> bool:
         """Return whether the lease exists."""
@@ -66,24 +64,24 @@ class KeyLeases(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class RangeResult:
-    """The answer to a range request."""
+    """The result of a range read."""
 
     values: list[bytes]
-    """``mvccpb.KeyValue`` messages as stored, in key order, at most ``limit`` of them."""
+    """At most ``limit`` serialized ``mvccpb.KeyValue`` messages, in the requested key order."""
     count: int
-    """How many keys are in the range, regardless of the limit."""
+    """The number of keys in the range, regardless of the limit."""
     revision: int
     """The store's current revision, not the requested one."""
 
     @property
     def kvs(self) -> list[KeyValue]:
-        """The values, parsed."""
+        """The parsed values."""
         return [KeyValue.FromString(value) for value in self.values]
 
 
 @dataclass(slots=True)
 class Counters:
-    """What the store has done since it was opened, counted as etcd's metrics do."""
+    """Operation counts since the store was opened, defined like etcd's metrics."""
 
     ranges: int = 0
     puts: int = 0
@@ -97,35 +95,36 @@ class Counters:
 class Store:
     """Every revision of every key since the last compaction.
 
-    Ranges are [key, end) as in etcd's API: an ``end`` of ``b""`` means the single key, ``b"\\0"``
-    every key from `key` on, and an end at or before `key` an empty range. A ``revision`` of 0 means
-    the current one.
+    Ranges are [key, end), as in etcd's API. An empty `end` selects a single key, ``FROM_KEY``
+    selects all keys from `key` on, and any other `end` at or before `key` selects nothing. A
+    `revision` of 0 means the current revision.
 
-    Invariant: compacted_revision <= revision, and the index matches the bucket KEY.
+    Invariants: compacted_revision <= revision, and every revision in the index is in the bucket
+    KEY.
     """
 
     def __init__(self, backend: Backend, leases: KeyLeases) -> None:
-        """Restore the store from `backend`; `leases` must already have its leases.
+        """Load the store from `backend`. `leases` must already contain the backend's leases.
 
-        If a compaction was interrupted, the rest of it is in :attr:`unfinished_compaction`.
+        If a compaction was interrupted, :attr:`unfinished_compaction` has the remaining work.
         """
         self._leases = leases
         self.counters = Counters()
         self._compaction_hashes: dict[int, KVHash] = {}
-        """What the last compactions have found, by their revisions."""
+        """The hashes that recent compactions computed, by revision."""
         self.revision: int
         self.compacted_revision: int
         """The oldest revision that can be read; -1 if the store was never compacted."""
         self.unfinished_compaction: Compaction | None
-        """A compaction that a crash interrupted; the owner steps it to its end."""
+        """A compaction that a crash interrupted. The owner must run it to completion."""
         self._load(backend, restore(backend))
 
     def restore(self, backend: Backend, restored: Restored | None = None) -> None:
-        """Replace the contents with those of another backend, received as a snapshot.
+        """Replace the contents with those of `backend`, after a snapshot was installed.
 
-        The lessor must already have that backend's leases. ``restored`` is the result of
-        :func:`.restoring.restore` if the caller has it. Running compactions end here: `backend`
-        records which of its own are unfinished.
+        The lessor must already contain the backend's leases. Pass `restored` if the result of
+        :func:`.restoring.restore` is available. Running compactions are canceled, because `backend`
+        records its own unfinished compaction.
         """
         for compaction in self._compactions:
             compaction.is_done = True
@@ -139,8 +138,8 @@ class Store:
                 self._leases.attach(lease_id, key)
         self._index = restored.index
         self._open_from: RevisionKey | None = None
-        """Where the changes of the open write transaction begin; only that transaction sees
-        them."""
+        """The first revision key of the open write transaction, whose changes others must not see.
+        """
         self.revision = restored.revision
         self.compacted_revision = restored.compacted
         self._compactions: deque[Compaction] = deque()
@@ -152,15 +151,15 @@ class Store:
 
     @property
     def key_count(self) -> int:
-        """Number of keys that exist now."""
-        return self._index.living_count
+        """The number of keys that currently exist."""
+        return self._index.live_count
 
     def range(
         self, key: bytes, end: bytes, *, revision: int = 0, limit: int = 0, count_only: bool = False
     ) -> RangeResult:
-        """Read [key, end) as of `revision`, at most `limit` keys unless it is 0.
+        """Read at most `limit` keys of [key, end) at `revision`. A limit of 0 means no limit.
 
-        Raises ``Refused`` (COMPACTED, FUTURE_REVISION). The compacted revision itself can be read.
+        Raises ``Refused`` (COMPACTED, FUTURE_REVISION). The compacted revision itself is readable.
         """
         before = self._bound(revision)
         return self._range(key, end, before, self.revision, limit, count_only)
@@ -172,9 +171,7 @@ class Store:
         return None if revision is None else self._backend.get(_KEY, revision)
 
     def read(self) -> ReadTxn:
-        """Return a view of the current revision, for reads that take several turns of the event
-        loop.
-        """
+        """Return a view of the current revision, for reads that span several loop iterations."""
         return ReadTxn(self)
 
     def _range(
@@ -186,7 +183,7 @@ class Store:
         limit: int,
         count_only: bool,
     ) -> RangeResult:
-        """Read the state just before the revision key `before` (None: now), in one go."""
+        """Read the state just before the revision key `before` (None: now), without pausing."""
         self.counters.ranges += 1
         if count_only:
             return RangeResult([], self._count(key, end, before), revision)
@@ -259,13 +256,12 @@ class Store:
     def range_page(self, key: bytes, end: bytes, *, revision: int, limit: int) -> list[bytes]:
         """Read the first `limit` serialized key-values of a range, without counting the rest.
 
-        For reading a large range page by page: the cost depends on the page, not on the range.
-        Raises as :meth:`range` does.
+        The cost depends on the page size instead of the range size. Raises like :meth:`range`.
         """
         return self._values(self._index.first_revisions(key, end, self._bound(revision), limit))
 
     def write(self) -> WriteTxn:
-        """Return a write transaction, to be used in a ``with`` statement. Only one may be open."""
+        """Return a write transaction to use in a ``with`` statement. Only one may be open."""
         return WriteTxn(self)
 
     def safe_compaction_for_etcd(self, revision: int) -> int:
@@ -306,28 +302,28 @@ class Store:
         )
 
     def hash_of_compaction(self, revision: int) -> KVHash | None:
-        """Return what the compaction to `revision` has found, if it is one of the last ten.
+        """Return the hash that the compaction to `revision` computed, if it is among the last ten.
 
-        It is about the store as it was before that compaction, and is never computed again.
+        The hash describes the store before that compaction and is never recomputed.
         """
         found = self._compaction_hashes.get(revision)
         return None if found is None else found._replace(current_revision=self.revision)
 
     def hashes_of_compactions(self) -> list[KVHash]:
-        """Return what the last ten compactions have found, the newest first."""
+        """Return the hashes of the last ten compactions, newest first."""
         return [found for _, found in sorted(self._compaction_hashes.items(), reverse=True)]
 
     def _keep_hash(self, found: KVHash) -> None:
-        """Keep what a compaction has found, and drop the oldest of too many."""
+        """Cache the hash of a compaction, evicting the oldest hash if the cache is full."""
         self._compaction_hashes[found.hash_revision] = found
         if len(self._compaction_hashes) > KEPT_HASHES:
             del self._compaction_hashes[min(self._compaction_hashes)]
 
     def hash_by_revision(self, revision: int = 0) -> KVHash:
-        """Return etcd's HashKV: a checksum of the store's contents as of `revision` (0: now).
+        """Return etcd's HashKV, a checksum of the store at `revision` (0: the current revision).
 
-        It is equal on all members, whether or not they have finished their compactions. Raises
-        ``Refused`` (COMPACTED, FUTURE_REVISION).
+        The hash does not depend on whether compactions have finished, so it is equal on all
+        members. Raises ``Refused`` (COMPACTED, FUTURE_REVISION).
         """
         hashing = self.hashing(revision)
         while hashing.step():
@@ -335,7 +331,7 @@ class Store:
         return hashing.result()
 
     def hashing(self, revision: int = 0) -> KVHashing:
-        """Return the work of :meth:`hash_by_revision`, to be done step by step.
+        """Return the computation of :meth:`hash_by_revision`, to be run in steps.
 
         Raises the same errors. A later step also raises COMPACTED if `revision` is compacted
         meanwhile.
@@ -344,7 +340,7 @@ class Store:
         return KVHashing(self, self._backend, self._index, revision or self.revision)
 
     def _bound(self, revision: int) -> RevisionKey | None:
-        """Return the revision key that a read of `revision` ends before; None: no bound.
+        """Return the exclusive upper revision key for a read at `revision`; None if unbounded.
 
         Raises ``Refused`` if the revision is compacted or in the future.
         """
@@ -362,23 +358,23 @@ class Store:
         return self._index.count(key, end, before) if count is None else count
 
     def _quick_count(self, key: bytes, end: bytes, before: RevisionKey | None) -> int | None:
-        """Count the keys of a range; None if that means looking at each key.
+        """Count the keys in a range, or return None if that requires a scan.
 
-        The index counts quickly only the keys that exist now. For a recent revision, start from
-        that count and undo the changes since: a client that reads page by page asks for the count
-        with every page. Undoing reads the whole values of the changed keys, so it does not pay if
-        the range has few keys or if too much has changed.
+        The index can count only the current keys quickly, but a paginating client gets a count at a
+        past revision with every page. For a recent revision, start from the current count and undo
+        the later changes. That reads the changed values, so a scan is cheaper for a small range or
+        many changes.
         """
         if before is None or not end or self._index.has_same_keys_since(before):
             return self._index.count(key, end, before)
         known = self._index.count_with_deleted(key, end)
         if known <= _FEW_KEYS:
             return None
-        most_changes = min(known // _KEYS_PER_CHANGE + 1, _FEW_CHANGES)
-        most_bytes = min(known * _BYTES_PER_KEY, _FEW_BYTES)
-        since = self._backend.range(_KEY, before, None, most_changes, most_bytes)
+        max_changes = min(known // _KEYS_PER_CHANGE + 1, _FEW_CHANGES)
+        max_bytes = min(known * _BYTES_PER_KEY, _FEW_BYTES)
+        since = self._backend.range(_KEY, before, None, max_changes, max_bytes)
         size_bytes = sum(len(stored_key) + len(value) for stored_key, value in since)
-        if len(since) == most_changes or size_bytes >= most_bytes:
+        if len(since) == max_changes or size_bytes >= max_bytes:
             return None
         get = self._index.get
         changed = {KeyValue.FromString(value).key for _, value in since}
@@ -395,7 +391,7 @@ class Store:
         return values  # type: ignore[return-value]
 
     def _publish(self, changes: list[KeyValue]) -> None:
-        """Publish the changes of a new revision: see :class:`.watchable.WatchableStore`."""
+        """Publish the changes of a new revision. See :class:`.watchable.WatchableStore`."""
 
     def _publish_large(self) -> None:
         """Publish a new revision with more than ``MAX_PUBLISHED_CHANGES`` changes."""
@@ -406,7 +402,7 @@ class Store:
 
 
 class ReadTxn:
-    """The store as of one revision, for reads that take many turns of the event loop."""
+    """A view of the store at one revision, for reads that span several event loop iterations."""
 
     __slots__ = ("_store", "revision")
 
@@ -429,9 +425,9 @@ class ReadTxn:
         count_only: bool = False,
         descending: bool = False,
     ) -> Work[RangeResult]:
-        """Read as :meth:`Store.range` does, in slices.
+        """Read like :meth:`Store.range`, in slices, and from the last key if `descending`.
 
-        Raises ``Refused``, also when the revision is compacted during the read.
+        Also raises ``Refused`` (COMPACTED) if the revision is compacted during the read.
         """
         before = self._store._bound(revision if revision > 0 else self.revision)
         return self._store._range_in_slices(
@@ -440,11 +436,11 @@ class ReadTxn:
 
 
 class WriteTxn:
-    """A write transaction: it creates at most one revision, whose changes share the main revision.
+    """A write transaction, whose changes share one main revision.
 
-    It sees its own changes at once; others see them when it ends. There is no rollback: validate
-    before writing. If an exception ends the ``with`` block, the changes made so far become the
-    revision.
+    The transaction sees its own changes immediately, and other readers see them when it ends. There
+    is no rollback, so validate before writing. If an exception ends the ``with`` block, the changes
+    made so far become the revision.
     """
 
     __slots__ = ("_backend", "_count", "_main", "_operations", "_store", "changes")
@@ -456,7 +452,7 @@ class WriteTxn:
         self._operations: int = 0
         self._count: int = 0
         self.changes: list[KeyValue] = []
-        """The first ``MAX_PUBLISHED_CHANGES`` changes; a deletion has only key and mod_revision."""
+        """The first ``MAX_PUBLISHED_CHANGES`` changes. A deletion has only key and mod_revision."""
 
     def __enter__(self) -> WriteTxn:
         assert self._store._open_from is None, "another write transaction is open"
@@ -474,7 +470,7 @@ class WriteTxn:
         store = self._store
         store._open_from = None
         store.revision = self.revision
-        if self._operations > 1:  # as etcd does: a single operation is no txn
+        if self._operations > 1:  # etcd does not count a single operation as a txn
             store.counters.txns += 1
         if self._count > MAX_PUBLISHED_CHANGES:
             store._publish_large()
@@ -483,13 +479,13 @@ class WriteTxn:
 
     @property
     def revision(self) -> int:
-        """The store's revision as this transaction sees it: one higher after its first change."""
+        """The store's revision as this transaction sees it, which increases on the first change."""
         return self._main if self._count else self._main - 1
 
     def range(
         self, key: bytes, end: bytes, *, revision: int = 0, limit: int = 0, count_only: bool = False
     ) -> RangeResult:
-        """Read as :meth:`Store.range` does, with the changes of this transaction."""
+        """Read like :meth:`Store.range`, including this transaction's changes."""
         self._operations += 1
         before = self._bound(revision)
         return self._store._range(key, end, before, self.revision, limit, count_only)
@@ -504,7 +500,7 @@ class WriteTxn:
         count_only: bool = False,
         descending: bool = False,
     ) -> Work[RangeResult]:
-        """Read as :meth:`ReadTxn.range_in_slices` does, with the changes of this transaction."""
+        """Read like :meth:`ReadTxn.range_in_slices`, including this transaction's changes."""
         self._operations += 1
         before = self._bound(revision)
         return self._store._range_in_slices(
@@ -537,11 +533,11 @@ class WriteTxn:
             store._leases.attach(lease, key)
 
     def delete_range(self, key: bytes, end: bytes) -> int:
-        """Delete the keys of [key, end); return their number."""
+        """Delete the keys in [key, end); return how many were deleted."""
         return run_to_end(self.delete_range_in_slices(key, end))
 
     def delete_range_in_slices(self, key: bytes, end: bytes) -> Work[int]:
-        """Delete as :meth:`delete_range` does, in slices."""
+        """Delete like :meth:`delete_range`, in slices."""
         self._store.counters.deletes += 1
         self._operations += 1
         index = self._store._index
@@ -556,7 +552,7 @@ class WriteTxn:
         return deleted
 
     def _delete(self, keys: list[bytes]) -> int:
-        """Write tombstones for existing keys; return their number."""
+        """Write tombstones for existing keys; return how many were written."""
         store, put, first = self._store, self._backend.put, self._count
         revisions = [revision_key(self._main, first + number) for number in range(len(keys))]
         store._index.add_tombstones(keys, revisions)
@@ -573,7 +569,7 @@ class WriteTxn:
         return revision_key(self._main, self._count)
 
     def _bound(self, revision: int) -> RevisionKey | None:
-        """Return the revision key that a read of `revision` ends before; None: no bound."""
+        """Return the exclusive upper revision key for a read at `revision`; None if unbounded."""
         if revision <= 0 or revision == self.revision:
             return None
         if revision == self._main - 1:

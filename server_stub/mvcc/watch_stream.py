@@ -1,4 +1,4 @@
-"""Watchers, and the bounded queues through which they get their events."""
+"""Watchers and the bounded queues that deliver their events."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from .interval_tree import IntervalTree
 from .store import Store
 
 STREAM_CAPACITY: Final = 128
-"""Batches that a stream holds before its watchers become victims."""
+"""The number of batches that a stream queues before its watchers become victims."""
 ALL_WATCHERS: Final = -1
-"""The watch id of a progress notice that speaks for every watcher of the stream."""
+"""The watch ID of a progress notification that covers every watcher of the stream."""
 
 
 class EmptyWatchRange(ValueError):
-    """A watch on a range that holds no key."""
+    """A watch request for a range that cannot contain a key."""
 
     def __init__(self) -> None:
         super().__init__("mvcc: watcher range is empty")
 
 
 class DuplicateWatchId(ValueError):
-    """A watch under an id that the stream uses already."""
+    """A watch request with an ID that the stream already uses."""
 
     def __init__(self) -> None:
         super().__init__("mvcc: duplicate watch ID provided on the WatchStream")
@@ -35,43 +35,43 @@ class DuplicateWatchId(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class WatchBatch:
-    """Events for one watcher: whole revisions, never a part of one."""
+    """Events for one watcher. A batch never splits a revision."""
 
     watch_id: int
     revision: int
-    """The store's revision, for the header; that of the events if they were just made."""
+    """The revision for the response header. For live events, it is the revision of the events."""
     events: list[Event]
-    """Not to be changed: watchers share them. Empty for a progress notice."""
+    """Shared between watchers, so do not modify them. Empty in a progress notification."""
     compact_revision: int = 0
-    """Not 0: the watch wants a revision that is compacted, and this batch ends it."""
+    """If nonzero, the watch needs a compacted revision, and this batch cancels it."""
     progress: bool = False
-    """Whether this is the notice that every event up to `revision` was sent."""
+    """Whether this is a progress notification: all events up to `revision` were sent."""
 
 
 @dataclass(slots=True, eq=False)
 class Watcher:
-    """One watch on a key or a range; its group says whether it is behind.
+    """A watch on one key or range.
 
-    Invariant: it was sent every event that it wants before ``min_revision``, or has (as a victim)
-    a batch that ends there.
+    Invariant: every matching event before ``min_revision`` was queued, or is in the watcher's
+    pending batch if it is a victim.
     """
 
     id: int
     key: bytes
     end: bytes
-    """As on the wire: ``b""`` for the one key, ``b"\\0"`` for everything from `key` on."""
+    """The range end from the request: empty for a single key, ``FROM_KEY`` for no upper bound."""
     start_revision: int
-    """As requested; 0: from the next revision on."""
+    """The requested start revision; 0 means the next revision."""
     min_revision: int
-    """The next revision that it wants."""
+    """The next revision to deliver."""
     unwanted: frozenset[int]
-    """Types of events that are filtered out."""
+    """The event types to filter out."""
     wants_prev_kv: bool
     stream: WatchStream
 
 
 class WatcherGroup:
-    """Watchers by what they watch; iterates in the order they were added."""
+    """A set of watchers, indexed by key and range, that iterates in insertion order."""
 
     def __init__(self) -> None:
         self._members: dict[Watcher, None] = {}
@@ -97,7 +97,7 @@ class WatcherGroup:
             self._by_key.setdefault(watcher.key, {})[watcher] = None
 
     def discard(self, watcher: Watcher) -> None:
-        """Remove a watcher, if it is here."""
+        """Remove a watcher if it is in the group."""
         if watcher not in self._members:
             return
         del self._members[watcher]
@@ -121,10 +121,10 @@ class WatcherGroup:
 
 
 class Watchers:
-    """All watchers of a store, by the group that each is in; see :mod:`.watchable`.
+    """All watchers of a store, in the groups that :mod:`.watchable` describes.
 
-    Invariant: a watcher is in one group; ``min_revision`` of a synced one is not behind an event
-    that it wants.
+    Invariants: each watcher is in exactly one group, and a synced watcher has no undelivered
+    events.
     """
 
     def __init__(self, store: Store) -> None:
@@ -138,11 +138,11 @@ class Watchers:
 
     @property
     def revision(self) -> int:
-        """The store's."""
+        """The store's current revision."""
         return self._store.revision
 
     def add(self, watcher: Watcher) -> None:
-        """Put a watcher that is in no group into the one where it belongs."""
+        """Add a watcher that is in no group to the synced or the unsynced group."""
         if watcher.min_revision > self._store.revision:
             self.synced.add(watcher)
         else:
@@ -164,25 +164,24 @@ class Watchers:
 
 
 class WatchStream:
-    """The watchers of one client stream, and the queue of their events.
+    """The watchers of one client stream, and their event queue.
 
-    The queue holds :data:`STREAM_CAPACITY` batches; a watcher whose batch does not fit becomes a
-    victim.
+    The queue holds :data:`STREAM_CAPACITY` batches. A watcher whose batch does not fit becomes a
+    victim until :meth:`take` makes room.
     """
 
     def __init__(self, watchers: Watchers, wake: Callable[[], None]) -> None:
-        """``wake`` is called when the queue is no longer empty.
+        """Open a stream that calls `wake` whenever its queue becomes non-empty.
 
-        It is a function because the store knows no event loop: the Watch service sets an event, the
-        simulator polls.
+        The callback keeps the store independent of an event loop. The Watch service sets an event,
+        and the simulator polls.
         """
         self._all = watchers
         self._all.streams[self] = None
         self._wake = wake
         self._watchers: dict[int, Watcher] = {}
         self._ended: set[int] = set()
-        """Ids of watches that ended because their start is compacted. They stay taken until the
-        client cancels them, as in etcd."""
+        """The IDs of compacted watches. As in etcd, they stay in use until the client cancels."""
         self._next_id = 0
         self._queue: list[WatchBatch] = []
         self._pending: OrderedDict[Watcher, WatchBatch] = OrderedDict()
@@ -202,13 +201,15 @@ class WatchStream:
         filters: frozenset[int] = frozenset(),
         prev_kv: bool = False,
     ) -> int:
-        """Watch [key, end) from `start_revision` on (0: from the next); return the watch's id.
+        """Watch [key, end) from `start_revision` (0: the next revision); return the watch ID.
 
-        A `watch_id` of 0 takes the next free one, counting from 0. `filters` are the event types to
-        leave out (their numbers are those of the wire's filters). If the start is compacted, the
-        watch ends with a batch that says so; if it is in the future, no event comes before.
+        A `watch_id` of 0 selects the next free ID, starting at 0. `filters` are the event types to
+        omit, whose numbers match the filters in the request. If the start revision is compacted, a
+        batch with ``compact_revision`` cancels the watch. If it is in the future, earlier events
+        are skipped.
+
         Raises :class:`EmptyWatchRange`, :class:`DuplicateWatchId`, and ``Refused`` (COMPACTED) for
-        a negative start.
+        a negative start revision.
         """
         if end not in (b"", FROM_KEY) and end <= key:
             raise EmptyWatchRange
@@ -229,7 +230,7 @@ class WatchStream:
         return watcher.id
 
     def cancel(self, watch_id: int) -> bool:
-        """End a watch and drop its queued events; return whether there was such a watch."""
+        """Cancel a watch and drop its queued events; return whether the watch existed."""
         if watch_id in self._ended:
             self._ended.remove(watch_id)
             return True
@@ -242,10 +243,11 @@ class WatchStream:
         return True
 
     def request_progress(self, watch_id: int = ALL_WATCHERS) -> bool:
-        """Queue a progress notice for one watch, or all; return whether that was possible.
+        """Queue a progress notification for one watch or all; return whether it was queued.
 
-        The notice says that every event up to its revision was queued before it. There is none
-        while one of the watches is behind or starts in the future, or while there is no watch.
+        The notification promises that every event up to its revision precedes it. It is not queued
+        if one of the watches is behind or starts in the future, if there is no watch, or if the
+        queue is full.
         """
         if watch_id == ALL_WATCHERS:
             watchers = list(self._watchers.values())
@@ -259,7 +261,7 @@ class WatchStream:
 
     @property
     def pending_events(self) -> int:
-        """How many events are queued."""
+        """The number of queued events."""
         return sum(len(batch.events) for batch in self._queue)
 
     def take(self) -> list[WatchBatch]:
@@ -273,14 +275,14 @@ class WatchStream:
         return taken
 
     def close(self) -> None:
-        """End all watches, and the stream."""
+        """Cancel all watches and close the stream."""
         self._queue.clear()
         for watch_id in list(self._watchers):
             self.cancel(watch_id)
         self._all.streams.pop(self, None)
 
     def _free_id(self, wanted: int) -> int:
-        """Return the id for a new watch."""
+        """Return the ID for a new watch."""
         if wanted:
             if self._is_taken(wanted):
                 raise DuplicateWatchId
@@ -305,7 +307,7 @@ class WatchStream:
         return False
 
     def push(self, batch: WatchBatch) -> bool:
-        """Queue a batch; return False if there is no room."""
+        """Queue a batch; return False if the queue is full."""
         if len(self._queue) >= STREAM_CAPACITY:
             return False
         self._queue.append(batch)
@@ -315,9 +317,9 @@ class WatchStream:
         return True
 
     def end(self, watcher: Watcher, compact_revision: int) -> None:
-        """End a watch whose next revision is compacted.
+        """Cancel a watch whose next revision is compacted.
 
-        The batch that says so is queued even if the queue is full: there is one for each watch.
+        The cancellation is queued even if the queue is full, because each watch has at most one.
         """
         self._watchers.pop(watcher.id)
         self._ended.add(watcher.id)

@@ -1,20 +1,19 @@
-"""The store that sends its watchers the events of each revision.
+"""The store that delivers the events of each revision to watchers.
 
-The path of an event: :class:`.store.WriteTxn` ends and calls :meth:`WatchableStore._publish`, which
-queues it in the :class:`.watch_stream.WatchStream` of each watcher that wants it; the Watch service
-(:mod:`..api.watch`) takes it from there.
+When a :class:`.store.WriteTxn` ends, :meth:`WatchableStore._publish` queues its events in the
+:class:`.watch_stream.WatchStream` of each matching watcher. The Watch service (:mod:`..api.watch`)
+reads them from there.
 
-A watcher is in one of three groups:
+Each watcher is in one of three groups:
 
-    unsynced  --was sent everything-->  synced  --its stream is full-->  victims
-        ^                                 ^                                 |
-        +--- a new revision was made -----+------ its batch was taken ------+
+    unsynced  ------caught up------>  synced  ------stream is full----->  victims
+        ^                               ^                                    |
+        +---- newer revisions exist ----+---------- batch was queued --------+
 
-Synced watchers get the events of a revision as it is made. Unsynced ones are behind and get the
-history from the B+tree, whole revisions at a time. A victim has a batch that its stream had no room
-for.
+Synced watchers receive the events of a revision when it is created. Unsynced watchers are behind
+and receive whole revisions from the B+tree. A victim has a batch that did not fit in its stream.
 
-Source: etcd's server/storage/mvcc/watchable_store.go for the groups and what they may observe.
+Source: etcd's server/storage/mvcc/watchable_store.go, for the groups and their observable behavior.
 """
 
 from __future__ import annotations
@@ -33,10 +32,10 @@ from .watch_stream import WatchBatch, Watcher, WatcherGroup, Watchers, WatchStre
 _WATCHERS_PER_PASS: Final = 512
 _CHANGES_PER_PASS: Final = 5_000
 _BYTES_PER_PASS: Final = 16 * 2**20
-"""More than a page: up to here, a watcher gets the history in the same batches as from etcd."""
+"""Larger than a page, so that history up to this size arrives in the same batches as from etcd."""
 _REVISIONS_PER_BATCH: Final = 1_000
 _WORK_PER_SLICE: Final = 10_000
-"""Changes read and events queued before other work has its turn: some 30 ms."""
+"""The changes to read and events to queue in one slice, which takes about 30 ms."""
 _EVENTS_PER_PUBLISH: Final = 50_000
 """A revision that yields more events, summed over its watchers, is sent in slices instead."""
 _ENDED: Final = object()
@@ -48,15 +47,15 @@ _DELETE: Final = Event.DELETE
 class WatchableStore(Store):
     """A store with watchers.
 
-    It does nothing by itself: a writer's changes reach synced watchers within the transaction, and
-    the owner calls :meth:`sync_watchers` and :meth:`retry_victims` every so often for the others.
+    It has no background task. Synced watchers receive changes when the transaction ends, and the
+    owner must call :meth:`sync_watchers` periodically for the unsynced watchers.
     """
 
     def __init__(self, backend: Backend, leases: KeyLeases) -> None:
         super().__init__(backend, leases)
         self.watchers = Watchers(self)
         self._pass: Iterator[None] | None = None
-        """The pass that :meth:`sync_watchers` has begun."""
+        """The pass that :meth:`sync_watchers` has in progress."""
         self._lowest_is_next = False
 
     @property
@@ -66,22 +65,22 @@ class WatchableStore(Store):
 
     @property
     def watcher_count(self) -> int:
-        """How many watchers there are."""
+        """The number of watchers."""
         return len(self.watchers.synced) + len(self.watchers.unsynced) + len(self.watchers.victims)
 
     @property
     def slow_watcher_count(self) -> int:
-        """How many of them are behind."""
+        """The number of watchers that are behind."""
         return len(self.watchers.unsynced) + len(self.watchers.victims)
 
     @property
     def stream_count(self) -> int:
-        """How many streams are open."""
+        """The number of open streams."""
         return len(self.watchers.streams)
 
     @property
     def pending_events(self) -> int:
-        """How many events are queued for watchers."""
+        """The number of events in all stream queues."""
         return sum(stream.pending_events for stream in self.watchers.streams)
 
     def watch_stream(self, wake: Callable[[], None]) -> WatchStream:
@@ -89,10 +88,10 @@ class WatchableStore(Store):
         return WatchStream(self.watchers, wake)
 
     def sync_watchers(self) -> bool:
-        """Send unsynced watchers a piece of the history; return whether there is more to send.
+        """Send a chunk of history to unsynced watchers; return whether work remains.
 
-        One pass over the piece serves all watchers that want it. A pass that takes long, because of
-        many watchers or of a revision with very many changes, goes on with the next call.
+        One pass over the chunk serves all watchers that need it. A long pass, caused by many
+        watchers or a very large revision, continues in the next call.
         """
         if self._pass is None:
             self._pass = self._pass_over_history()
@@ -101,14 +100,14 @@ class WatchableStore(Store):
         return self._pass is not None or len(self.watchers.unsynced) > 0
 
     def restore(self, backend: Backend, restored: Restored | None = None) -> None:
-        """Go on with another backend; watchers get what they missed."""
+        """Switch to another backend. Watchers then receive the events that they missed."""
         self._pass = None
         seen = self.revision
         super().restore(backend, restored)
         self._fall_behind(seen + 1)
 
     def _publish(self, changes: list[KeyValue]) -> None:
-        """Send synced watchers the events of the revision just made."""
+        """Send the events of the new revision to the synced watchers."""
         synced = self.watchers.synced
         if not synced:
             return
@@ -131,11 +130,11 @@ class WatchableStore(Store):
                 synced.discard(watcher)
 
     def _publish_large(self) -> None:
-        """Send the events of the revision just made as those of the history: in pieces."""
+        """Leave the new revision to :meth:`sync_watchers`, which sends it in slices."""
         self._fall_behind(self.revision)
 
     def _fall_behind(self, revision: int) -> None:
-        """Make all synced watchers unsynced: they were not sent `revision` and later ones."""
+        """Move all synced watchers to the unsynced group, to resume at `revision`."""
         synced, unsynced = self.watchers.synced, self.watchers.unsynced
         self.watchers.synced = WatcherGroup()
         for watcher in synced:
@@ -143,9 +142,9 @@ class WatchableStore(Store):
             unsynced.add(watcher)
 
     def _take_waiting(self) -> list[Watcher]:
-        """Return some unsynced watchers that lack history, longest waiting first.
+        """Return the unsynced watchers for the next pass, longest waiting first.
 
-        A watch whose next revision is compacted ends.
+        Cancels any watch whose next revision is compacted.
         """
         waiting, unsynced = [], self.watchers.unsynced
         for watcher in list(islice(unsynced, _WATCHERS_PER_PASS)):
@@ -160,37 +159,38 @@ class WatchableStore(Store):
         return waiting
 
     def _pass_over_history(self) -> Iterator[None]:
-        """Send a piece of the history to all that want it; pause after each slice of the work."""
+        """Send a chunk of history to the watchers that need it, yielding after each slice."""
         waiting = self._take_waiting()
         if not waiting:
             return
-        first = self._next_piece(waiting)
+        first = self._next_chunk_start(waiting)
         group = WatcherGroup()
         for watcher in waiting:
             if watcher.min_revision >= first:
                 group.add(watcher)
         events_of: dict[Watcher, list[Event]] = {}
-        behind = self.revision + 1
-        work = _Work()
+        next_revision = self.revision + 1
+        work = _WorkCounter()
         for rows in self._pages_of_history(first):
-            behind = main_of(rows[-1][0]) + 1
+            next_revision = main_of(rows[-1][0]) + 1
             for stored_key, value in rows:
-                if work.is_enough(1 + self._match(stored_key, value, group, events_of)):
+                if work.is_due(1 + self._match(stored_key, value, group, events_of)):
                     yield
-        sending = _Work()
+        sending = _WorkCounter()
         for watcher in group:
             events = events_of.get(watcher, [])
-            if sending.is_enough(len(events)):
+            if sending.is_due(len(events)):
                 yield
-            is_there = watcher in self.watchers.unsynced  # else it was cancelled
-            if is_there and watcher.min_revision < behind:
-                self._send_piece(watcher, events, behind)
+            is_active = watcher in self.watchers.unsynced  # False if it was canceled
+            if is_active and watcher.min_revision < next_revision:
+                self._send_chunk(watcher, events, next_revision)
 
-    def _next_piece(self, waiting: list[Watcher]) -> int:
-        """Choose the revision that the next pass begins with.
+    def _next_chunk_start(self, waiting: list[Watcher]) -> int:
+        """Choose the first revision of the next pass.
 
-        Alternate between the one that the longest waiting watcher wants, so that none waits for the
-        others, and the lowest, so that later watchers catch up and share the following passes.
+        Passes alternate between two choices. The revision of the longest-waiting watcher prevents
+        starvation. The lowest revision lets watchers catch up with each other and share later
+        passes.
         """
         self._lowest_is_next = not self._lowest_is_next
         if self._lowest_is_next:
@@ -198,9 +198,9 @@ class WatchableStore(Store):
         return waiting[0].min_revision
 
     def _pages_of_history(self, first: int) -> Iterator[list[tuple[bytes, bytes]]]:
-        """Yield the stored changes of a piece of history, from revision `first` on.
+        """Yield the stored changes of one chunk of history, starting at revision `first`.
 
-        It ends with a whole revision, however many changes that has.
+        The chunk ends at a revision boundary, however many changes its last revision has.
         """
         start, end = revision_key(first), revision_key(self.revision + 1)
         while rows := self._backend.range(
@@ -217,7 +217,7 @@ class WatchableStore(Store):
         group: WatcherGroup,
         events_of: dict[Watcher, list[Event]],
     ) -> int:
-        """Add the event of a stored change for each watcher that wants it; return how many do."""
+        """Add a stored change to the events of each matching watcher; return how many matched."""
         kv = KeyValue.FromString(value)
         kind = _PUT
         if len(stored_key) > REVISION_KEY_BYTES:
@@ -231,27 +231,27 @@ class WatchableStore(Store):
                 count += 1
         return count
 
-    def _send_piece(self, watcher: Watcher, events: list[Event], behind: int) -> None:
-        """Send an unsynced watcher a piece that ends before revision `behind`, and regroup it."""
+    def _send_chunk(self, watcher: Watcher, events: list[Event], next_revision: int) -> None:
+        """Send an unsynced watcher its events before `next_revision`, and move it to its group."""
         self.watchers.unsynced.discard(watcher)
-        if watcher.min_revision < self.compacted_revision:  # while the piece was read
+        if watcher.min_revision < self.compacted_revision:  # compacted during the pass
             watcher.stream.end(watcher, self.compacted_revision)
-        elif self._send_history(watcher, events, behind):
+        elif self._send_history(watcher, events, next_revision):
             self.watchers.add(watcher)
 
-    def _send_history(self, watcher: Watcher, events: list[Event], behind: int) -> bool:
-        """Queue `events`, which end before `behind`; return False if that made it a victim."""
+    def _send_history(self, watcher: Watcher, events: list[Event], next_revision: int) -> bool:
+        """Queue the events before `next_revision`; return False if the watcher became a victim."""
         for batch_events in _split(events):
             watcher.min_revision = batch_events[-1].kv.mod_revision + 1
             if not watcher.stream.send(
                 watcher, WatchBatch(watcher.id, self.revision, batch_events)
             ):
                 return False
-        watcher.min_revision = behind
+        watcher.min_revision = next_revision
         return True
 
     def _previous(self, kv: KeyValue) -> KeyValue | None:
-        """Return what the key was before the change that made `kv`, unless that is compacted."""
+        """Return the key's value in the revision before `kv`; None if it is absent or compacted."""
         before = kv.mod_revision - 1
         if before < self.compacted_revision:
             return None
@@ -263,16 +263,16 @@ class WatchableStore(Store):
         self.watchers._check()
 
 
-class _Work:
-    """Counts what was done since the last pause."""
+class _WorkCounter:
+    """A counter of the work done since the last pause."""
 
     __slots__ = ("_done",)
 
     def __init__(self) -> None:
         self._done = 0
 
-    def is_enough(self, more: int) -> bool:
-        """Add `more`; return whether it is time for a pause."""
+    def is_due(self, more: int) -> bool:
+        """Count `more` units of work; return whether the caller should pause."""
         self._done += more
         if self._done <= _WORK_PER_SLICE:
             return False
@@ -281,7 +281,7 @@ class _Work:
 
 
 class _SharedEvent:
-    """The event of one change, made when the first watcher wants it and shared by all."""
+    """The event for one change, built on first use and shared by all watchers."""
 
     __slots__ = ("_change", "_kind", "_plain", "_store", "_with_previous")
 
@@ -293,7 +293,7 @@ class _SharedEvent:
         self._with_previous: Event | None = None
 
     def for_watcher(self, watcher: Watcher) -> Event:
-        """Return the event as `watcher` wants it."""
+        """Return the event, with ``prev_kv`` if `watcher` requested it."""
         if watcher.wants_prev_kv and not self._is_creation:
             if self._with_previous is None:
                 previous = self._store._previous(self._change)
@@ -310,7 +310,7 @@ class _SharedEvent:
 
 
 def _split(events: list[Event]) -> Iterable[list[Event]]:
-    """Yield the events in batches of a limited number of whole revisions."""
+    """Yield the events in batches of at most ``_REVISIONS_PER_BATCH`` whole revisions."""
     batch: list[Event] = []
     revisions = last = 0
     for event in events:

@@ -1,4 +1,4 @@
-"""HashKV for this member, and for others that compare their store with it."""
+"""HashKV for clients, peers and this member's own corruption checks."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from ..mvcc.store import Store
 
 
 class Hashing:
-    """Hashes the keys of a store in small steps, so that other work goes on."""
+    """An async interface to the store's hashes that yields to the event loop between steps."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
         self.durations = Latencies(HASH_BOUNDS_SECONDS)
 
     async def at(self, revision: int) -> KVHash:
-        """Hash the keys that are visible at a revision; 0: at the current one.
+        """Compute the hash at `revision`; 0 means the current revision.
 
         Raises ``Refused`` (COMPACTED, FUTURE_REVISION).
         """
@@ -30,24 +30,24 @@ class Hashing:
         return hashing.result()
 
     async def known_or_at(self, revision: int) -> KVHash:
-        """Return what the compaction to `revision` has found, or else hash the keys at `revision`.
+        """Return the cached hash of the compaction to `revision`, or else compute the hash.
 
-        That is what clients get, as from etcd. It says nothing about the data of today.
-        Raises as :meth:`at` does.
+        Clients get this result, as from etcd. A cached hash does not reflect later corruption.
+        Raises like :meth:`at`.
         """
         return self._store.hash_of_compaction(revision) or await self.at(revision)
 
     def of_compactions(self) -> Sequence[KVHash]:
-        """Return what the last ten compactions have found, the newest first."""
+        """Return the hashes of the last ten compactions, newest first."""
         return self._store.hashes_of_compactions()
 
 
 def reply_of(found: KVHash) -> HashKVResponse:
-    """Return a hash as a reply; its header has the revision at the time."""
-    reply = HashKVResponse(
+    """Convert a hash to a response whose header has the revision at the time of the read."""
+    response = HashKVResponse(
         hash=found.hash,
         compact_revision=found.compact_revision,
         hash_revision=found.hash_revision,
     )
-    reply.header.revision = found.current_revision
-    return reply
+    response.header.revision = found.current_revision
+    return response

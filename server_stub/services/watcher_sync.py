@@ -1,4 +1,4 @@
-"""Sends watchers that are behind what they missed, in the background."""
+"""The background task that sends missed events to unsynced watchers."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from typing import Final
 from ..mvcc.watchable import WatchableStore
 
 WATCH_SYNC_SECONDS: Final = 0.1
-WATCH_GATHERING: Final = 10
-"""After a pass over the history, watchers gather for this many times as long before the next."""
+WATCH_BATCHING_FACTOR: Final = 10
+"""The delay after a pass over the history, as a multiple of the duration of that pass."""
 
 
 class WatcherSync:
-    """Calls :meth:`.WatchableStore.sync_watchers` and ``retry_victims`` as often as is useful."""
+    """The scheduler for :meth:`.WatchableStore.sync_watchers`."""
 
     def __init__(self, store: WatchableStore, clock: Callable[[], float]) -> None:
         self._store = store
@@ -23,14 +23,15 @@ class WatcherSync:
         self._is_wanted = asyncio.Event()
 
     def soon(self) -> None:
-        """Have watchers that are behind served soon, not with the next round."""
+        """Request a pass without waiting for the next interval."""
         self._is_wanted.set()
 
     async def sync(self) -> None:
-        """Serve those behind every 100 ms; the first of them at once, the next ones together.
+        """Serve unsynced watchers every 100 ms, or sooner on request.
 
-        After an outage thousands of watches come back one after the other. If each were served as
-        it comes, each would read the history again.
+        The first request is served immediately, and later requests are batched. After an outage,
+        thousands of watches resume in quick succession, and serving each on arrival would reread
+        the history each time.
         """
         store, clock = self._store, self._clock
         while True:
@@ -42,8 +43,8 @@ class WatcherSync:
             has_more = store.sync_watchers()
             pass_seconds = clock() - began
             while has_more:
-                await asyncio.sleep(clock() - began)  # as long for all other work
+                await asyncio.sleep(clock() - began)  # give other work equal time
                 began = clock()
                 has_more = store.sync_watchers()
                 pass_seconds += clock() - began
-            await asyncio.sleep(min(WATCH_GATHERING * pass_seconds, WATCH_SYNC_SECONDS))
+            await asyncio.sleep(min(WATCH_BATCHING_FACTOR * pass_seconds, WATCH_SYNC_SECONDS))

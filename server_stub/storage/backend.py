@@ -20,40 +20,41 @@ __all__ = ["MAX_KEY_BYTES", "BackendDamaged", "BackendError", "LmdbBackend", "ma
 log = logging.getLogger(__name__)
 
 MAX_KEY_BYTES: Final = 511
-"""LMDB's limit. It concerns only user and role names, because user keys are values here."""
+"""LMDB's key size limit. User keys are stored in values, so it does not apply to them."""
 
 _GIB: Final = 2**30
 _UNLIMITED_MAP_BYTES: Final = 1024 * _GIB
 _BATCH_BYTES: Final = 16 * 2**20
-"""The size of values that makes a batch full: it stays in memory until it is written."""
+"""The total value size at which a batch is full. A batch stays in memory until it is written."""
 _SCANNED_ROWS: Final = 1_000
-"""A range with this many rows counts as a scan; so does any range with a limit in bytes."""
+"""A range counts as a scan if it returns this many rows or has a byte limit."""
 _SCANNED_BYTES: Final = 32 * 2**20
 _ABSENT: Final = b"<absent>"
-"""Compared by identity: the layer has no change of the key."""
+"""A sentinel, compared by identity, for a key that a batch does not change."""
 
 
 def map_size_for(quota_bytes: int) -> int:
-    """Return the map size for a quota. It takes address space, not disk or memory.
+    """Return the LMDB map size for a quota. The map uses address space, not disk or memory.
 
-    Deletes and compactions copy pages before they free any, and must still work when the quota is
-    reached, so the map has to be larger. A quota of 0 or less means no quota.
+    Deletions and compactions copy pages before freeing any, and must work after the quota is
+    reached, so the map is larger than the quota. A quota of 0 or less means no quota.
     """
     return 2 * quota_bytes + _GIB if quota_bytes > 0 else _UNLIMITED_MAP_BYTES
 
 
 class LmdbBackend:
-    """Implements :class:`..mvcc.backend.Backend` with one LMDB file.
+    """An implementation of :class:`..mvcc.backend.Backend` on one LMDB file.
 
-    Writes are buffered. After :meth:`start`, a thread commits them every `batch_interval_s`, every
-    `batch_limit` writes, or every 16 MiB; before, the owner decides. Reads look into the current
-    batch, the batch being committed and the file, in this order. The loop passes on a batch only
-    between its callbacks, so all writes of one callback stay together. If the disk falls a whole
-    batch behind, the loop waits for it.
+    Writes are buffered. After :meth:`start`, a writer thread commits them every `batch_interval_s`,
+    every `batch_limit` writes or every 16 MiB. Until then, the owner decides when to commit. Reads
+    check the current batch, then the batch being committed, then the file.
 
-    Everything except :meth:`snapshot` belongs to the loop's thread.
+    The event loop hands over a batch only between callbacks, so the writes of one callback stay
+    together. The loop blocks if the disk falls a whole batch behind.
 
-    Invariant: a batch is either in the file or a layer that reads include.
+    Only :meth:`snapshot` and :meth:`write_to` may be called from other threads.
+
+    Invariant: every batch is either in the file or in a layer that reads check.
     """
 
     def __init__(
@@ -71,12 +72,12 @@ class LmdbBackend:
         self._writer = ThreadPoolExecutor(1, thread_name_prefix="backend-writer")
         self._current: WriteBatch = empty_batch()
         self._writes: int = 0
-        """Number of writes in the current batch."""
+        """The number of writes in the current batch."""
         self._written_bytes: int = 0
-        """Size of the values in these writes."""
+        """The total value size of the writes in the current batch."""
         self._committing: WriteBatch = empty_batch()
         self._commit: Future[BackendError | None] | None = None
-        """The commit of that batch, until :meth:`_finish_commit` has taken its result."""
+        """The writer's current job, until :meth:`_finish_commit` has consumed its result."""
         self._not_held = asyncio.Event()
         """Cleared while the current batch is held, because its last writes are incomplete."""
         self._not_held.set()
@@ -84,17 +85,17 @@ class LmdbBackend:
         self._is_copying = False
         """Whether the writer is copying the file to defragment it, instead of committing."""
         self._is_written = False
-        """Set by the writer's thread when the commit has succeeded or failed."""
+        """Set by the writer thread when its job has succeeded or failed."""
         self.failure: BackendError | None = None
-        """Why the last commit failed; kept until ``commit`` retries it with success."""
+        """The error of the last commit, kept until ``commit`` retries it successfully."""
         self._loop: asyncio.AbstractEventLoop | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._is_closed = False
         self._is_abandoned = False
         self.on_commit: Callable[[float], None] = lambda _seconds: None
-        """Called in the writer's thread with the duration in seconds of each commit."""
+        """Called in the writer thread with the duration of each commit, in seconds."""
         self._scanned_bytes: int = 0
-        """Bytes read by long ranges since pages were last unmapped."""
+        """The bytes that scans have read since the pages were last unmapped."""
 
     def start(self) -> None:
         """Start committing in the background. Call this on the running event loop."""
@@ -103,20 +104,17 @@ class LmdbBackend:
             self._set_timer()
 
     def abandon(self) -> None:
-        """Stop committing, also on close. Reads still work.
+        """Stop committing, even on close. Reads continue to work.
 
-        For an owner that failed between two writes that belong together: the current batch may be
-        incomplete. A batch that the writer already has is complete.
+        Call this after a failure between two writes that belong together, which may leave the
+        current batch incomplete. A batch that the writer already has is complete.
         """
         self._is_abandoned = True
         self._stop_timer()
         self._loop = None
 
     def close(self) -> None:
-        """Commit, stop the writer and close the file, even if the commit raises.
-
-        Closing again does nothing.
-        """
+        """Commit, stop the writer and close the file, even if the commit raises. Idempotent."""
         if self._is_closed:
             return
         self._is_closed = True
@@ -149,7 +147,7 @@ class LmdbBackend:
         limit: int = 0,
         limit_bytes: int = 0,
     ) -> list[tuple[bytes, bytes]]:
-        """Return pairs as :meth:`..mvcc.backend.Rows.range` does."""
+        """Return pairs as described in :meth:`..mvcc.backend.Rows.range`."""
         if self._is_written:
             self._finish_commit()
         rows = self._file.rows(bucket, start, end)
@@ -164,13 +162,13 @@ class LmdbBackend:
         """Set `key` (1 to 511 bytes) to `value`. Raises ``BackendError`` if a commit failed."""
         if not 0 < len(key) <= MAX_KEY_BYTES:
             raise ValueError(
-                f"a key of {len(key)} bytes in {bucket}; it takes 1 to {MAX_KEY_BYTES}"
+                f"a key in bucket {bucket} must have 1 to {MAX_KEY_BYTES} bytes; got {len(key)}"
             )
         self._note_write(len(value))
         self._current[bucket][key] = value
 
     def delete(self, bucket: Bucket, key: bytes) -> None:
-        """Remove `key`, if it is there. Raises ``BackendError`` if a commit failed."""
+        """Remove `key` if it exists. Raises ``BackendError`` if a commit failed."""
         if 0 < len(key) <= MAX_KEY_BYTES:
             self._note_write()
             self._current[bucket][key] = None
@@ -180,9 +178,9 @@ class LmdbBackend:
         self._not_held.clear()
 
     def release(self) -> None:
-        """Allow committing the batch that was held.
+        """Allow the held batch to be committed.
 
-        It counts as one write, so that its size makes no caller wait.
+        The batch counts as a single write, so its size does not make the loop block on the writer.
         """
         if not self._not_held.is_set():
             self._not_held.set()
@@ -190,7 +188,7 @@ class LmdbBackend:
             self._set_timer()
 
     def commit(self) -> None:
-        """Return when every write so far is durable.
+        """Block until every earlier write is durable.
 
         Raises ``BackendError`` on failure. The writes are kept, and the next ``commit`` retries
         them.
@@ -202,23 +200,23 @@ class LmdbBackend:
         self._raise_failure()
 
     async def commit_async(self) -> None:
-        """Commit as :meth:`commit` does without blocking the loop; wait for a held batch."""
+        """Commit like :meth:`commit` without blocking the loop, after any hold is released."""
         while self._is_busy or not self._not_held.is_set():
             await (self._writer_done() if self._is_busy else self._not_held.wait())
         self._finish_commit()
         self._restore_failed_batch()
         self.start_commit()
-        mine = self._commit
-        while mine is not None and mine is self._commit and self._is_busy:
+        started = self._commit
+        while started is not None and started is self._commit and self._is_busy:
             await self._writer_done()
         self._finish_commit()
         self._raise_failure()
 
     def start_commit(self) -> None:
-        """Let the writer commit the current batch; wait for the previous batch if necessary.
+        """Hand the current batch to the writer, after waiting for the previous batch.
 
-        The event loop calls this regularly. Without a loop, the owner calls it between
-        transactions. A failure is raised by the next write or ``commit``.
+        The event loop calls this periodically. Without a loop, the owner calls it between
+        transactions. The next write or ``commit`` raises any failure.
         """
         self._finish_commit()
         self._stop_timer()
@@ -228,12 +226,12 @@ class LmdbBackend:
             try:
                 self._commit = self._writer.submit(self._run, self._write, self._committing)
             except RuntimeError as error:  # at interpreter exit, which stops threads first
-                self.failure = BackendError(self._file.path, f"no longer commits: {error}")
+                self.failure = BackendError(self._file.path, f"cannot commit: {error}")
 
     def start_commit_if_full(self) -> None:
-        """Let the writer commit the current batch if it is full.
+        """Hand the current batch to the writer if it is full.
 
-        For an owner that writes much before :meth:`start`, to be called between transactions.
+        Call this between transactions during a bulk load before :meth:`start`.
         """
         if self._is_full(1):
             self.start_commit()
@@ -241,20 +239,21 @@ class LmdbBackend:
     def snapshot(self, directory: Path) -> Path:
         """Write a consistent copy of the committed data to a new file in `directory`.
 
-        The caller deletes it. Its size is a multiple of 512. Blocks; may run in any thread, but not
-        while the backend is being closed or defragmented. Raises ``BackendError``.
+        The caller must delete the file, whose size is a multiple of 512. The call blocks. It may
+        run in any thread, but not while the backend is being closed or defragmented. Raises
+        ``BackendError``.
         """
         return self._file.copy_to(directory)
 
     def write_to(self, directory: Path, write: Callable[[Rows, BinaryIO], None]) -> Path:
-        """Let a function write the committed data to a new file; see :meth:`snapshot`."""
+        """Export the committed data to a new file with `write`. See :meth:`snapshot`."""
         return self._file.write_to(directory, write)
 
     async def defragment(self) -> None:
         """Return free pages to the file system.
 
-        The writer copies the pages in use, while reads continue and writes are buffered. Raises
-        ``BackendError``; the old file stays in use then.
+        The writer copies the pages in use, while reads continue and writes are buffered. On
+        failure, this raises ``BackendError`` and the old file stays in use.
         """
         await self.commit_async()
         self._log_size("defragmenting")
@@ -277,9 +276,9 @@ class LmdbBackend:
         log.info(text, extra={"path": str(self._file.path), **sizes})
 
     def replace_by(self, path: Path) -> None:
-        """Replace the contents by the file `path`, which is moved here.
+        """Replace the contents by moving the file at `path` into place.
 
-        Blocks, also for a running :meth:`snapshot`. Raises ``BackendError``.
+        Blocks, and waits for a running :meth:`snapshot`. Raises ``BackendError``.
         """
         self._finish_commit()
         self._stop_timer()
@@ -290,22 +289,22 @@ class LmdbBackend:
 
     @property
     def is_defragmenting(self) -> bool:
-        """Whether :meth:`defragment` is at work."""
+        """Whether :meth:`defragment` is in progress."""
         return self._is_copying
 
     @property
     def size_bytes(self) -> int:
-        """Size of the file, including free pages, as of the last commit."""
+        """The size of the file at the last commit, including free pages."""
         return self._file.size_bytes
 
     @property
     def size_in_use_bytes(self) -> int:
-        """Size of the file without free pages, as of the last commit."""
+        """The size of the file at the last commit, excluding free pages."""
         return self._file.size_in_use_bytes
 
     @property
     def open_reads(self) -> int:
-        """How many read transactions of the file are open."""
+        """The number of open read transactions."""
         return self._file.open_reads
 
     def _note_scan(self, rows: list[tuple[bytes, bytes]]) -> None:
@@ -316,13 +315,13 @@ class LmdbBackend:
             self._file.unmap_pages()
 
     def _write(self, batch: WriteBatch) -> None:
-        """Commit `batch`, in the writer's thread."""
+        """Commit `batch`. Runs in the writer thread."""
         began = time.perf_counter()
         self._file.write(batch)
         self.on_commit(time.perf_counter() - began)
 
     def _run(self, work: Callable[..., None], *arguments: WriteBatch) -> BackendError | None:
-        """Do some work in the writer's thread; return its failure."""
+        """Run a job in the writer thread; return its error, if any."""
         try:
             work(*arguments)
         except BackendError as error:
@@ -407,6 +406,6 @@ class LmdbBackend:
 
     def _raise_failure(self) -> None:
         if self._is_abandoned:
-            raise BackendError(self._file.path, "no longer commits: its owner has failed")
+            raise BackendError(self._file.path, "cannot commit: abandoned after an earlier failure")
         if self.failure is not None:
             raise BackendError(self.failure.path, self.failure.reason) from self.failure

@@ -1,4 +1,4 @@
-"""One LMDB environment in one file: open it, write batches, copy it."""
+"""A single-file LMDB environment, with batched writes and consistent copies."""
 
 from __future__ import annotations
 
@@ -36,11 +36,11 @@ class BackendError(Exception):
 
 
 class BackendDamaged(BackendError):
-    """The backend's file is damaged. It was not changed."""
+    """The backend's file is corrupt. The file was left unchanged."""
 
 
 class CommittedRows:
-    """The read operations of a backend on one transaction."""
+    """The read operations of a backend within one LMDB transaction."""
 
     def __init__(self, reader: Any, databases: Mapping[Bucket, Any]) -> None:
         self._reader = reader
@@ -59,7 +59,7 @@ class CommittedRows:
         limit: int = 0,
         limit_bytes: int = 0,
     ) -> list[tuple[bytes, bytes]]:
-        """Return pairs as :meth:`..mvcc.backend.Rows.range` does."""
+        """Return pairs as described in :meth:`..mvcc.backend.Rows.range`."""
         with self._reader.cursor(self._databases[bucket]) as cursor:
             if not (cursor.set_range(start) if start else cursor.first()):
                 return []
@@ -70,21 +70,22 @@ class CommittedRows:
 
 
 class LmdbFile:
-    """An LMDB file with the buckets of a member, locked against other processes.
+    """An LMDB file with a member's buckets, locked against other processes.
 
-    :meth:`write` may run in one other thread and :meth:`copy_to` in any. Everything else belongs to
-    the owner's thread.
+    :meth:`write` may run in one other thread, and the copy methods in any thread. Call everything
+    else from the owner's thread.
     """
 
     def __init__(self, path: Path, map_size_bytes: int) -> None:
-        """Open or create the file `path`, including its directories.
+        """Open or create the file at `path`, including its parent directories.
 
-        The map is larger if the file needs it: see :func:`_map_for`. Raises :class:`BackendError`.
+        The map grows beyond `map_size_bytes` for a large file (see :func:`_map_for`). Raises
+        :class:`BackendError`.
         """
         self.path = path
-        self._least_map_bytes = self._map_size_bytes = map_size_bytes
+        self._min_map_bytes = self._map_size_bytes = map_size_bytes
         self._copying = Lock()
-        """Held while another thread reads the environment, and while it is closed."""
+        """Held while another thread reads the environment, and while the environment is closed."""
         with self._convert_errors("cannot be opened"):
             path.parent.mkdir(DIRECTORY_MODE, parents=True, exist_ok=True)
             try:
@@ -93,7 +94,7 @@ class LmdbFile:
                 raise BackendError(path, "is in use by another process") from error
             try:
                 self._remove_leftovers()
-                _refuse_unusable(path)
+                _check_usable(path)
                 self._open()
             except BaseException:
                 os.close(self._lock)
@@ -101,7 +102,7 @@ class LmdbFile:
 
     @property
     def _defragmented(self) -> Path:
-        """The path of the compact copy."""
+        """The path of the defragmented copy."""
         return self.path.with_name(self.path.name + ".defragmented")
 
     def _remove_leftovers(self) -> None:
@@ -112,7 +113,7 @@ class LmdbFile:
 
     def _open(self) -> None:
         """Open the environment and its buckets."""
-        self._map_size_bytes = _map_for(self.path, self._least_map_bytes)
+        self._map_size_bytes = _map_for(self.path, self._min_map_bytes)
         self._env: Any = lmdb.open(
             str(self.path),
             map_size=self._map_size_bytes,
@@ -122,7 +123,7 @@ class LmdbFile:
             readahead=False,
         )
         try:
-            with self._env.begin(write=True) as txn:  # one transaction: each that writes is synced
+            with self._env.begin(write=True) as txn:  # one transaction costs only one fsync
                 self._databases = {
                     bucket: self._env.open_db(bucket.encode(), txn=txn) for bucket in Bucket
                 }
@@ -150,14 +151,14 @@ class LmdbFile:
                 yield row
 
     def renew(self) -> None:
-        """Make the latest commit visible to reads; free the pages that only older reads needed."""
+        """Make the latest commit visible to reads, and release the pages of older commits."""
         self._reader.abort()
         self._reader = self._env.begin()
 
     def unmap_pages(self) -> None:
-        """Unmap the pages read so far, unless a copy is running. Not during a write.
+        """Unmap the pages read so far, unless a copy is running. Never call this during a write.
 
-        They stay in the kernel's cache but no longer count as this process's memory.
+        The pages stay in the page cache but no longer count as this process's resident memory.
         """
         if self._copying.acquire(blocking=False):
             try:
@@ -182,9 +183,9 @@ class LmdbFile:
         return self._copy(directory, lambda file: self._env.copyfd(file.fileno(), compact=True))
 
     def write_to(self, directory: Path, write: Callable[[Rows, BinaryIO], None]) -> Path:
-        """Let a function write the committed data to a new file, in a format of its own.
+        """Export the committed data to a new file, in the format that `write` produces.
 
-        Returns its path. May run in any thread. Raises :class:`BackendError`.
+        Returns the file's path. May run in any thread. Raises :class:`BackendError`.
         """
 
         def copy(file: BinaryIO) -> None:
@@ -205,10 +206,10 @@ class LmdbFile:
             return Path(name)
 
     def copy_pages_in_use(self) -> None:
-        """Write a compact copy next to the file, for :meth:`use_copy`.
+        """Write a defragmented copy next to the file, for :meth:`use_copy`.
 
-        May run in any thread. Nothing may be written until the copy is in use or the next one is
-        made. Raises :class:`BackendError`.
+        Writes after this call are missing from the copy, so do not write until it is in use or
+        discarded. May run in any thread. Raises :class:`BackendError`.
         """
         copy = self._defragmented
         with self._convert_errors("cannot be defragmented"), self._copying:
@@ -223,13 +224,13 @@ class LmdbFile:
                 raise
 
     def use_copy(self) -> None:
-        """Replace the file by its compact copy, as :meth:`replace_by` does."""
+        """Replace the file with its defragmented copy. See :meth:`replace_by`."""
         self.replace_by(self._defragmented)
 
     def replace_by(self, path: Path) -> None:
-        """Replace this file by the file `path` of the same directory.
+        """Replace this file with the file at `path`, which must be in the same directory.
 
-        Durable on return. A crash leaves the old or the new file. Raises :class:`BackendError`.
+        The replacement is atomic, and durable on return. Raises :class:`BackendError`.
         """
         with self._convert_errors(f"cannot be replaced by {path}"), self._copying:
             self._close_environment()
@@ -247,12 +248,12 @@ class LmdbFile:
 
     @property
     def size_bytes(self) -> int:
-        """Size of all pages ever used."""
+        """The size of all allocated pages, including free ones."""
         return _allocated_bytes(self._env)
 
     @property
     def size_in_use_bytes(self) -> int:
-        """Size of all pages that contain data."""
+        """The size of all pages that contain data."""
         statistics = [self._env.stat()]
         statistics += [self._reader.stat(database) for database in self._databases.values()]
         pages = sum(
@@ -262,7 +263,7 @@ class LmdbFile:
 
     @property
     def open_reads(self) -> int:
-        """How many read transactions are open; one always is."""
+        """The number of open read transactions, which is at least one."""
         return len(self._env.readers().splitlines()) - 1  # the first line is the heading
 
     def _close_environment(self) -> None:
@@ -271,24 +272,24 @@ class LmdbFile:
 
     @contextmanager
     def _convert_errors(self, what: str) -> Iterator[None]:
-        """Convert errors of LMDB and the system to :class:`BackendError`."""
+        """Convert LMDB and operating system errors to :class:`BackendError`."""
         try:
             yield
         except lmdb.MapFullError as error:
             reason = f"{what}: the map of {self._map_size_bytes} bytes is full"
             raise BackendError(self.path, reason) from error
         except lmdb.InvalidError as error:
-            raise BackendError(self.path, f"{what}: not a backend of this server") from error
+            raise BackendError(self.path, f"{what}: not a bundled server's database") from error
         except (lmdb.Error, OSError) as error:
             reason = _why_full(self.path) or str(error)
             raise BackendError(self.path, f"{what}: {reason}") from error
 
 
 def _why_full(path: Path) -> str:
-    """Return why `path` cannot grow; empty if it can.
+    """Return the reason why `path` cannot grow, or an empty string if it can.
 
-    LMDB reports any short write as an I/O error. To find the reason, reserve as much space as the
-    file would grow by, next to it.
+    LMDB reports every short write as an I/O error. To find the real cause, try to allocate the
+    space in a temporary file in the same directory.
     """
     if not hasattr(os, "posix_fallocate"):
         return ""
@@ -300,7 +301,7 @@ def _why_full(path: Path) -> str:
     return ""
 
 
-def _refuse_unusable(path: Path) -> None:
+def _check_usable(path: Path) -> None:
     """Raise if `path` is not a regular file, or would make LMDB abort the process."""
     if not path.exists():
         return
@@ -312,26 +313,25 @@ def _refuse_unusable(path: Path) -> None:
         raise BackendDamaged(path, f"is damaged: {damaged}") from damaged
 
 
-def _map_for(path: Path, least_bytes: int) -> int:
-    """Return the map size for a file: at least twice the size of the file.
+def _map_for(path: Path, min_bytes: int) -> int:
+    """Return the map size for a file, which is at least twice the size of the file.
 
-    The file may have grown under a larger quota, or come from a member that has one. Without free
-    space in the map not even deletions could be written, so the member could neither start nor
-    compact.
+    The file may have grown under a larger quota, on this member or another. Even deletions need
+    free space in the map, so without it the member could neither start nor compact.
     """
-    return max(least_bytes, 2 * path.stat().st_size if path.exists() else 0)
+    return max(min_bytes, 2 * path.stat().st_size if path.exists() else 0)
 
 
 def _allocated_bytes(environment: Any) -> int:
-    """Return the size of all pages ever used."""
+    """Return the size of all allocated pages, including free ones."""
     return int((environment.info()["last_pgno"] + 1) * environment.stat()["psize"])
 
 
 def _write_bucket(txn: Any, database: Any, changes: dict[bytes, bytes | None]) -> None:
     """Apply `changes` to one database.
 
-    New keys after all existing ones, which most revisions are, are appended: then LMDB fills its
-    pages instead of splitting each in half.
+    Keys that sort after all existing keys, as most revisions do, are appended. LMDB then fills its
+    pages instead of splitting each one in half.
     """
     puts = sorted((key, value) for key, value in changes.items() if value is not None)
     for key, value in changes.items():

@@ -1,10 +1,10 @@
-"""Checks the pages of an LMDB file before LMDB reads them.
+"""Structural validation of an LMDB file before LMDB opens it.
 
-LMDB trusts its file: a damaged page makes it abort the process or read outside the file. So this
-module first checks every reachable page for all that LMDB relies on: its number, its kind, and that
-its contents are within it. It cannot check values, because LMDB has no checksums.
+LMDB trusts its file, so a corrupt page makes it abort the process or read out of bounds. This
+module checks everything that LMDB relies on in each reachable page: its number, its type and the
+bounds of its contents. It cannot check values, because LMDB has no checksums.
 
-Source: LMDB 0.9, mdb.c (MDB_page, MDB_node, MDB_db, MDB_meta), for 64 bits and little endian.
+Source: mdb.c in LMDB 0.9 (MDB_page, MDB_node, MDB_db, MDB_meta), 64-bit little-endian layout.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _META_BYTES: Final = _meta.size + 2 * _database.size + _last_page.size
 
 
 class PageDamaged(Exception):
-    """A damaged page, which LMDB must not read; ``page`` is its number."""
+    """A corrupt page that LMDB must not read. ``page`` is the page number."""
 
     def __init__(self, page: int, reason: str) -> None:
         super().__init__(f"page {page} {reason}")
@@ -45,7 +45,7 @@ class PageDamaged(Exception):
 class _Tree(NamedTuple):
     depth: int
     pages: int
-    """The number of its pages, without those of large values."""
+    """The number of branch and leaf pages, excluding overflow pages."""
     root: int
 
     @classmethod
@@ -55,18 +55,18 @@ class _Tree(NamedTuple):
 
 
 def check_pages(path: Path) -> None:
-    """Check all pages in use; raises :class:`PageDamaged`, ``OSError``.
+    """Check all pages in use. Raises :class:`PageDamaged` or ``OSError``.
 
-    A file that is not an LMDB file passes: LMDB itself refuses it with an error.
+    A file in another format passes, because LMDB itself rejects it with an error.
     """
     if sys.byteorder != "little" or sys.maxsize < 2**32:
-        return  # LMDB uses the machine's layout; this module knows only the common one
+        return  # LMDB uses the native layout, and only the common one is supported here
     with path.open("rb", buffering=0) as file:
         _File(file.fileno()).check()
 
 
 class _File:
-    """An LMDB file, read by system calls: a failing disk then causes an error, not a signal."""
+    """An LMDB file read with system calls, so that a disk failure raises instead of signaling."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
@@ -94,7 +94,7 @@ class _File:
         return [_Tree.read(meta, _meta.size), _Tree.read(meta, _meta.size + _database.size)]
 
     def _check_tree(self, tree: _Tree) -> list[_Tree]:
-        """Check the pages of one tree; return the trees among its values."""
+        """Check the pages of one tree; return its subdatabases."""
         inner: list[_Tree] = []
         level, seen = [] if tree.root == _NO_PAGE else [tree.root], 0
         for depth in range(tree.depth, 0, -1):
@@ -106,10 +106,10 @@ class _File:
                     inner += self._check_leaf(number)
             seen += len(level)
             if seen > tree.pages:
-                raise PageDamaged(tree.root, f"has more than its {tree.pages} pages below it")
+                raise PageDamaged(tree.root, f"is the root of more than {tree.pages} pages")
             level = below
         if seen != tree.pages:
-            raise PageDamaged(tree.root, f"has {seen} of its {tree.pages} pages below it")
+            raise PageDamaged(tree.root, f"is the root of {seen} pages; expected {tree.pages}")
         return inner
 
     def _page(self, number: int, kind: int) -> memoryview:
@@ -117,18 +117,18 @@ class _File:
         page = self._read(number, self._page_bytes)
         found, _, flags, lower, upper = _page_header.unpack_from(page)
         if found != number or flags & _KINDS != kind:
-            raise PageDamaged(number, f"says that it is page {found} of kind {flags & _KINDS}")
+            raise PageDamaged(number, f"has the header of page {found}, type {flags & _KINDS}")
         if not _HEADER_BYTES < lower <= upper <= len(page) or lower % 2 or upper % 2:
-            raise PageDamaged(number, f"has its free space from {lower} to {upper}")
+            raise PageDamaged(number, f"has invalid free space bounds {lower} and {upper}")
         return page
 
     def _read(self, number: int, size: int, *, pages: int = 1) -> memoryview:
         """Read `size` bytes of the first of `pages` pages, all of which must exist."""
         end = (number + pages) * self._page_bytes
         if not 1 < number <= number + pages - 1 <= self._last:
-            raise PageDamaged(number, f"is not one of the file's {self._last + 1}")
+            raise PageDamaged(number, f"is out of range: the file has {self._last + 1} pages")
         if end > self._size:
-            raise PageDamaged(number, f"is missing: the file is cut short at {self._size} bytes")
+            raise PageDamaged(number, f"is missing: the file is truncated at {self._size} bytes")
         return memoryview(os.pread(self._descriptor, size, number * self._page_bytes))
 
     def _nodes(self, number: int, page: memoryview) -> tuple[memoryview, list[int]]:
@@ -138,7 +138,7 @@ class _File:
         nodes = [offset >> 1 for offset in words[_HEADER_BYTES // 2 : lower // 2].tolist()]
         are_even = not page[_HEADER_BYTES:lower:2].tobytes().translate(None, _EVEN)
         if not are_even or 2 * min(nodes) < upper or 2 * max(nodes) > len(page) - _NODE_BYTES:
-            raise PageDamaged(number, "has an entry outside of its entries")
+            raise PageDamaged(number, "has an invalid node offset")
         return words, nodes
 
     def _children(self, number: int) -> list[int]:
@@ -146,11 +146,11 @@ class _File:
         page = self._page(number, _BRANCH)
         words, nodes = self._nodes(number, page)
         if max([2 * node + words[node + 3] for node in nodes]) > len(page) - _NODE_BYTES:
-            raise PageDamaged(number, "has a key that goes beyond it")
+            raise PageDamaged(number, "has a key that extends past the end of the page")
         return [words[node] | words[node + 1] << 16 | words[node + 2] << 32 for node in nodes]
 
     def _check_leaf(self, number: int) -> list[_Tree]:
-        """Check a leaf page and its large values; return the trees in it."""
+        """Check a leaf page and its overflow pages; return its subdatabases."""
         page = self._page(number, _LEAF)
         words, nodes = self._nodes(number, page)
         special = [node for node in nodes if words[node + 2] or words[node + 1]]
@@ -159,13 +159,13 @@ class _File:
                 2 * node + words[node] + words[node + 3] for node in nodes if not words[node + 2]
             ]
             if max(ends) > len(page) - _NODE_BYTES:
-                raise PageDamaged(number, "has an entry that goes beyond it")
+                raise PageDamaged(number, "has a node that extends past the end of the page")
         return [tree for node in special for tree in self._check_special(number, page, words, node)]
 
     def _check_special(
         self, number: int, page: memoryview, words: memoryview, node: int
     ) -> list[_Tree]:
-        """Check an entry whose value is a tree, which is returned, or has its own pages."""
+        """Check a node whose value is in overflow pages or is a subdatabase, which is returned."""
         size, flags = words[node] | words[node + 1] << 16, words[node + 2]
         value = 2 * node + _NODE_BYTES + words[node + 3]
         if flags == _BIG_DATA and value + _number.size <= len(page):
@@ -173,14 +173,16 @@ class _File:
             return []
         if flags == _SUB_DATABASE and size == _database.size and value + size <= len(page):
             return [_Tree.read(page, value)]
-        raise PageDamaged(number, f"has an entry of kind {flags} and {size} bytes")
+        raise PageDamaged(number, f"has an invalid node with flags {flags} and {size} bytes")
 
     def _check_overflow(self, number: int, size: int) -> None:
-        """Check the pages of one large value."""
+        """Check the overflow pages of one large value."""
         header = self._read(number, _HEADER_BYTES)
         found, _, flags, pages = _overflow_header.unpack_from(header)
         if found != number or flags & _KINDS != _OVERFLOW:
-            raise PageDamaged(number, f"says that it is page {found} of kind {flags & _KINDS}")
+            raise PageDamaged(number, f"has the header of page {found}, type {flags & _KINDS}")
         if _HEADER_BYTES + size > pages * self._page_bytes:
-            raise PageDamaged(number, f"has {pages} pages for a value of {size} bytes")
+            raise PageDamaged(
+                number, f"has only {pages} overflow pages for a value of {size} bytes"
+            )
         self._read(number, 0, pages=pages)

@@ -1,4 +1,4 @@
-"""The position of a backend in the log, stored in META in the same batch as the entry's changes."""
+"""The log position of a backend, stored in META in the same batch as the entry's changes."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ CONF_STATE_KEY: Final = b"confState"
 
 
 def position_in(store: Rows) -> raftpb.SnapshotMetadata:
-    """Return the last entry applied to a store, and the configuration after it.
+    """Return the last entry applied to a store, and the configuration after that entry.
 
-    Raises ValueError if it does not say.
+    Raises ``ValueError`` if the store does not record them.
     """
     keys = (CONSISTENT_INDEX_KEY, TERM_KEY, CONF_STATE_KEY)
     index, term, conf_state = (store.get(Bucket.META, key) for key in keys)
     if index is None or term is None or conf_state is None:
-        raise ValueError("does not say which entry it ends with")
+        raise ValueError("does not record its last applied log entry")
     return raftpb.SnapshotMetadata(
         index=int.from_bytes(index, "big"),
         term=int.from_bytes(term, "big"),
@@ -35,9 +35,9 @@ def position_in(store: Rows) -> raftpb.SnapshotMetadata:
 
 
 def position_of(path: Path) -> raftpb.SnapshotMetadata:
-    """Return the position of a copy of a backend.
+    """Return the log position of a backend copy.
 
-    Blocks; may run in any thread. Raises ``BackendError``.
+    Blocks, and may run in any thread. Raises ``BackendError``.
     """
     with ReadOnlyBackend(path) as copy:
         try:

@@ -11,7 +11,7 @@ from ..mvcc.backend import Bucket
 
 Row: TypeAlias = tuple[bytes, bytes]
 Change: TypeAlias = tuple[bytes, bytes | None]
-"""A key and its new value; None: the key is deleted."""
+"""A key and its new value, or None for a deletion."""
 
 
 class Changes(dict[bytes, bytes | None]):
@@ -83,7 +83,7 @@ def _merged(
 
 
 def first_of(rows: Iterator[Row], limit: int, limit_bytes: int) -> list[Row]:
-    """Return at most `limit` rows, up to the one that reaches `limit_bytes`; 0: no limit."""
+    """Return at most `limit` rows, ending with the row that reaches `limit_bytes` (0: no limit)."""
     bounded = islice(rows, limit or None)
     if not limit_bytes:
         return list(bounded)

@@ -28,13 +28,13 @@ from etcd_pinwheel.server_stub.api.call import Call
 from etcd_pinwheel.server_stub.api.header import Headers
 from etcd_pinwheel.server_stub.api.snapshots import (
     BLOB_BYTES,
-    LEAST_BYTES_PER_SECOND,
-    NOT_TAKEN,
-    SNAPSHOTS_AT_A_TIME,
+    CLIENT_TOO_SLOW,
+    MAX_CONCURRENT_SNAPSHOTS,
+    MIN_BYTES_PER_SECOND,
     STALLED_SECONDS,
     TOO_MANY_SNAPSHOTS,
-    Allowance,
     Snapshots,
+    StallBudget,
 )
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.store import Store
@@ -205,18 +205,19 @@ async def test_the_number_of_copies_for_snapshots_is_limited(
     monkeypatch.setattr(served.member.backend, "write_to", counted)
     serve = served.methods[rpcs.MAINTENANCE_SNAPSHOT.path].serve
     streams = [
-        serve(rpcs.MAINTENANCE_SNAPSHOT.request(), Call({})) for _ in range(SNAPSHOTS_AT_A_TIME + 1)
+        serve(rpcs.MAINTENANCE_SNAPSHOT.request(), Call({}))
+        for _ in range(MAX_CONCURRENT_SNAPSHOTS + 1)
     ]
     for stream in streams[:-1]:
         await anext(stream)
     late = asyncio.create_task(anext(streams[-1]))
     await asyncio.sleep(0)
     async with served.member.backend_file:  # nobody makes a copy
-        assert len(copied) == SNAPSHOTS_AT_A_TIME
+        assert len(copied) == MAX_CONCURRENT_SNAPSHOTS
     await streams[0].aclose()
     async with asyncio.timeout(PATIENCE_SECONDS):
         assert (await late).blob
-    assert len(copied) == SNAPSHOTS_AT_A_TIME + 1
+    assert len(copied) == MAX_CONCURRENT_SNAPSHOTS + 1
     for stream in streams:
         await stream.aclose()
 
@@ -229,7 +230,7 @@ async def test_a_stalled_client_loses_its_snapshot(served: Served) -> None:
     def asked() -> AsyncIterator[Any]:
         return impatient.Snapshot(rpcs.MAINTENANCE_SNAPSHOT.request(), Call({}))
 
-    stalled = [asked() for _ in range(SNAPSHOTS_AT_A_TIME)]
+    stalled = [asked() for _ in range(MAX_CONCURRENT_SNAPSHOTS)]
     for stream in stalled:
         assert (await anext(stream)).remaining_bytes
     async with asyncio.timeout(PATIENCE_SECONDS):
@@ -237,24 +238,24 @@ async def test_a_stalled_client_loses_its_snapshot(served: Served) -> None:
     for stream in stalled:
         with pytest.raises(Refused) as caught:
             await anext(stream)
-        assert caught.value.refusal is NOT_TAKEN
+        assert caught.value.refusal is CLIENT_TOO_SLOW
 
 
 @pytest.mark.parametrize(
     ("bytes_per_second", "is_taken"),
-    [(0.9 * LEAST_BYTES_PER_SECOND, False), (1.1 * LEAST_BYTES_PER_SECOND, True)],
+    [(0.9 * MIN_BYTES_PER_SECOND, False), (1.1 * MIN_BYTES_PER_SECOND, True)],
 )
 @pytest.mark.parametrize("pieces_at_once", [1, 16])
 def test_a_client_may_stall_but_not_be_too_slow(
     bytes_per_second: float, pieces_at_once: int, *, is_taken: bool
 ) -> None:
-    allowance = Allowance(STALLED_SECONDS)
+    budget = StallBudget(STALLED_SECONDS)
     pause_seconds = pieces_at_once * BLOB_BYTES / bytes_per_second
     seconds: list[float] = []
     for piece in range(10_000):
         waited_seconds = 0 if piece % pieces_at_once else pause_seconds
-        seconds.append(allowance.seconds - waited_seconds)
-        allowance.taken(BLOB_BYTES, waited_seconds)
+        seconds.append(budget.seconds - waited_seconds)
+        budget.record(BLOB_BYTES, waited_seconds)
     assert max(seconds) <= STALLED_SECONDS
     assert (min(seconds) > 0) is is_taken
 
@@ -279,7 +280,7 @@ async def test_a_client_that_stalls_all_the_time_loses_its_snapshot(
     assert (await piece_after(0.9 * STALLED_SECONDS)).blob
     with pytest.raises(Refused) as caught:
         await piece_after(0.9 * STALLED_SECONDS)
-    assert caught.value.refusal is NOT_TAKEN
+    assert caught.value.refusal is CLIENT_TOO_SLOW
 
 
 async def test_waiting_for_a_snapshot_times_out(served: Served) -> None:
@@ -288,7 +289,7 @@ async def test_waiting_for_a_snapshot_times_out(served: Served) -> None:
     def asked() -> AsyncIterator[Any]:
         return snapshots.Snapshot(rpcs.MAINTENANCE_SNAPSHOT.request(), Call({}))
 
-    streams: list[Any] = [asked() for _ in range(SNAPSHOTS_AT_A_TIME)]
+    streams: list[Any] = [asked() for _ in range(MAX_CONCURRENT_SNAPSHOTS)]
     for stream in streams:
         await anext(stream)
     with pytest.raises(Refused) as caught:

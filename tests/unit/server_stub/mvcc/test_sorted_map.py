@@ -14,7 +14,7 @@ STEPS = st.lists(st.tuples(st.sampled_from(["set", "add", "delete"]), KEYS), max
 
 def filled(steps: list[tuple[str, bytes]]) -> tuple[SortedMap[int], dict[bytes, int]]:
     """Carry out the steps on a mapping with small leaves, and on a dictionary."""
-    made: SortedMap[int] = SortedMap(largest_leaf=4)
+    made: SortedMap[int] = SortedMap(max_leaf_keys=4)
     model: dict[bytes, int] = {}
     for number, (step, key) in enumerate(steps):
         if step == "set":
@@ -59,7 +59,7 @@ def test_ranges(steps: list[tuple[str, bytes]], first: bytes, end: bytes | None)
 
 
 def test_counts_over_many_leaves_follow_changes() -> None:
-    made: SortedMap[int] = SortedMap(largest_leaf=4)
+    made: SortedMap[int] = SortedMap(max_leaf_keys=4)
     for number in range(200):
         made[b"%03d" % number] = 0
         assert made.count(b"007") == max(number - 6, 0)
@@ -69,7 +69,7 @@ def test_counts_over_many_leaves_follow_changes() -> None:
 
 
 def test_leaves_are_joined_when_keys_are_gone() -> None:
-    made: SortedMap[int] = SortedMap(largest_leaf=8)
+    made: SortedMap[int] = SortedMap(max_leaf_keys=8)
     keys = [b"%04d" % number for number in range(1000)]
     for key in keys:
         made[key] = 0
@@ -80,7 +80,7 @@ def test_leaves_are_joined_when_keys_are_gone() -> None:
 
 
 def test_no_leaf_stays_empty_behind_keys_that_count_down() -> None:
-    made: SortedMap[int] = SortedMap(largest_leaf=8)
+    made: SortedMap[int] = SortedMap(max_leaf_keys=8)
     for number in range(1000, 0, -1):
         made[b"%04d" % number] = 0
         if number <= 980:

@@ -395,7 +395,7 @@ def test_the_interpreter_exits_before_the_backend_is_closed(backend: LmdbBackend
     backend.put(Bucket.KEY, b"k", b"v")
     backend._writer.shutdown()
     backend.start_commit()
-    with pytest.raises(BackendError, match="no longer commits: cannot schedule"):
+    with pytest.raises(BackendError, match="cannot commit: cannot schedule"):
         backend.put(Bucket.KEY, b"l", b"v")
     assert backend.get(Bucket.KEY, b"k") == b"v"
     backend.abandon()

@@ -28,7 +28,7 @@ def backend(path: Path) -> Iterator[LmdbBackend]:
 def test_a_file_of_another_program(path: Path) -> None:
     path.parent.mkdir(parents=True)
     path.write_bytes(b"not a backend at all\n" * 1_000)
-    with pytest.raises(BackendError, match=f"{path}: cannot be opened: not a backend"):
+    with pytest.raises(BackendError, match=f"{path}: cannot be opened: not a bundled server"):
         LmdbBackend(path)
     assert path.read_bytes() == b"not a backend at all\n" * 1_000
 
@@ -68,7 +68,7 @@ def test_a_file_cut_short(path: Path) -> None:
         backend.put(Bucket.KEY, b"%d" % number, b"x" * 1_000)
     backend.close()
     os.truncate(path, path.stat().st_size - 50 * 4_096)
-    with pytest.raises(BackendError, match="is cut short"):
+    with pytest.raises(BackendError, match="is truncated"):
         LmdbBackend(path)
 
 
