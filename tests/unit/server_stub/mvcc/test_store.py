@@ -178,6 +178,30 @@ def test_a_compaction_is_resumed_after_a_crash(tmp_path: Path) -> None:
     backend.close()
 
 
+def test_a_compaction_that_deleted_in_key_order_is_resumed() -> None:
+    """Release 68782b6 deletes key by key, so its crash leaves gaps all over the revisions."""
+    finished, interrupted = (Store(MemoryBackend(), Lessor(2)) for _ in range(2))
+    for store in (finished, interrupted):
+        for number in range(60):
+            put(store, b"%d" % (number * 3 % 7))
+            with store.write() as txn:
+                txn.delete_range(b"%d" % (number % 11), b"")
+    main = finished.revision - 10
+    finish(finished.compact(main).step)
+    interrupted.compact(main)
+    expected, backend = finished._backend.range(Bucket.KEY, b""), interrupted._backend
+    obsolete = [row for row in backend.range(Bucket.KEY, b"") if row not in expected]
+    obsolete.sort(key=lambda row: KeyValue.FromString(row[1]).key)
+    for row, _ in obsolete[: len(obsolete) // 2]:
+        backend.delete(Bucket.KEY, row)
+    resumed = Store(backend, Lessor(2))
+    assert resumed.hash_by_revision() == finished.hash_by_revision()
+    assert resumed.unfinished_compaction is not None
+    finish(resumed.unfinished_compaction.step)
+    assert backend.range(Bucket.KEY, b"") == expected
+    resumed._check()
+
+
 def check_resumed(backend: LmdbBackend, main: int, expected: list[int]) -> None:
     """Open the data after a crash, finish the compaction, and compare hashes before and after."""
     for _ in range(2):
