@@ -10,7 +10,7 @@ from matplotlib.axes import Axes
 
 from benchmarks import pages
 from benchmarks.cluster import tables
-from benchmarks.cluster.run import GROWTH, Load, Plan, growth_row
+from benchmarks.cluster.run import CROWD, GROWTH, Load, Plan, growth_row
 from benchmarks.cluster.samples import Samples
 from benchmarks.cluster.sides import ETCD, OURS
 from benchmarks.report import counted, number, span
@@ -35,7 +35,10 @@ def summary(samples: Samples, plan: Plan, etcd_version: str) -> str:
 def blocks(samples: Samples, plan: Plan, facts: Mapping[str, str]) -> dict[str, str]:
     """Return the page's generated text by topic."""
     speed = tables.speed_table("Throughput and latency", samples, tables.labels(plan))
-    note = f"Medians of {counted(plan.rounds, 'round')}. A plain get is linearizable."
+    rounds = f"{counted(plan.rounds, 'round')} of {plan.seconds:g} s"
+    note = f"Medians of {rounds}. A plain get is linearizable."
+    crowded = {load.row: load.label for load in plan.loads if load.callers == CROWD}
+    costs = tables.cost_table("CPU time per request (µs)", samples, crowded)
     shown = [
         replace(speed, note=note),
         tables.store_size_table(samples, plan),
@@ -43,6 +46,7 @@ def blocks(samples: Samples, plan: Plan, facts: Mapping[str, str]) -> dict[str, 
     ]
     return {
         "server-summary": summary(samples, plan, facts["etcd"]),
+        "cluster-cpu": costs.markdown(),
         **pages.blocks("cluster", facts, shown),
     }
 

@@ -40,6 +40,11 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     )
     parser.add_argument("--no-peers", action="store_true", help="skip third-party clients")
     parser.add_argument(
+        "--no-clients",
+        action="store_true",
+        help="compare only the servers (under a minute); --write-docs then updates only server.md",
+    )
+    parser.add_argument(
         "--write-docs",
         action="store_true",
         help="update client.md, its chart and server.md in docs/benchmarks",
@@ -57,6 +62,14 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
 def plan_of(options: argparse.Namespace) -> Plan:
     """Return the full or the quick plan with the options applied."""
     plan = QUICK if options.quick else FULL
+    plan = replace(
+        plan,
+        rounds=options.rounds or plan.rounds,
+        seconds=options.seconds or plan.seconds,
+        servers=options.servers or plan.servers,
+    )
+    if options.no_clients:
+        return replace(plan, callers=(), runtimes=(), has_go=False)
     first, *others = options.policies
     runtimes = {
         runtime.name: replace(
@@ -70,12 +83,9 @@ def plan_of(options: argparse.Namespace) -> Plan:
         )
         for runtime in plan.runtimes
     }
-    return Plan(
-        rounds=options.rounds or plan.rounds,
-        seconds=options.seconds or plan.seconds,
-        warm_up_seconds=plan.warm_up_seconds,
+    return replace(
+        plan,
         callers=options.callers or plan.callers,
-        servers=options.servers or plan.servers,
         runtimes=[runtimes[name] for name in options.runtimes or runtimes],
         has_go=not options.no_peers,
     )
@@ -90,12 +100,15 @@ def main(argv: Sequence[str] | None = None) -> int:
     turns = Turns(taken)
     facts["background load in cores"] = background_load(taken)
     facts |= bench.releases.get(GO.name, {})
-    picks = overhead.picks_us(plan.rounds)
-    sections = [
-        *lay_out(turns, plan, bench),
-        overhead.picks_table(picks),
-        hand_over.table(plan.callers, plan.rounds),
-    ]
+    picks = overhead.picks_us(plan.rounds) if plan.runtimes else {}
+    if plan.runtimes:
+        sections = [
+            *lay_out(turns, plan, bench),
+            overhead.picks_table(picks),
+            hand_over.table(plan.callers, plan.rounds),
+        ]
+    else:
+        sections = [tables.servers_table(turns, plan, WIRE)]
     report.show(console, sections)
     console.print("; ".join(f"{name}: {value}" for name, value in facts.items()))
     for what, why in bench.left_out.items():
@@ -115,10 +128,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     if options.write_docs and bench.left_out:
         console.print("the pages were not updated because a client or server was skipped")
     elif options.write_docs:
-        client, server = page.client(turns, plan, facts), page.server(turns, plan, facts)
-        console.print(f"chart: {page.draw(pages.PAGES / 'client.svg', turns, plan)}")
-        console.print(f"page: {pages.write_blocks('client', client)}")
-        console.print(f"page: {pages.write_blocks('server', server)}")
+        if plan.runtimes:
+            console.print(f"chart: {page.draw(pages.PAGES / 'client.svg', turns, plan)}")
+            console.print(f"page: {pages.write_blocks('client', page.client(turns, plan, facts))}")
+        console.print(f"page: {pages.write_blocks('server', page.server(turns, plan, facts))}")
     return 1 if bench.left_out else 0
 
 

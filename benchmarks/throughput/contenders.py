@@ -29,9 +29,9 @@ class Contender:
     """A client to measure, or one of the references ``bare`` and ``wire``."""
 
     name: str
-    """Its name in ``worker.py``; for etcd-pinwheel, ``name:policy:transport``."""
+    """The name in ``worker.py``. For etcd-pinwheel, it is ``name:policy:transport``."""
     title: str
-    """Its name in tables."""
+    """The name in tables."""
     peer: Peer | None = None
     """Another project's client, which has its own environment."""
 
@@ -42,7 +42,7 @@ class Contender:
         return Contender(f"{self.name.partition(':')[0]}:{policy}:{transport}", title)
 
     def command(self, target: str) -> list[str]:
-        """Return the command that starts it. Raises PeerUnavailable."""
+        """Return the command that starts the worker. Raises ``PeerUnavailable``."""
         if self is WIRE:
             return [sys.executable, "-m", "benchmarks.throughput.wire", target]
         if self is GO:
@@ -109,7 +109,7 @@ TASKS = Runtime(
 
 
 class WorkerFailed(Exception):
-    """A worker could not start, died or hung; the text has the last line of its output."""
+    """A worker failed to start, died or hung. The message has its last line of output."""
 
 
 class Worker:
@@ -122,7 +122,7 @@ class Worker:
         self._errors = errors
 
     def turn(self, operation: str, callers: int, seconds: float) -> dict[str, Any]:
-        """Let it take a turn; return the fields of its tally. Raises WorkerFailed."""
+        """Run one measurement, and return the fields of its tally. Raises ``WorkerFailed``."""
         assert self._process.stdin is not None
         line = json.dumps({"operation": operation, "callers": callers, "seconds": seconds})
         try:
@@ -133,7 +133,7 @@ class Worker:
         return self.answer(seconds)
 
     def answer(self, seconds: float) -> dict[str, Any]:
-        """Wait for its next line; a worker that takes much too long is killed."""
+        """Return the worker's next message. A worker that hangs is killed."""
         assert self._process.stdout is not None
         watchdog = threading.Timer(seconds + PATIENCE_SECONDS, self._process.kill)
         watchdog.start()
@@ -177,7 +177,7 @@ def working(contender: Contender, target: str) -> Iterator[Worker]:
 def stop(process: subprocess.Popen[str]) -> None:
     """Stop a worker by closing its stdin, or else kill it."""
     if process.stdin is not None:
-        # It may have died with something unsent in the pipe
+        # The worker may have died with data still buffered for its stdin
         with suppress(OSError):
             process.stdin.close()
     try:

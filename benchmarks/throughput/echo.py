@@ -1,6 +1,6 @@
-"""A bare grpc.aio server that answers empty calls: the most that grpcio lets a Python server do.
+"""A grpc.aio server for empty calls: the upper bound for a Python server on grpcio.
 
-``python -m benchmarks.throughput.echo`` prints its port and serves until its stdin ends.
+``python -m benchmarks.throughput.echo`` prints its port and serves until its stdin closes.
 """
 
 from __future__ import annotations

@@ -60,7 +60,7 @@ REPLIES = {
 
 
 class InstantConnection:
-    """Answers every call at once; only serializes and parses messages, as transports do."""
+    """A stub that responds immediately. Like a transport, it serializes and parses messages."""
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         parse = rpc.reply.FromString
@@ -74,7 +74,7 @@ class InstantConnection:
 
 
 class InstantAioConnection(InstantConnection):
-    """The same for asyncio."""
+    """The instant stub for asyncio."""
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         answer = super().unary(rpc)
@@ -86,7 +86,7 @@ class InstantAioConnection(InstantConnection):
 
 
 class InstantRuntime(SyncRuntime):
-    """The runtime of threads without a network."""
+    """The blocking runtime, without a network."""
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         connect(subchannel, InstantConnection(), changed)
@@ -106,7 +106,7 @@ class InstantRuntime(SyncRuntime):
 
 
 class InstantAioRuntime(AsyncRuntime):
-    """The runtime of asyncio without a network."""
+    """The asyncio runtime, without a network."""
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         connect(subchannel, InstantAioConnection(), changed)
@@ -186,7 +186,7 @@ def measure() -> list[tuple[str, float, float]]:
 
 
 def fastest(rounds: list[list[tuple[str, float, float]]]) -> list[tuple[str, float, float]]:
-    """Return the least of each number over the rounds."""
+    """Return the minimum of each result over the rounds."""
     return [
         (names[0], min(bare), min(ours))
         for names, bare, ours in (zip(*rows, strict=True) for rows in zip(*rounds, strict=True))

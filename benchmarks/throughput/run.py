@@ -1,4 +1,4 @@
-"""A run: the order of the turns, and what could not be measured."""
+"""The plan of a run, and the runner that takes its measurements."""
 
 from __future__ import annotations
 
@@ -35,11 +35,11 @@ CROWD = 128
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """How much is measured. A round has every cell once."""
+    """The workloads, and how long and how often each runs. A round measures every cell once."""
 
     rounds: int
     seconds: float
-    """Of one turn."""
+    """The duration of one measurement."""
     warm_up_seconds: float
     callers: Sequence[int] = (1, 32, CROWD)
     operations: Sequence[str] = ("put", "get")
@@ -66,7 +66,7 @@ class Plan:
             yield from self.crowds(operation)
 
     def crowds(self, operation: str) -> Iterator[Cell]:
-        """Yield the turns that compare servers: the same load, right after one another."""
+        """Yield the turns that compare servers under the same load, back to back."""
         for load in (WIRE, BARE_AIO):
             for server in (ECHO,) if operation == "echo" else self.servers:
                 yield Cell(SERVERS, server, load.name, operation, CROWD)
@@ -83,10 +83,10 @@ class Bench:
     servers: dict[str, Server] = field(default_factory=dict)
     workers: dict[tuple[str, str], Worker] = field(default_factory=dict)
     left_out: dict[str, str] = field(default_factory=dict)
-    """What could not be measured, and why."""
+    """The skipped clients and servers, with the reasons."""
 
     def start(self, plan: Plan, stack: ExitStack) -> None:
-        """Start everything; ``stack`` stops it. What fails to start is left out."""
+        """Start all servers and workers on ``stack``. Any that fail to start are skipped."""
         for name in (*plan.servers, ECHO):
             try:
                 server = stack.enter_context(servers.START[name]())
@@ -110,7 +110,7 @@ class Bench:
             self.workers[server.name, contender.name] = worker
 
     def run(self, plan: Plan, done: Callable[[], None]) -> Iterator[Turn]:
-        """Run every turn of the plan; ``done`` is called after each, even if it was left out."""
+        """Run every turn of the plan, calling ``done`` after each, even if it was skipped."""
         for number in range(plan.rounds):
             for cell in plan.cells(number):
                 if turn := self._turn(cell, number, plan):
@@ -148,5 +148,5 @@ class Bench:
 
     @property
     def releases(self) -> Mapping[str, Mapping[str, str]]:
-        """The releases of the libraries that each client uses."""
+        """The library versions that each client uses."""
         return {name: worker.releases for (_, name), worker in self.workers.items()}

@@ -1,4 +1,4 @@
-"""The servers that are measured: processes on this machine with temporary data."""
+"""The servers under test: local processes with temporary data directories."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ETCD, OURS, ECHO = "etcd", "etcd-pinwheel", "grpc.aio echo"
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """A process that answers calls."""
+    """A running server process."""
 
     name: str
     target: str
@@ -28,34 +28,34 @@ class Server:
     process: psutil.Process
 
     def cpu_seconds(self) -> float:
-        """User and system time so far, all threads."""
+        """Return the user and system time of all threads so far."""
         times = self.process.cpu_times()
         return float(times.user + times.system)
 
 
 def machine_cpu_seconds() -> float:
-    """Return how long all cores together have been busy since the machine started."""
+    """Return the total CPU time of all cores since boot."""
     times = psutil.cpu_times()
     return float(sum(times) - times.idle - getattr(times, "iowait", 0.0))
 
 
 @contextmanager
 def etcd() -> Iterator[Server]:
-    """Run the real etcd, one member."""
+    """Run a single etcd member."""
     with LocalMember(binary=etcd_binary()) as member:
         yield Server(ETCD, member.endpoint, psutil.Process(member.pid))
 
 
 @contextmanager
 def ours() -> Iterator[Server]:
-    """Run our server, one member."""
+    """Run a single member of the bundled server."""
     with LocalMember() as member:
         yield Server(OURS, member.endpoint, psutil.Process(member.pid))
 
 
 @contextmanager
 def echo() -> Iterator[Server]:
-    """Run the bare grpc.aio server that answers empty calls."""
+    """Run the grpc.aio server for empty calls."""
     process = subprocess.Popen(
         [sys.executable, "-m", "benchmarks.throughput.echo"],
         stdin=subprocess.PIPE,

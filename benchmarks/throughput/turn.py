@@ -16,14 +16,14 @@ Item = TypeVar("Item")
 
 
 def rotated(contenders: Sequence[Item], by: int) -> Sequence[Item]:
-    """Return the contenders in the order of a round: each begins one, so that none profits."""
+    """Return the contenders in a round's order. They take turns going first, to avoid bias."""
     at = by % len(contenders)
     return (*contenders[at:], *contenders[:at])
 
 
 @dataclass(frozen=True, slots=True)
 class Cell:
-    """What a turn measures, and in which comparison: of ``clients`` or of ``servers``."""
+    """The subject of a turn, within the comparison of ``clients`` or of ``servers``."""
 
     comparison: str
     server: str
@@ -34,7 +34,7 @@ class Cell:
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """One contender's measured time on one server."""
+    """One measurement of one contender against one server."""
 
     cell: Cell
     round: int
@@ -42,10 +42,10 @@ class Turn:
     failed: int
     seconds: float
     cpu_seconds: float
-    """Of the client's process, all threads, user and system."""
+    """The user and system time of the client process, on all threads."""
     server_cpu_seconds: float
     others_cores: float = 0.0
-    """How many cores were busy with other things."""
+    """The number of cores that other processes used."""
     error: str = ""
 
     @property
@@ -54,17 +54,17 @@ class Turn:
 
     @property
     def cpu_us(self) -> float:
-        """CPU time of the client, in microseconds a call."""
+        """The client's CPU time per request, in microseconds."""
         return self.cpu_seconds / self.calls * 1e6
 
     @property
     def server_cpu_us(self) -> float:
-        """CPU time of the server, in microseconds a call."""
+        """The server's CPU time per request, in microseconds."""
         return self.server_cpu_seconds / self.calls * 1e6
 
     @property
     def valid(self) -> bool:
-        """Whether it measured calls that worked."""
+        """Whether the turn measured successful requests."""
         return self.calls > 0 and not self.failed
 
 

@@ -1,13 +1,12 @@
-"""A light load generator, which writes gRPC's frames itself and leaves the processor to the server.
+"""A load generator that writes raw gRPC frames, leaving the CPU to the server.
 
-A Python client needs as much time for a call as a server, so a server measured by one is measured
-together with it. This load generator makes one kind of unary call in a turn: requests are
-serialized beforehand, answers are recognised by their frames, and a call costs a few microseconds.
-It is no client: it sends no deadline, ignores flow control because it stays far below its limits,
-and raises an error for everything that it does not expect.
+A Python gRPC client uses as much CPU time per request as the server, which would distort the
+result. This generator serializes its requests in advance and recognizes responses by their frames,
+so a request costs a few microseconds. It is not a general client. It sends no deadline, stays far
+below the flow control limits instead of tracking them, and raises an error for anything unexpected.
 
-Takes the turns of :mod:`benchmarks.throughput.worker`: ``python -m benchmarks.throughput.wire
-HOST:PORT``.
+Run it as ``python -m benchmarks.throughput.wire HOST:PORT``. It uses the stdin protocol of
+:mod:`benchmarks.throughput.worker`.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ from etcd_pinwheel.protos.rpcs import (
 )
 
 CONNECTIONS = 4
-"""The callers share so many connections, like those of a few client processes."""
+"""The number of connections that the callers share, as a few client processes would."""
 MAX_SENT_BYTES = 48 * 1024
 """Limit for one burst on a connection, below every server's flow control window."""
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -48,28 +47,28 @@ NO_ERROR = bytes(4)
 WINDOW = 2**31 - 1
 """The flow control window; a turn never fills it."""
 HEAD = struct.Struct(">HBBBI")
-"""A frame's head: length (16 + 8 bits), type, flags, stream."""
+"""A frame header: length (16 + 8 bits), type, flags and stream ID."""
 SERIALIZABLE_GET, LEASE_GRANT, KEEP_ALIVE = "serializable get", "lease grant", "keep-alive"
 
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """A call that is made with one key after another."""
+    """An RPC that is sent for each key in turn."""
 
     path: str
     message: Callable[[bytes], bytes]
     """Returns the request for a key."""
-    least_reply_bytes: int = 5
+    min_reply_bytes: int = 5
     """The length of the shortest possible response."""
 
 
 def put_of(size: int) -> str:
-    """Return the name of the puts with values of so many bytes."""
+    """Return the name of the put workload with values of `size` bytes."""
     return "put" if size == len(VALUE) else f"put of {size} bytes"
 
 
 def lease_of(key: bytes) -> int:
-    """Return the id of the lease that is kept alive for a key of the load."""
+    """Return the ID of the lease that the keep-alive workload renews for `key`."""
     return KEYS.index(key) + 1
 
 
@@ -87,7 +86,7 @@ def _get(*, serializable: bool) -> Operation:
 
 
 VALUE_SIZES = (len(VALUE), 1024, 10240)
-"""No larger, so that a request fits into one frame."""
+"""Value sizes in bytes, small enough for a request to fit in one frame."""
 OPERATIONS = {
     **{put_of(size): _put(size) for size in VALUE_SIZES},
     "get": _get(serializable=False),
@@ -121,7 +120,7 @@ def requests(operation: str) -> Mapping[bytes, bytes]:
 
 @dataclass(slots=True)
 class Trailers:
-    """Decodes header blocks; caches them until HPACK's dynamic table changes."""
+    """A header block decoder that caches its results until HPACK's dynamic table changes."""
 
     decoder: Decoder = field(default_factory=Decoder)
     known: dict[bytes, dict[bytes, bytes]] = field(default_factory=dict)
@@ -153,7 +152,7 @@ class Connection:
         self.stopping = False
         self.latencies_seconds: list[float] = []
         self._sent_at: dict[int, float] = {}
-        self._least_reply_bytes = OPERATIONS[operation].least_reply_bytes
+        self._min_reply_bytes = OPERATIONS[operation].min_reply_bytes
         messages = requests(operation)
         self._messages = (messages[key] for key in keys_from(callers.start, callers_in_all))
         self._trailers = Trailers()
@@ -187,20 +186,20 @@ class Connection:
         )
 
     def ready(self) -> None:
-        """Read from the socket, and send a request for every answer."""
-        came = self.socket.recv(1 << 18)
-        if not came:
+        """Read from the socket, and send a new request for every response."""
+        received = self.socket.recv(1 << 18)
+        if not received:
             raise Unexpected("the server closed the connection")
-        answers, control = self._read(self._unread + came)
-        self.in_flight -= answers
-        self.calls += answers
-        requests = () if self.stopping else (self._request() for _ in range(answers))
+        responses, control = self._read(self._unread + received)
+        self.in_flight -= responses
+        self.calls += responses
+        requests = () if self.stopping else (self._request() for _ in range(responses))
         if sending := b"".join((*control, *requests)):
             self.socket.sendall(sending)
 
     def _read(self, data: bytes) -> tuple[int, list[bytes]]:
-        """Return the number of answers in the data, and the control frames to send back."""
-        at, end, answers, now = 0, len(data), 0, time.perf_counter()
+        """Return the number of responses in `data`, and the control frames to send back."""
+        at, end, responses, now = 0, len(data), 0, time.perf_counter()
         control: list[bytes] = []
         while at + 9 <= end:
             high, low, kind, flags, stream = HEAD.unpack_from(data, at)
@@ -211,7 +210,7 @@ class Connection:
                 self.reply_bytes += after - at - 9
             elif kind == HEADERS:
                 if self._headers(data[at + 9 : after], flags):
-                    answers += 1
+                    responses += 1
                     self.latencies_seconds.append(now - self._sent_at.pop(stream))
             elif kind in (PING, SETTINGS) and not flags & ACK:
                 control.append(frame(kind, ACK, 0, data[at + 9 : after] if kind == PING else b""))
@@ -221,7 +220,7 @@ class Connection:
                 raise Unexpected(f"frame of type {kind}: {data[at + 9 : after]!r}")
             at = after
         self._unread = data[at:]
-        return answers, control
+        return responses, control
 
     def _headers(self, block: bytes, flags: int) -> bool:
         headers = self._trailers.read(block)
@@ -235,14 +234,14 @@ class Connection:
 
     def check(self) -> None:
         """Raise Unexpected if the responses were too short."""
-        if self.reply_bytes < self.calls * self._least_reply_bytes:
-            raise Unexpected(f"{self.calls} answers in {self.reply_bytes} bytes")
+        if self.reply_bytes < self.calls * self._min_reply_bytes:
+            raise Unexpected(f"{self.calls} responses in {self.reply_bytes} bytes")
 
 
 def take_turn(target: str, operation: str, callers: int, seconds: float, token: str = "") -> Tally:
-    """Keep so many calls in flight for so long; each caller makes at least one call.
+    """Keep `callers` requests in flight for `seconds`. Each caller sends at least one.
 
-    ``token`` is of the user who calls; none if it is empty.
+    ``token`` is the auth token to send, if any.
     """
     tally = Tally()
     share = max(1, min(callers // CONNECTIONS, MAX_SENT_BYTES // len(requests(operation)[KEYS[0]])))
@@ -271,7 +270,7 @@ def take_turn(target: str, operation: str, callers: int, seconds: float, token: 
 
 
 def pump(selector: selectors.BaseSelector, connections: list[Connection], until: float) -> None:
-    """Serve the connections until the turn is over and the last calls are answered."""
+    """Drive the connections until the turn is over and the last response has arrived."""
     while any(connection.in_flight for connection in connections):
         ready = selector.select(timeout=5.0)
         if not ready:

@@ -1,12 +1,12 @@
-"""One client in its own interpreter: takes turns from stdin and measures itself.
+"""The worker process, which runs one client and measures it.
 
-It runs as a script by its path, because another client's environment has neither this repository
-nor our package. So it imports only the client that it measures. Usage: ``worker.py CLIENT
-HOST:PORT``, followed by the policy and the transport for our client.
+It runs as a script, because other clients' environments contain neither this repository nor
+etcd-pinwheel. It imports only the client that it measures. Usage: ``worker.py CLIENT HOST:PORT``,
+followed by the policy and the transport for etcd-pinwheel.
 
-Both directions have one JSON object per line. A turn is ``{"operation": "put", "callers": 32,
-"seconds": 0.5}`` and the reply has the fields of :class:`Tally`. The worker's first line has the
-releases that are measured. It ends with stdin.
+stdin and stdout carry one JSON object per line. A turn is ``{"operation": "put", "callers": 32,
+"seconds": 0.5}``, and its response has the fields of :class:`Tally`. The worker's first line lists
+the library versions. The worker exits when stdin closes.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ from itertools import cycle, islice
 from typing import Any
 
 KEYS = tuple(b"benchmark/throughput/%04d" % number for number in range(1000))
-"""The keys to put and get; so many that callers rarely use the same one."""
+"""The keys to put and get. There are enough that callers rarely use the same one."""
 VALUE = b"v" * 64
 DEADLINE_SECONDS = 5.0
-"""For every call, if the client supports deadlines."""
+"""The timeout of every request, if the client supports deadlines."""
 FAILURES_ALLOWED = 20
 """A turn with more failures is stopped, since it measures nothing."""
 
@@ -64,7 +64,7 @@ class Tally:
 
 
 def keys_from(caller: int, callers: int) -> Iterator[bytes]:
-    """Cycle through the keys; each caller starts at another one."""
+    """Cycle through the keys. Each caller starts at a different one."""
     return islice(cycle(KEYS), caller * len(KEYS) // callers, None)
 
 
@@ -260,7 +260,7 @@ ASYNCIO: dict[str, Callable[..., AbstractAsyncContextManager[Operations]]] = {
 
 
 def take_turn(operation: Operation, callers: int, seconds: float) -> Tally:
-    """Let threads call as fast as they can, for so long."""
+    """Send requests from threads as fast as possible for the duration of the turn."""
     tally = Tally()
     counts = [0] * callers
     start = threading.Barrier(callers + 1)
@@ -292,7 +292,7 @@ def take_turn(operation: Operation, callers: int, seconds: float) -> Tally:
 
 
 async def take_turn_aio(operation: Operation, callers: int, seconds: float) -> Tally:
-    """Let tasks call as fast as they can, for so long."""
+    """Send requests from tasks as fast as possible for the duration of the turn."""
     tally = Tally()
 
     async def call(caller: int) -> int:

@@ -106,6 +106,12 @@ def test_a_partial_run_cannot_write_the_pages(
     assert "--write-docs requires" in capsys.readouterr().err
 
 
+def test_a_run_without_clients_only_compares_the_servers() -> None:
+    plan = throughput.plan_of(throughput.arguments(["--no-clients", "--write-docs"]))
+    assert {cell.server for cell in plan.cells(0)} == {ETCD, OURS, ECHO}
+    assert {cell.contender for cell in plan.cells(0)} == {WIRE.name, TASKS.floor.name}
+
+
 def test_the_bundled_server_is_compared_with_etcd() -> None:
     rates = {(ETCD, "put"): 1000, (OURS, "put"): 400, (ECHO, "echo"): 300}
     turns = [
