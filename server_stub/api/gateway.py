@@ -237,6 +237,7 @@ def _call(request: HttpRequest) -> Call:
 async def _each(messages: Sequence[Message]) -> AsyncIterator[Message]:
     for message in messages:
         yield message
+        await asyncio.sleep(0)  # a method that never waits would otherwise block the event loop
 
 
 async def _lines(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from typing import TypeVar
 
 from ..mvcc.slices import Work
@@ -29,3 +30,10 @@ class SliceRunner:
                 return result
             async with self._turn:
                 await asyncio.sleep(0)
+
+
+def run_detached(work: Work[None]) -> None:
+    """Run the first slice of `work` now, and one more in each event loop iteration."""
+    with suppress(StopIteration):
+        next(work)
+        asyncio.get_running_loop().call_soon(run_detached, work)

@@ -23,6 +23,7 @@ from ..services.authentication import Authenticator
 from ..services.watcher_sync import WatcherSync
 from .call import Call, Method
 from .header import Headers
+from .slice_runner import run_detached
 
 NO_WATCH_ID: Final = -1
 """The watch ID in the response to a rejected create request."""
@@ -127,10 +128,10 @@ class _Stream:
         await self._has_output.wait()
 
     def close(self) -> None:
-        """Cancel all watches."""
+        """Cancel all watches. If there are many, this continues in the background."""
         if self._ticker is not None:
             self._ticker.cancel()
-        self._watches.close()
+        run_detached(self._watches.close_in_slices())
 
     # From the client
 

@@ -11,6 +11,7 @@ from ...protos.errors import COMPACTED, Refused
 from ...protos.mvccpb import Event
 from .index import FROM_KEY
 from .interval_tree import IntervalTree
+from .slices import KEYS_PER_SLICE, Work, run_to_end
 from .store import Store
 
 STREAM_CAPACITY: Final = 128
@@ -276,9 +277,16 @@ class WatchStream:
 
     def close(self) -> None:
         """Cancel all watches and close the stream."""
-        self._queue.clear()
-        for watch_id in list(self._watchers):
+        run_to_end(self.close_in_slices())
+
+    def close_in_slices(self) -> Work[None]:
+        """Close as :meth:`close` does, in slices."""
+        for count, watch_id in enumerate(list(self._watchers), 1):
+            self._queue.clear()
             self.cancel(watch_id)
+            if count % KEYS_PER_SLICE == 0:
+                yield
+        self._queue.clear()
         self._all.streams.pop(self, None)
 
     def _free_id(self, wanted: int) -> int:

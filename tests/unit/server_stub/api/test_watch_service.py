@@ -20,9 +20,10 @@ from etcd_pinwheel.server_stub.api.watch import (
     REQUESTS_PER_SLICE,
     fragments,
 )
+from etcd_pinwheel.server_stub.mvcc import watch_stream
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.mvcc.watch_stream import WatchStream
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served, Stream
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served, Stream, until
 
 
 @pytest.fixture
@@ -240,6 +241,20 @@ async def test_many_requests_do_not_hold_up_others(served: Served, stream: Strea
         turns += 1
     assert (await answer).created
     assert turns >= 50
+
+
+async def test_closing_many_watches_does_not_hold_up_others(
+    served: Served, stream: Stream, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(watch_stream, "KEYS_PER_SLICE", 2)
+    store = served.member.store
+    for _ in range(10):
+        await create(stream)
+    await stream.close()
+    assert store.watcher_count == 8
+    with store.write() as txn:  # reaches the watches that are left
+        txn.put(b"k", b"")
+    await until(lambda: store.watcher_count == store.stream_count == 0)
 
 
 async def test_quiet_watches_get_progress_notices(tmp_path: Path) -> None:
