@@ -67,46 +67,40 @@ def unknown_alarm_action(request: Request) -> bool:
     return request.rpc is rpcs.MAINTENANCE_ALARM and request.message.action not in range(3)
 
 
-class RecreatingRevisions:
-    """The revisions in which a txn may have deleted a key and put it again.
-
-    A compaction to exactly such a revision makes etcd lose the new value, and every etcd exits on
-    the next read of that key. It does not matter which member proposes the compaction.
-    """
-
-    def __init__(self) -> None:
-        self._revisions: set[int] = set()
-
-    def record(self, request: Request, outcome: Outcome, known_revision: int) -> None:
-        if request.rpc is not rpcs.KV_TXN:
-            return
-        ops = list(operations(request.message))
-        if _has_open_ended_delete(ops) and any(op.HasField("request_put") for op in ops):
-            if not outcome.error:
-                self._revisions.add(outcome.response.header.revision)
-            elif not outcome.error.endswith(_CERTAIN_REJECTIONS):  # It may have been applied.
-                self._revisions.update(range(known_revision - 20, known_revision + 20))
-
-    def excludes(self, request: Request) -> bool:
-        return request.rpc is rpcs.KV_COMPACT and request.message.revision in self._revisions
-
-
 def _has_open_ended_delete(ops: list[Any]) -> bool:
     return any(op.request_delete_range.range_end == ALL_KEYS for op in ops)
 
 
-RULES: dict[Callable[[Request], bool], tuple[str, ...]] = {
-    read_that_may_fail_in_a_write_txn: ("3.5", "3.6"),
-    put_that_keeps_part_of_a_deleted_key: _ALL_RELEASES,
-    member_update_with_invalid_urls: _ALL_RELEASES,
-    name_too_long_for_bbolt: _ALL_RELEASES,
-    unknown_sort_target: ("3.5",),
-    unknown_alarm_action: _ALL_RELEASES,
-}
-"""Each rule, and the releases that need it."""
+class Exclusions:
+    """The rules for one etcd release."""
 
+    def __init__(self, release: str) -> None:
+        rules: dict[Callable[[Request], bool], tuple[str, ...]] = {
+            read_that_may_fail_in_a_write_txn: ("3.5", "3.6"),
+            put_that_keeps_part_of_a_deleted_key: _ALL_RELEASES,
+            member_update_with_invalid_urls: _ALL_RELEASES,
+            name_too_long_for_bbolt: _ALL_RELEASES,
+            unknown_sort_target: ("3.5",),
+            unknown_alarm_action: _ALL_RELEASES,
+            self.compaction_to_a_recreated_key: _ALL_RELEASES,
+        }
+        self._rules = [rule for rule, releases in rules.items() if release in releases]
+        self._recreating_revisions: set[int] = set()
 
-def excluding_rule(request: Request, release: str) -> str | None:
-    """Return the name of a rule that forbids sending ``request`` through this etcd release."""
-    rules = (rule for rule, releases in RULES.items() if release in releases)
-    return next((rule.__name__ for rule in rules if rule(request)), None)
+    def rule_for(self, request: Request) -> str | None:
+        """Return the name of a rule that forbids sending ``request`` through an etcd."""
+        return next((rule.__name__ for rule in self._rules if rule(request)), None)
+
+    def compaction_to_a_recreated_key(self, request: Request) -> bool:
+        """If the revision deleted a key and put it again, etcd loses the value and later exits."""
+        revisions = self._recreating_revisions
+        return request.rpc is rpcs.KV_COMPACT and request.message.revision in revisions
+
+    def record(self, request: Request, outcome: Outcome, known_revision: int) -> None:
+        """Remember the revision in which a txn may have deleted a key and put it again."""
+        ops = list(operations(request.message)) if request.rpc is rpcs.KV_TXN else []
+        if _has_open_ended_delete(ops) and any(op.HasField("request_put") for op in ops):
+            if not outcome.error:
+                self._recreating_revisions.add(outcome.response.header.revision)
+            elif not outcome.error.endswith(_CERTAIN_REJECTIONS):  # It may have been applied.
+                self._recreating_revisions.update(range(known_revision - 20, known_revision + 20))

@@ -13,7 +13,7 @@ from etcd_pinwheel.protos import rpcs
 
 from .cluster import ETCDS, Cluster, Failure, Outcome
 from .comparison import compare
-from .exclusions import RecreatingRevisions, excluding_rule
+from .exclusions import Exclusions
 from .generator import Generator
 from .messages import Request, request
 from .values import Values
@@ -61,7 +61,7 @@ class Run:
         self.errors: Counter[str] = Counter()
         self.events: Counter[str] = Counter()
         self._compared_at = 0
-        self._recreating = RecreatingRevisions()
+        self._exclusions = Exclusions(options.etcd)
         self._history: deque[tuple[int, str, Request, Outcome]] = deque(maxlen=2 * ROUND_SIZE)
         self._in_flight: list[tuple[int, Request, Callable[[], Outcome]]] = []
 
@@ -111,13 +111,10 @@ class Run:
 
     def _send(self, cluster: Cluster, sent: Request) -> None:
         if sent.rpc is rpcs.KV_COMPACT:
-            self._collect(cluster)
-            while self._recreating.excludes(sent):
-                self.events["moved back by one revision: compaction to a recreated key"] += 1
-                sent.message.revision -= 1
+            self._collect(cluster)  # The exclusions need the outcomes of all earlier txns.
         if sent.member == cluster.down:
             sent.member = 0
-        if sent.member < ETCDS and (rule := excluding_rule(sent, self.options.etcd)):
+        if sent.member < ETCDS and (rule := self._exclusions.rule_for(sent)):
             self.events[f"kept from etcd: {rule}"] += 1
             sent.member = cluster.up[-1]
             if sent.member < ETCDS:
@@ -137,7 +134,7 @@ class Run:
     def _collect(self, cluster: Cluster) -> None:
         for number, sent, wait in self._in_flight:
             outcome = wait()
-            self._recreating.record(sent, outcome, cluster.view.revision)
+            self._exclusions.record(sent, outcome, cluster.view.revision)
             (self.failed if outcome.error else self.succeeded)[sent.kind] += 1
             if outcome.error:
                 self.errors[outcome.error[:90]] += 1
