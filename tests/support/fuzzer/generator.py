@@ -27,6 +27,7 @@ LEASE_CHECKPOINT = Rpc(
 _READ_WRITE = 2
 _DEPTHS = (10, 31, 48, 49, 50, 51, 99, 100, 101, 126)
 """Around the recursion limit of Python's protobuf, and up to etcd's default for --max-txn-ops."""
+_ROUNDS_PER_FILL = 8
 _BALLAST = b"/a/ballast"
 _BALLAST_BYTES = 700_000
 _VERSIONS = (b"3.4", b"3.5", b"3.6", b"3.5.0", b"3.6.1", b"3.7", b"4.0", b"", b"x")
@@ -51,6 +52,7 @@ class Generator:
     def __init__(self, values: Values, view: ClusterView) -> None:
         self._values = values
         self._view = view
+        self._rounds = 0
         self._guest = b"guest"
         """This round's user with an unusual name."""
         self._granted: list[tuple[bytes, _Fields]] = []
@@ -69,11 +71,13 @@ class Generator:
             for group in groups
             for make, weight in group.items()
         }
-        fill_at = size * 2 // 3 if v.chance(0.12, "quota") else None
+        self._rounds += 1
+        fills = self._rounds % _ROUNDS_PER_FILL == 3 and "quota" not in v.without
+        fill_at = size * 2 // 3 if fills else None
         concurrency = 0.8 if v.chance(0.3, "concurrency") else 0
         for position in range(size):
             if position == fill_at:
-                yield from map(self._routed, self._fill_quota())
+                yield from self._fill_quota()
             made = self._routed(v.weighted(weights)())
             if v.chance(0.03):
                 made.token = v.choice((Token.STALE, Token.NONE))
@@ -130,8 +134,16 @@ class Generator:
         yield request(rpcs.MAINTENANCE_ALARM, action=2, memberID=member_id, alarm=kind)
 
     def _fill_quota(self) -> Iterator[Request]:
+        """Exceed the quota through one member, which raises the alarm in the user's name."""
+        user = self._values.choice((*USERS, ROOT))
+        perm = {"permType": _READ_WRITE, "key": _BALLAST}
+        yield request(rpcs.AUTH_ROLE_GRANT_PERMISSION, name=ROLES[0], perm=perm)
+        yield request(rpcs.AUTH_USER_GRANT_ROLE, user=user, role=ROLES[0])
+        member = self._values.randrange(len(self._view.member_ids))
         for _ in range(QUOTA_BYTES // _BALLAST_BYTES + 4):
-            yield self._by_anyone(rpcs.KV_PUT, {"key": _BALLAST, "value": bytes(_BALLAST_BYTES)})
+            put = request(rpcs.KV_PUT, member, key=_BALLAST, value=bytes(_BALLAST_BYTES))
+            put.user = user
+            yield put
 
     def _free_space(self) -> Iterator[Request]:
         yield request(rpcs.KV_DELETE_RANGE, key=_BALLAST)
