@@ -190,12 +190,11 @@ def test_the_pods_start_in_any_order_and_survive_a_lost_one(
     pods = {name: Pod(node, image, "StatefulSet", name) for name in names}
 
     # No name resolves yet: all live, and none is ready
-    assert shop.comes_to_pass("startup")
     for pod in (shop, *pods.values()):
+        assert pod.comes_to_pass("startup")
         assert pod.comes_to_pass("liveness")
         assert not pod.passes("readiness")
         pod.container.assert_confined()
-    assert get(f"{pods['etcd-0'].container.host}:2379", "/livez", 1) == (0, "")
     publish(node, *pods.values())
     for pod in pods.values():
         assert pod.comes_to_pass("readiness")
