@@ -20,7 +20,7 @@ def test_a_store_moves_to_a_new_member(pinwheel, tmp_path):
     data.parent.mkdir()
     assert pinwheel("snapshot", "restore", saved, "--data-dir", data).code == 0
     again = pinwheel("snapshot", "restore", saved, "--data-dir", data)
-    assert (again.code, "not empty" in again.err) == (1, True)
+    assert (again.code, "already holds a member" in again.err) == (1, True)
     assert pinwheel("defrag", "--data-dir", data).out.startswith(f"Finished defragmenting {data}")
     with (
         LocalMember(data_dir=data.parent, name="default") as member,
