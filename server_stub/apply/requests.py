@@ -89,7 +89,7 @@ def rules_marker(attributes: Attributes) -> RulesMarker:
     fields = _unknown_fields(attributes)
     if _RULES_FIELD in fields:
         return RulesMarker(fields[_RULES_FIELD][0])
-    return RulesMarker.USE_LEGACY if _BUNDLED_FIELD in fields else RulesMarker.KEEP
+    return RulesMarker.ABSENT if _BUNDLED_FIELD in fields else RulesMarker.KEEP
 
 
 def _from_v2(fields: dict[int, bytes]) -> InternalRaftRequest:

@@ -5,8 +5,8 @@ second grant of a permission. While a cluster has such a member, the other bundl
 the same, and they must replay its old logs in the same way. So the rules are replicated state, and
 they change at the same log index on every member:
 
-- The entry in which a legacy member publishes its attributes selects the legacy rules. So does a
-  store that a legacy member wrote.
+- The entry in which a legacy member publishes its attributes selects the legacy rules, unless the
+  cluster has already left them. A store or a snapshot that a legacy member wrote also selects them.
 - Any member can select either set of rules, with a marker in its own attributes. Legacy members
   and etcd ignore the marker. :mod:`..services.rules_upgrade` decides when to send one.
 
@@ -18,17 +18,11 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from enum import IntEnum
-from typing import Final
 
-from ..mvcc.backend import RULES_KEY, Backend, Bucket
+from ..mvcc.backend import RULES_ETCD, RULES_KEY, RULES_LEGACY, RULES_UPGRADED, Backend, Bucket
 from ..storage.position import CONSISTENT_INDEX_KEY
 
 log = logging.getLogger(__name__)
-
-_ETCD: Final = b"etcd"
-_LEGACY: Final = b"legacy"
-_UPGRADED: Final = b"upgraded"
-"""etcd's rules, in a cluster that has used the legacy rules before."""
 
 
 class RulesMarker(IntEnum):
@@ -37,6 +31,8 @@ class RulesMarker(IntEnum):
     KEEP = 1
     USE_ETCD = 2
     USE_LEGACY = 3
+    ABSENT = 0
+    """The attributes of a legacy member, which have no marker."""
 
 
 class Rules:
@@ -44,7 +40,7 @@ class Rules:
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
-        self._selected = _ETCD
+        self._selected = RULES_ETCD
         self.has_etcd: Callable[[], bool] = lambda: False
         """Return whether a member of the cluster has identified itself as an etcd."""
         self.reload()
@@ -56,30 +52,32 @@ class Rules:
             self._selected = stored
         else:
             is_empty = self._backend.get(Bucket.META, CONSISTENT_INDEX_KEY) is None
-            self._save(_ETCD if is_empty else _LEGACY)
+            self._save(RULES_ETCD if is_empty else RULES_LEGACY)
 
     @property
     def is_legacy(self) -> bool:
         """Whether the next entry must be applied as a legacy member applies it."""
-        return self._selected == _LEGACY and not self.has_etcd()
+        return self._selected == RULES_LEGACY and not self.has_etcd()
 
     @property
     def selects_legacy(self) -> bool:
         """Whether the log has selected the legacy rules, even if an etcd overrides that."""
-        return self._selected == _LEGACY
+        return self._selected == RULES_LEGACY
 
     @property
     def were_ever_legacy(self) -> bool:
         """Whether the log may contain entries that were applied with the legacy rules."""
-        return self._selected != _ETCD
+        return self._selected != RULES_ETCD
 
     def apply(self, marker: RulesMarker) -> None:
         """Apply the marker in a member's attributes."""
+        if marker is RulesMarker.ABSENT and not self.were_ever_legacy:
+            marker = RulesMarker.USE_LEGACY
         if marker is RulesMarker.USE_LEGACY and not self.selects_legacy:
-            self._save(_LEGACY)
+            self._save(RULES_LEGACY)
             log.info("switched to the apply rules of earlier bundled servers")
         elif marker is RulesMarker.USE_ETCD and self.selects_legacy:
-            self._save(_UPGRADED)
+            self._save(RULES_UPGRADED)
             log.info("switched to etcd's apply rules")
 
     def _save(self, selected: bytes) -> None:

@@ -36,6 +36,10 @@ BUNDLED_KEY: Final = b"bundledMembers"
 """In CLUSTER: the IDs of the members that identified themselves as bundled servers, as JSON."""
 RULES_KEY: Final = b"applyRules"
 """In CLUSTER: the rules by which entries are applied; see :mod:`..apply.rules`."""
+RULES_ETCD: Final = b"etcd"
+RULES_LEGACY: Final = b"legacy"
+RULES_UPGRADED: Final = b"upgraded"
+"""etcd's rules, in a cluster that may have used the legacy rules before."""
 CLUSTER_KEYS: Final = (CLUSTER_VERSION_KEY, DOWNGRADE_KEY, BUNDLED_KEY, RULES_KEY)
 """The keys in CLUSTER that do not carry over to a cluster restored from a snapshot."""
 

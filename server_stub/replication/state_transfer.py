@@ -124,9 +124,10 @@ class StateTransfer:
 
     async def _send_copy(self, message: Message) -> bool:
         snapshot = raftpb.Snapshot()
+        with_rules = self._peers.is_bundled(message.to) and not self._peers.is_legacy(message.to)
 
         def write(store: Rows, file: BinaryIO) -> None:
-            snapshot.CopyFrom(export_state(store, file))
+            snapshot.CopyFrom(export_state(store, file, with_rules=with_rules))
 
         copy = await self._copied(partial(self._backend.write_to, write=write))
         try:
@@ -213,8 +214,10 @@ class StateTransfer:
         assert message.snapshot is not None
         metadata, stop = message.snapshot.metadata, threading.Event()
         received = received_path(self._directory, metadata.index)
+        from_etcd = not self._peers.is_bundled(message.sender)
         try:
-            await in_thread(partial(_convert, path, received, metadata, stop), cancelled=stop)
+            convert = partial(_convert, path, received, metadata, stop, from_etcd=from_etcd)
+            await in_thread(convert, cancelled=stop)
             step(message)
         except (BackendError, BboltDamaged, ValueError) as error:
             raise UnusableSnapshot(f"the snapshot's database is unusable: {error}") from error
@@ -271,11 +274,16 @@ def _read(path: Path, read: Callable[[Rows], T]) -> T:
 
 
 def _convert(
-    source: Path, target: Path, metadata: raftpb.SnapshotMetadata, stop: threading.Event
+    source: Path,
+    target: Path,
+    metadata: raftpb.SnapshotMetadata,
+    stop: threading.Event,
+    *,
+    from_etcd: bool,
 ) -> None:
     """Convert a bbolt file to the store ``target``, using the file's directory for scratch."""
     staged = source.with_name(target.name)
-    import_state(source, staged, metadata, lambda: not stop.is_set())
+    import_state(source, staged, metadata, lambda: not stop.is_set(), from_etcd=from_etcd)
     staged.replace(target)
     sync_directory(target.parent)
 

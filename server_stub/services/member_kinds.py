@@ -31,13 +31,14 @@ class MemberKinds:
         return any(program is not None and not program.is_bundled for program in programs)
 
     def other_programs(self) -> list[Program | None]:
-        """Return the program of each other member that has ever started; None if disconnected."""
-        peers = self._peers
-        return [
-            None if peers.connected_since(member.id) is None else peers.program(member.id)
-            for member in self._membership.cluster.members
-            if member.id != self._own_id and member.name
-        ]
+        """Return the program of each other member that has started; None if it is disconnected."""
+        programs: list[Program | None] = []
+        for member in self._membership.cluster.members:
+            if self._peers.connected_since(member.id) is not None:
+                programs.append(self._peers.program(member.id))
+            elif member.name and member.id != self._own_id:
+                programs.append(None)
+        return programs
 
     def _is_bundled(self, member_id: int) -> bool:
         return (

@@ -22,7 +22,15 @@ from ...protos import raftpb
 from ..bbolt.reader import BboltDamaged, BboltReader
 from ..bbolt.writer import BboltWriter
 from ..cluster.membership import load_members, removed_members, save_member
-from ..mvcc.backend import CLUSTER_KEYS, CLUSTER_VERSION_KEY, Bucket, Rows, pages
+from ..mvcc.backend import (
+    CLUSTER_KEYS,
+    CLUSTER_VERSION_KEY,
+    RULES_KEY,
+    RULES_UPGRADED,
+    Bucket,
+    Rows,
+    pages,
+)
 from .auth_rows import FIRST_REVISION, NAMED_BUCKETS, REVISION_KEY, key_for, rows_by_name
 from .backend import MAX_KEY_BYTES, BackendError, LmdbBackend, map_size_for
 from .position import CONF_STATE_KEY, CONSISTENT_INDEX_KEY, TERM_KEY, position_in
@@ -38,8 +46,11 @@ def export(store: Rows, file: BinaryIO) -> None:
     _write(store, file, CLUSTER_KEYS)
 
 
-def export_state(store: Rows, file: BinaryIO) -> raftpb.Snapshot:
+def export_state(store: Rows, file: BinaryIO, *, with_rules: bool) -> raftpb.Snapshot:
     """Write a snapshot for a member to an empty file, and return the Raft snapshot to send.
+
+    Pass `with_rules` only if the recipient maintains the selection of apply rules. Any other member
+    would keep a stale copy.
 
     Raises:
         OSError: Writing failed.
@@ -47,7 +58,7 @@ def export_state(store: Rows, file: BinaryIO) -> raftpb.Snapshot:
     """
     version = (store.get(Bucket.CLUSTER, CLUSTER_VERSION_KEY) or b"").decode()
     data = v2_store(load_members(store), removed_members(store), version)
-    _write(store, file, ())
+    _write(store, file, () if with_rules else (RULES_KEY,))
     return raftpb.Snapshot(metadata=position_in(store), data=data)
 
 
@@ -83,6 +94,8 @@ def import_state(
     target: Path,
     metadata: raftpb.SnapshotMetadata,
     should_continue: Callable[[], bool],
+    *,
+    from_etcd: bool,
 ) -> None:
     """Convert the snapshot that a member sent with `metadata` into a durable backend at `target`.
 
@@ -97,6 +110,8 @@ def import_state(
         backend.put(Bucket.META, TERM_KEY, metadata.term.to_bytes(8, "big"))
         backend.put(Bucket.META, CONF_STATE_KEY, metadata.conf_state.SerializeToString())
         _reconcile_members(backend, metadata.conf_state)
+        if from_etcd:  # without a selection, the store would count as a legacy member's
+            backend.put(Bucket.CLUSTER, RULES_KEY, RULES_UPGRADED)
     except BaseException:
         backend.abandon()
         raise

@@ -43,10 +43,9 @@ def test_unusual_requests_leave_both_kinds_running_and_equal(etcd):
         assert send(ours, "Put", field(1, b"mistyped") + lease_as_fixed32) is None
         with client_of(ours) as client:
             client.put("z", "old")
-            client.compact(
-                client.txn().then(delete("z", from_key=True), put("z")).commit().revision,
-                physical=True,
-            )
+            revision = client.txn().then(delete("z", from_key=True), put("z")).commit().revision
+            for _ in range(2):  # the second time, there is nothing left to compact safely
+                client.compact(revision, physical=True)
         add_app(ours)
         assert "user name is empty" in send(theirs, "Txn", deep_txn(120, b"no login"))
 

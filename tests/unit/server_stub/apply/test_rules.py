@@ -13,7 +13,7 @@ from etcd_pinwheel.server_stub.peers.headers import Identity, Program
 from etcd_pinwheel.server_stub.services.rules_upgrade import RulesUpgrade, choose_marker
 from tests.support.server_stub.machine import Machine, put
 
-KEEP, USE_ETCD, USE_LEGACY = RulesMarker
+KEEP, USE_ETCD, USE_LEGACY, _ = RulesMarker
 ETCD, OLD, NEW = Program((3, 7), False), Program((3, 7), True, True), Program((3, 7), True)
 
 
@@ -37,7 +37,8 @@ def publish(machine, publisher):
         ([OLD], True, True),
         ([OLD, KEEP, ETCD], True, True),
         ([OLD, USE_ETCD, KEEP], False, True),
-        ([OLD, USE_ETCD, OLD], True, True),
+        ([OLD, USE_ETCD, OLD], False, True),
+        ([OLD, USE_ETCD, USE_LEGACY], True, True),
         ([USE_LEGACY], True, True),
     ],
 )

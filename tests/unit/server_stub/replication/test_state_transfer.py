@@ -10,17 +10,20 @@ import threading
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.bbolt.writer import BboltWriter
+from etcd_pinwheel.server_stub.mvcc.backend import RULES_KEY, RULES_UPGRADED, Bucket
 from etcd_pinwheel.server_stub.peers import UnusableSnapshot
 from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.replication import state_transfer
 from etcd_pinwheel.server_stub.replication.state_transfer import StateTransfer
 from etcd_pinwheel.server_stub.storage.backend import BackendError
+from etcd_pinwheel.server_stub.storage.read_only import ReadOnlyBackend
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, until
 from tests.support.server_stub.inprocess.trio import NAMES, Trio
 
@@ -66,6 +69,7 @@ class Offered:
     def __init__(self, directory: Path) -> None:
         self.core = Core()
         self.raft = self.core
+        self.sender_is_bundled = True
         self._directory = directory
         nothing: Any = None
         self.transfer = StateTransfer(
@@ -74,7 +78,7 @@ class Offered:
             nothing,
             nothing,
             nothing,
-            nothing,
+            SimpleNamespace(is_bundled=lambda _: self.sender_is_bundled),
             directory,
         )
 
@@ -103,6 +107,16 @@ async def test_a_state_that_raft_takes_is_kept(offered: Offered) -> None:
     assert offered.core.stepped == [message]
     assert offered.files == [20]
     assert not offered.transfer.needs(message), "it is being installed"
+
+
+@pytest.mark.parametrize(("is_bundled", "rules"), [(True, None), (False, RULES_UPGRADED)])
+async def test_only_the_snapshot_of_an_etcd_selects_etcds_rules(
+    offered, tmp_path, is_bundled, rules
+):
+    offered.sender_is_bundled = is_bundled
+    await offered.arrives(20)
+    with ReadOnlyBackend(state_transfer.received_path(tmp_path, 20)) as received:
+        assert received.get(Bucket.CLUSTER, RULES_KEY) == rules
 
 
 @pytest.mark.parametrize("commit_index", [10, 25], ids=["for its own reasons", "it has that much"])
