@@ -35,12 +35,12 @@ class Branch:
 
     def walk(self) -> Iterator[Branch]:
         """Yield this branch and every branch nested in it, in no particular order."""
-        pending = [self]
+        pending: list[Branch] = [self]
         while pending:
             branch = pending.pop()
             yield branch
             for pair in branch.nested:
-                pending += pair
+                pending.extend(pair)
 
 
 def check_overlaps(branch: Branch, pacer: Pacer) -> Work[None]:
