@@ -31,7 +31,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     StatusRequest,
     TxnRequest,
 )
-from etcd_pinwheel.server_stub.local import LocalCluster
+from etcd_pinwheel.server_stub.local import InProcessMember, LocalCluster
 
 READS: Final = 21
 MAX_PUTS_PER_TXN: Final = 100
@@ -57,6 +57,7 @@ def measure(binary: Path | None, keys: int, value_bytes: int, overwrite_every: i
     names = [b"%s%08d" % (FIRST, number * 7919 % 10_000_019) for number in range(keys)]
     with LocalCluster(size=1, processes=True, binary=binary) as cluster:
         member = cluster.wait_for_leader()
+        assert isinstance(member, InProcessMember)
         server, process = Server(member.endpoint), psutil.Process(member.pid)
         _put(server, names, value_bytes)
         first_ms = _median_read_ms(server, RangeRequest.NONE)
@@ -65,12 +66,17 @@ def measure(binary: Path | None, keys: int, value_bytes: int, overwrite_every: i
         time.sleep(SETTLE_SECONDS)
         status = server.call(rpcs.MAINTENANCE_STATUS, StatusRequest())
         store_bytes = rpcs.MAINTENANCE_STATUS.reply.FromString(status).dbSize
-        written, cpu = process.io_counters().write_chars, sum(process.cpu_times()[:2])
+        written, cpu = _written_bytes(process), sum(process.cpu_times()[:2])
         server.call(rpcs.KV_COMPACT, CompactionRequest(revision=server.revision(), physical=True))
-        written = process.io_counters().write_chars - written
+        written = _written_bytes(process) - written
         cpu = sum(process.cpu_times()[:2]) - cpu
         server.channel.close()
     return Result(keys, first_ms, last_ms, store_bytes, written, cpu)
+
+
+def _written_bytes(process: psutil.Process) -> int:
+    """Return the bytes that a process has passed to write calls, whatever its file system."""
+    return int(process.io_counters()._asdict()["write_chars"])
 
 
 def _put(server: Server, names: Sequence[bytes], value_bytes: int) -> None:

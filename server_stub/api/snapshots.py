@@ -30,7 +30,7 @@ STALLED_SECONDS: Final = 60.0
 MIN_BYTES_PER_SECOND: Final = 100 * 1024
 """The minimum average download rate, after allowing for one stall of ``STALLED_SECONDS``."""
 WAIT_SECONDS: Final = 120.0
-"""How long a call waits for a free slot. A disconnected client releases its slot sooner."""
+"""The longest wait for a free slot. A disconnected client releases its slot sooner than this."""
 CLIENT_TOO_SLOW: Final = Refusal(
     Code.RESOURCE_EXHAUSTED, "etcdserver: snapshot canceled: the client is reading too slowly"
 )
