@@ -31,7 +31,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     StatusRequest,
     TxnRequest,
 )
-from etcd_pinwheel.server_stub.local import InProcessMember, LocalCluster
+from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 
 READS: Final = 21
 MAX_PUTS_PER_TXN: Final = 100
@@ -57,7 +57,7 @@ def measure(binary: Path | None, keys: int, value_bytes: int, overwrite_every: i
     names = [b"%s%08d" % (FIRST, number * 7919 % 10_000_019) for number in range(keys)]
     with LocalCluster(size=1, processes=True, binary=binary) as cluster:
         member = cluster.wait_for_leader()
-        assert isinstance(member, InProcessMember)
+        assert isinstance(member, LocalMember)
         server, process = Server(member.endpoint), psutil.Process(member.pid)
         _put(server, names, value_bytes)
         first_ms = _median_read_ms(server, RangeRequest.NONE)
