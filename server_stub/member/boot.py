@@ -41,6 +41,7 @@ from ..storage.data_dir import DataDir, DataDirError
 from ..storage.directories import sync_directory
 from ..storage.position import CONSISTENT_INDEX_KEY, position_of
 from ..storage.wal import Wal, WalContents, WalEnd, read_whole_wal
+from ..storage.wal_reader import WAL_RECOVERY
 from .joining import FirstStart
 
 log = logging.getLogger(__name__)
@@ -153,7 +154,9 @@ def _create_log(
     """Create the log. An initial member's log adds all initial members; any other's is empty."""
     if data_dir.store_path.exists():
         raise DataDirError(
-            data_dir.wal_path, "the log is missing, and the store alone may be incomplete"
+            data_dir.wal_path,
+            "the log is missing, and the store alone may be incomplete. Check --wal-dir."
+            f" {WAL_RECOVERY}",
         )
     data_dir.lock_log()
     if data_dir.has_wal:
@@ -210,7 +213,7 @@ def _open_log(
         raise DataDirError(
             data_dir.path,
             f"the store is at index {applied_index}, but the log covers"
-            f" {first_index} to {last_index}",
+            f" {first_index} to {last_index}. {WAL_RECOVERY}",
         )
     return wal, start, contents
 

@@ -47,8 +47,10 @@ def assert_alive_but_not_ready(member, metrics_url, **tls):
         assert wait_until(lambda url=url: status(url, "/livez") == 200, 30)
         assert {path: status(url, path) for path in EXPECTED} == EXPECTED
     assert status(member.client_url, "/v3/kv/put", "POST") == 503
-    with Client(member.client_url, timeout=0.3, **tls) as etcd, pytest.raises(NotSent):
-        etcd.put("k", "v")
+    for transport in ("http2", "grpcio"):
+        etcd = Client(member.client_url, timeout=0.3, transport=transport, **tls)
+        with etcd, pytest.raises(NotSent):
+            etcd.put("k", "v")
 
 
 @pytest.mark.parametrize("scheme", ["http", "https"])
