@@ -67,16 +67,6 @@ def state_of(member):
         return keys, root.auth.permissions_of("app"), root.auth.status().revision
 
 
-def join(cluster):
-    """Add a member of this version. ``LocalCluster`` does that without a login."""
-    with client_of(cluster.wait_for_leader(), **ROOT) as root:
-        root.auth.disable()
-    member = cluster.add_member(binary=None)
-    with client_of(member) as anybody:
-        anybody.auth.enable()
-    return member
-
-
 def upgrade(member, command):
     member.kill()
     member._command = command
@@ -107,7 +97,7 @@ def test_old_and_new_members_stay_equal_during_a_rolling_upgrade(old_server, new
         add_app(a)
         cluster.log_in(**ROOT)
         assert not lower_a_permission_and_write(a, "/before")
-        joined = join(cluster)
+        joined = cluster.add_member(binary=None)
         for member in (a, b):
             upgrade(member, new_command)
             cluster.wait_for_leader()
@@ -120,6 +110,6 @@ def test_old_and_new_members_stay_equal_during_a_rolling_upgrade(old_server, new
         upgrade(c, new_command)
         assert all(has_logged(member, SWITCHED) for member in (a, b, c, joined))
         cluster.wait_for_leader()
-        join(cluster)
+        cluster.add_member(binary=None)
         assert_alike(cluster, **ROOT)
         assert len({repr(state_of(member)) for member in cluster}) == 1
