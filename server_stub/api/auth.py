@@ -211,8 +211,8 @@ class Auth:
         """Grant a permission. On success, the role's permissions for that range allow no more.
 
         Applying a grant can leave an earlier permission for the same range in effect; see
-        :meth:`.Rules.grant`. If that would defeat an attempt to lower the permission, the range is
-        revoked first. The result is verified, because this member's state may have been stale.
+        :meth:`.AuthRules.grant`. If that would defeat an attempt to lower the permission, the range
+        is revoked first. The result is verified, because this member's state may have been stale.
         """
         granted = request.perm
         for _ in range(_GRANT_ATTEMPTS):

@@ -1,8 +1,8 @@
 """The parts of applying an auth entry in which etcd and earlier bundled members differ.
 
-:class:`Rules` does what etcd does. :class:`LegacyRules` does what bundled members up to release
-68782b6 do. It applies to the log entries that such a member wrote or may still apply, so that old
-and new members reach the same state.
+The base class does what etcd does. :class:`LegacyAuthRules` does what bundled members up to release
+68782b6 do. :mod:`..apply.rules` selects between them, so that old and new members reach the same
+state.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _DEFAULT_BCRYPT_PREFIX: Final = b"$2b$10$"
 _KEY: Final = attrgetter("key")
 
 
-class Rules:
+class AuthRules:
     """etcd's behavior."""
 
     max_name_bytes = 32_768
@@ -81,7 +81,7 @@ class Rules:
         return keys.covers(key, range_end)
 
 
-class LegacyRules(Rules):
+class LegacyAuthRules(AuthRules):
     """The behavior of bundled members up to release 68782b6. It must never change."""
 
     max_name_bytes = 511
@@ -112,8 +112,8 @@ class LegacyRules(Rules):
         return keys.union.covers(key, range_end)
 
 
-ETCD_RULES: Final = Rules()
-LEGACY_RULES: Final = LegacyRules()
+ETCD_RULES: Final = AuthRules()
+LEGACY_RULES: Final = LegacyAuthRules()
 
 
 def has_same_range(one: Permission, other: Permission | pb.AuthRoleRevokePermissionRequest) -> bool:

@@ -24,7 +24,7 @@ from ..mvcc.backend import Backend, Bucket
 from ..storage.auth_rows import FIRST_REVISION, REVISION_KEY, key_for
 from .keys import PermittedKeys, is_well_formed
 from .names import decode_name, encode_name, raw_type
-from .rules import ETCD_RULES, LEGACY_RULES, READ_TYPES, WRITE_TYPES, Rules, has_same_range
+from .rules import ETCD_RULES, LEGACY_RULES, READ_TYPES, WRITE_TYPES, AuthRules, has_same_range
 from .tokens import SimpleTokens
 from .user import ROOT_NAME
 
@@ -90,7 +90,7 @@ class AuthStore:
         Args:
             backend: The backend with the auth buckets.
             token_ttl_seconds: How long an unused simple token stays valid.
-            is_legacy: Returns whether :class:`.LegacyRules` applies.
+            is_legacy: Returns whether :class:`.LegacyAuthRules` applies.
             cluster_version: Returns the cluster version, or "" if it is not set yet.
         """
         self._backend = backend
@@ -144,7 +144,7 @@ class AuthStore:
     # Queries
 
     @property
-    def rules(self) -> Rules:
+    def rules(self) -> AuthRules:
         """The rules for the next entry."""
         return LEGACY_RULES if self._is_legacy() else ETCD_RULES
 
