@@ -14,6 +14,7 @@ from typing import Final
 from prometheus_client import ProcessCollector
 
 from ...protos.errors import MEMBER_NOT_FOUND, NOT_A_LEARNER
+from ...protos.etcdserverpb import CORRUPT
 from ..apply.alarms import name_of
 from ..config.feature_gates import GATES, enabled
 from ..latencies import Latencies, LatenciesByKind
@@ -160,7 +161,9 @@ class Metrics:
         yield failures
         alarms = Family("etcd_debugging_server_alarms", "The alarms of every member.", "gauge")
         raised = {(each.alarm, each.memberID) for each in member.applier.alarms.raised()}
-        for alarm, member_id in member.applier.alarms.seen:
+        if member.fence.is_active:  # as in Status, although the cluster has no such alarm
+            raised.add((CORRUPT, member.id))
+        for alarm, member_id in member.applier.alarms.seen | raised:
             is_raised = (alarm, member_id) in raised
             alarms.add(is_raised, server_id=f"{member_id:x}", alarm_type=name_of(alarm))
         yield alarms

@@ -84,6 +84,9 @@ def test_a_member_with_an_altered_value_stays_fenced_and_keeps_voting(newest, pe
         with client_of(altered) as client:
             status = client.maintenance.status()
         assert list(status.errors) == [f"memberID:{status.header.member_id} alarm:CORRUPT"]
+        with urllib.request.urlopen(f"{altered.client_url}/metrics", timeout=SECONDS) as page:
+            gauge = f'alarm_type="CORRUPT",server_id="{status.header.member_id:x}"}} 1\n'
+            assert gauge in page.read().decode()
         other.stop()
         assert put_succeeds(healthy)
         assert wait_until(lambda: cluster.leader() is healthy, SECONDS)
