@@ -26,6 +26,11 @@ def compare(cluster: Cluster, *, with_lease_details: bool) -> None:
         _compare(cluster, _observe_leases)
 
 
+def compare_stores(cluster: Cluster) -> None:
+    """Like :func:`compare`, but quickly, for only the hashes and the revisions."""
+    _compare(cluster, _observe_store)
+
+
 def _compare(cluster: Cluster, observe: Callable[[Cluster, int], State]) -> None:
     """Observe all members until they agree, or until a difference persists.
 
@@ -47,18 +52,24 @@ def _compare(cluster: Cluster, observe: Callable[[Cluster, int], State]) -> None
     raise Failure(_describe(cluster, states))
 
 
-def _observe(cluster: Cluster, member: int) -> State:
-    def get(rpc: Any, **fields: Any) -> Any:
-        return cluster.require(request(rpc, member, **fields))
-
-    auth = get(rpcs.AUTH_AUTH_STATUS)
-    hashed = get(rpcs.MAINTENANCE_HASH_KV)
-    state: State = {
+def _observe_store(cluster: Cluster, member: int) -> State:
+    auth = cluster.require(request(rpcs.AUTH_AUTH_STATUS, member))
+    hashed = cluster.require(request(rpcs.MAINTENANCE_HASH_KV, member))
+    return {
         "auth enabled": auth.enabled,
         "auth revision": auth.authRevision,
         "revision": hashed.header.revision,
         "compact revision": hashed.compact_revision,
         "hash": hashed.hash,
+    }
+
+
+def _observe(cluster: Cluster, member: int) -> State:
+    def get(rpc: Any) -> Any:
+        return cluster.require(request(rpc, member))
+
+    state: State = {
+        **_observe_store(cluster, member),
         "alarms": sorted(
             (each.memberID, each.alarm) for each in get(rpcs.MAINTENANCE_ALARM).alarms
         ),

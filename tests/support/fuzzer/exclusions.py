@@ -67,6 +67,17 @@ def unknown_alarm_action(request: Request) -> bool:
     return request.rpc is rpcs.MAINTENANCE_ALARM and request.message.action not in range(3)
 
 
+def unsupported_downgrade(request: Request) -> bool:
+    """etcd 3.5 accepts a downgrade, and every etcd exits once the cluster version is lowered."""
+    return request.rpc is rpcs.MAINTENANCE_DOWNGRADE and request.message.action == 1
+
+
+def may_recreate_a_key(request: Request) -> bool:
+    """Return whether a txn may delete a key and put it again. This alone is not excluded."""
+    ops = list(operations(request.message)) if request.rpc is rpcs.KV_TXN else []
+    return _has_open_ended_delete(ops) and any(op.HasField("request_put") for op in ops)
+
+
 def _has_open_ended_delete(ops: list[Any]) -> bool:
     return any(op.request_delete_range.range_end == ALL_KEYS for op in ops)
 
@@ -82,6 +93,7 @@ class Exclusions:
             name_too_long_for_bbolt: _ALL_RELEASES,
             unknown_sort_target: ("3.5",),
             unknown_alarm_action: _ALL_RELEASES,
+            unsupported_downgrade: ("3.5",),
             self.compaction_to_a_recreated_key: _ALL_RELEASES,
         }
         self._rules = [rule for rule, releases in rules.items() if release in releases]
@@ -98,8 +110,7 @@ class Exclusions:
 
     def record(self, request: Request, outcome: Outcome, known_revision: int) -> None:
         """Remember the revision in which a txn may have deleted a key and put it again."""
-        ops = list(operations(request.message)) if request.rpc is rpcs.KV_TXN else []
-        if _has_open_ended_delete(ops) and any(op.HasField("request_put") for op in ops):
+        if may_recreate_a_key(request):
             if not outcome.error:
                 self._recreating_revisions.add(outcome.response.header.revision)
             elif not outcome.error.endswith(_CERTAIN_REJECTIONS):  # It may have been applied.

@@ -12,8 +12,8 @@ from benchmarks import real_etcd
 from etcd_pinwheel.protos import rpcs
 
 from .cluster import ETCDS, Cluster, Failure, Outcome
-from .comparison import compare
-from .exclusions import Exclusions
+from .comparison import compare, compare_stores
+from .exclusions import Exclusions, may_recreate_a_key
 from .generator import Generator
 from .messages import Request, request
 from .values import Values
@@ -130,6 +130,8 @@ class Run:
             self._collect(cluster)
             if self.options.compare_from is not None and self.sent >= self.options.compare_from:
                 self._compare(cluster, with_lease_details=False)
+            elif may_recreate_a_key(sent) and not self._history[-1][-1].error:
+                compare_stores(cluster)  # etcd's hash has a special case at exactly this revision.
 
     def _collect(self, cluster: Cluster) -> None:
         for number, sent, wait in self._in_flight:
