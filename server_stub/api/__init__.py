@@ -67,7 +67,7 @@ def services(member: Member) -> Mapping[str, Method]:
             health.defragmenting,
         ),
         Snapshots(member.state_transfer, member.membership, headers),
-        Downgrades(proposals, reads, member.membership, headers),
+        Downgrades(proposals, reads, member.membership, member.kinds, headers),
         Cluster(reads, member.membership, member.reconfiguration, member.promotion, headers),
         health,
     )

@@ -16,8 +16,10 @@ from ...protos.errors import (
 from ...protos.etcdserverpb import DowngradeRequest, DowngradeResponse, InternalRaftRequest
 from ...protos.membershippb import DowngradeInfoSetRequest
 from ..apply.membership import Membership
+from ..services.member_kinds import MemberKinds
 from ..services.proposals import Proposals
 from ..services.reads import Reads
+from ..version import release_of
 from .call import Call, Method
 from .header import Headers
 
@@ -28,11 +30,17 @@ class Downgrades:
     """Handler that starts and cancels downgrades, which :mod:`.member.versions` executes."""
 
     def __init__(
-        self, proposals: Proposals, reads: Reads, membership: Membership, headers: Headers
+        self,
+        proposals: Proposals,
+        reads: Reads,
+        membership: Membership,
+        kinds: MemberKinds,
+        headers: Headers,
     ) -> None:
         self._proposals = proposals
         self._reads = reads
         self._membership = membership
+        self._kinds = kinds
         self._headers = headers
 
     def methods(self) -> tuple[Method, ...]:
@@ -51,6 +59,9 @@ class Downgrades:
                 response = await self._set_downgrade(DowngradeInfoSetRequest(enabled=False))
         else:
             _check_downgrade_target(request.version, membership.version)
+            # etcd 3.5 accepts a downgrade, and exits once the cluster version is lowered
+            if release_of(request.version) < (3, 5) and not self._kinds.are_all_bundled:
+                raise Refused(INVALID_DOWNGRADE_TARGET)
             if membership.downgrade_target:
                 raise Refused(DOWNGRADE_IN_PROGRESS)
         if request.action == DowngradeRequest.ENABLE:
