@@ -90,7 +90,7 @@ def boot(
             data_dir.lock_log()
             found = read_whole_wal(data_dir.wal_path)
             finish_installation(data_dir.snap_path, found[0].committed_snapshots())
-        is_complete = found is not None and found[0].has_all_entries
+        is_complete = found is not None and found[0].has_all_entries and not _is_restored(found[0])
         with _with_recovery_advice(data_dir.store_path, is_complete):
             backend = LmdbBackend(
                 data_dir.store_path,
@@ -129,6 +129,15 @@ def boot(
             backend.start_commit_if_full()
         cleanup.pop_all()
     return Booted(metadata.ClusterID, backend, wal, replica, store, lessor)
+
+
+def _is_restored(contents: WalContents) -> bool:
+    """Return whether the log starts with a restore, whose data exists only in the store.
+
+    ``restore`` records a snapshot before the first election. A new member does so only if its
+    ``--snapshot-count`` is no larger than the cluster, and is then treated as restored too.
+    """
+    return any(term == FOUNDING_TERM for _, term in contents.committed_snapshots())
 
 
 @contextmanager
@@ -194,6 +203,11 @@ def _open_log(
 ) -> tuple[Wal, tuple[int, int], WalContents]:
     """Open the log after the newest snapshot that the store covers. Also return that snapshot."""
     applied_index = int.from_bytes(backend.get(Bucket.META, CONSISTENT_INDEX_KEY) or b"", "big")
+    if not applied_index and _is_restored(found[0]):
+        raise DataDirError(
+            data_dir.path,
+            f"the restored store is missing, and the log cannot rebuild it. {WAL_RECOVERY}",
+        )
     start = max(
         (each for each in found[0].committed_snapshots() if each[0] <= applied_index),
         default=(0, 0),

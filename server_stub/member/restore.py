@@ -103,8 +103,7 @@ async def restore(request: RestoreRequest) -> ClusterMember:
     with ExitStack() as stack:
         stack.enter_context(locked_directory(data_dir))
         stack.enter_context(_reporting("restore to", data_dir))
-        if _has_files(member):
-            raise _occupied(data_dir, "--data-dir")
+        _check_vacant(member)
         if not wal_path.is_relative_to(staging):
             stack.enter_context(locked_directory(wal_path))
             metadata = Cluster.initial(settings).metadata(own.id)
@@ -131,6 +130,17 @@ def _staged_wal_path(wal_path: Path, member: Path, staging: Path) -> Path:
     """Return where to write the WAL. If it belongs inside ``member``, it is staged too."""
     wal_path, member = Path(os.path.realpath(wal_path)), Path(os.path.realpath(member))
     return staging / wal_path.relative_to(member) if wal_path.is_relative_to(member) else wal_path
+
+
+def _check_vacant(member: Path) -> None:
+    """Raise ``RestoreError`` unless the staging directory can take the place of ``member``."""
+    if member.is_symlink() and not any(map(_has_files, member.glob("*"))):
+        raise RestoreError(
+            f"cannot restore to {member.parent}: {member} is a symlink; remove it, or set"
+            " --data-dir to its target"
+        )
+    if _has_files(member):
+        raise _occupied(member.parent, "--data-dir")
 
 
 def _has_files(path: Path) -> bool:

@@ -339,6 +339,34 @@ async def test_an_interrupted_restore_never_discards_a_used_wal(
     assert read_whole_wal(wal_dir)[0].entries
 
 
+async def test_a_restored_store_is_never_rebuilt_from_the_log(
+    snapshot: Path, tmp_path: Path
+) -> None:
+    """The log starts at the first entry, but the snapshot's keys are only in the store."""
+    await restore(order(snapshot, tmp_path / "new"))
+    store = tmp_path / "new" / "member" / "snap" / "db"
+    store.write_bytes(content(store)[: 2 * 4096])
+    with pytest.raises(BackendError, match="too short to rebuild the store: restore a snapshot"):
+        async with Served(tmp_path / "new"):
+            pass
+    store.unlink()
+    for _ in range(2):  # the first attempt leaves an empty store behind
+        with pytest.raises(DataDirError, match="the restored store is missing"):
+            async with Served(tmp_path / "new"):
+                pass
+
+
+async def test_a_symlink_in_the_member_directory_is_not_mistaken_for_data(
+    snapshot: Path, tmp_path: Path
+) -> None:
+    for name in ("new", "volume"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "new" / "member").symlink_to(tmp_path / "volume")
+    with pytest.raises(RestoreError, match="member is a symlink; remove it"):
+        await restore(order(snapshot, tmp_path / "new"))
+    assert (tmp_path / "new" / "member").is_symlink()
+
+
 async def test_a_failure_leaves_nothing(snapshot: Path, tmp_path: Path) -> None:
     """Except a directory for the log that was there before, as it may be a mount."""
     place, damaged = tmp_path / "place", tmp_path / "damaged"
