@@ -21,6 +21,7 @@ from ...verbs.member import start_settings
 from ..screen import clock
 from .cluster import Cluster, Health, NotYet
 from .plan import Statuses, plan_lines, removal_warnings, start_instructions, wrap
+from .prompt import wait_for_enter
 from .steps import (
     EXAMPLE,
     Action,
@@ -40,7 +41,7 @@ _PERMANENT_ERRORS: Final = (
     errors.PEER_URLS_EXIST,
     errors.BAD_MEMBER_URLS,
 )
-_RESUME: Final = "Run the same command again to resume."
+_RESUME: Final = "To resume, run the same command with --endpoints set to a remaining member."
 
 
 @click.command(
@@ -96,7 +97,8 @@ def migrate(
     with ExitStack() as closing, _as_root():
         cluster = Cluster(session, closing)
         check_plan(plan, cluster.members)
-        check_size(plan, cluster.members)
+        if not confirm:  # otherwise the prompt shows the size, and the user decides
+            check_size(plan, cluster.members)
         migration = Migration(
             session, cluster, plan, with_hashes=hashes, with_peer_check=peer_check, confirm=confirm
         )
@@ -222,8 +224,10 @@ class Migration:
         for warning in removal_warnings(old, members, health.statuses):
             self._say(warning)
         if self._confirm:
-            self._say(f"Press Enter to remove {old.name}, or Ctrl-C to stop.")
-            if not sys.stdin or not sys.stdin.readline():
+            if (remaining := len(self._cluster.voters) - 1) % 2 == 0:
+                self._say(f"Removing {old.name} leaves an even number of voters: {remaining}.")
+            prompt = f"Press Enter to remove {old.name}, or Ctrl-C to stop."
+            if not wait_for_enter(lambda: self._say(prompt)):
                 raise Failure(f"the removal of {old.name} was not confirmed\n{_RESUME}")
         self._handed_over.add(replacement)
         self._since = time.monotonic()

@@ -117,8 +117,9 @@ def check_plan(plan: Sequence[Replacement], members: Sequence[Member]) -> None:
 def check_size(plan: Sequence[Replacement], members: Sequence[Member]) -> None:
     """Raise ``Failure`` if the plan would only remove voters and leave an even number of them.
 
-    A resumed migration passes this check. Its new member may already be a voter, but then the
-    number of voters is even before the removal.
+    A resumed migration of an odd-sized cluster passes this check. Its new member may already be a
+    voter, but then the number of voters is even before the removal. With an even-sized cluster,
+    only the user can tell a resumed migration from a mistake.
     """
     voters = [member for member in members if not member.isLearner]
     removed = [each for each in plan if each.old_in(voters) and each.new_in(voters)]
@@ -127,6 +128,7 @@ def check_size(plan: Sequence[Replacement], members: Sequence[Member]) -> None:
         raise Failure(
             f"{new} is already a voter, so removing {old} would leave"
             f" {len(voters) - len(removed)} voters\n"
+            "To resume an interrupted migration, add --confirm.\n"
             f"To shrink the cluster, remove {old} with `pinwheel member remove`."
         )
 

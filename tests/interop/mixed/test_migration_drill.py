@@ -130,6 +130,19 @@ def test_a_cluster_of_each_release_becomes_a_bundled_one_with_etcds_checks_on(et
             assert client.get("kept").text == "yes"
 
 
+def test_a_two_member_migration_resumes_after_the_promotion():
+    """Three voters, of which one replaces another, are the state after that promotion."""
+    with LocalCluster(*QUICK, size=3) as cluster:
+        old, kept, new = cluster
+        command = [sys.executable, "-m", "etcd_pinwheel.cli", f"--endpoints={kept.endpoint}"]
+        command += ["migrate", old.name, f"--to={new.name}={new.peer_url}"]
+        unattended = subprocess.run(command, input="", capture_output=True, text=True)
+        assert (unattended.returncode, "add --confirm" in unattended.stderr) == (1, True)
+        run = subprocess.run([*command, "--confirm"], input="\n", capture_output=True, text=True)
+        assert run.returncode == 0, run.stderr
+        assert "leaves an even number of voters: 2" in run.stdout
+
+
 def test_it_starts_nothing_and_goes_on_after_a_break():
     with ExitStack() as stack:
         (old,) = stack.enter_context(LocalCluster(*QUICK, size=1))

@@ -1,11 +1,15 @@
 """The decisions of ``migrate``. tests/interop/mixed runs it with real members."""
 
+import os
 import re
+import select
+import sys
 
 import pytest
 
 from etcd_pinwheel.cli.exits import Failure
 from etcd_pinwheel.cli.tools.migrate.plan import plan_lines
+from etcd_pinwheel.cli.tools.migrate.prompt import wait_for_enter
 from etcd_pinwheel.cli.tools.migrate.steps import (
     Action,
     check_plan,
@@ -124,3 +128,14 @@ def test_the_plan_says_when_the_cluster_version_rises(there, versions, expected)
 
 def test_the_plan_warns_about_the_cluster_version_when_versions_are_unknown():
     assert "raises the cluster version" in shown("a b", "")
+
+
+@pytest.mark.parametrize(("typed", "is_confirmed"), [(b"\n", True), (b"\x04", False)])
+def test_enter_before_the_prompt_confirms_nothing(monkeypatch, typed, is_confirmed):
+    """The user presses Enter too early, and then Enter or Ctrl-D at the prompt."""
+    keyboard, terminal = os.openpty()
+    with open(keyboard, "wb", buffering=0) as keys, open(terminal) as stdin:
+        monkeypatch.setattr(sys, "stdin", stdin)
+        keys.write(b"\n")
+        select.select([stdin], [], [])
+        assert wait_for_enter(lambda: keys.write(typed)) is is_confirmed
