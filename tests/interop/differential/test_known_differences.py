@@ -22,6 +22,7 @@ from tests.support.lockstep.pages import both, differing_metrics
 from tests.support.lockstep.pair import EVERYTHING, Pair
 from tests.support.lockstep.remote import Outcome, Remote, Stream
 from tests.support.lockstep.servers import ETCD, PROGRESS_BY_THE_CLOCK, SUBJECT, Servers
+from tests.support.lockstep.starting import metrics_while_starting
 from tests.support.lockstep.watches import by_watcher
 from tests.support.plugins.skips import not_applicable
 
@@ -434,6 +435,26 @@ def _(pair: Pair, fresh: Fresh) -> None:
 
     behaves(pair, "a right that was granted again, as a smaller one", *pair.on_each(kinds))
     pair.call(rpcs.AUTH_ROLE_DELETE, role="r")
+
+
+@reproduces("long-name")
+def _(pair: Pair, fresh: Fresh) -> None:
+    ends = killed_by(fresh(), rpcs.AUTH_ROLE_ADD, name="r" * 32_769)
+    behaves(pair, "a role name of more than 32,768 bytes", *ends)
+
+
+@reproduces("name-not-utf8")
+def _(pair: Pair, fresh: Fresh) -> None:
+    path, request = rpcs.AUTH_ROLE_ADD.path, b"\x0a\x01\xfe"  # field 1, the name
+    etcd, ours = fresh().pair.on_each(lambda side: side.call_raw(path, request).status)
+    assert etcd.startswith("INTERNAL") or etcd == "OK"
+    behaves(pair, "a new role name that is not UTF-8", etcd, ours)
+
+
+@reproduces("probes-while-starting")
+def _(pair: Pair, fresh: Fresh) -> None:
+    ends = metrics_while_starting(ETCD, timeout_seconds=1), metrics_while_starting(None)
+    behaves(pair, "/metrics on the client port of a member that waits for a quorum", *ends)
 
 
 @reproduces("range-stream-by-a-target")

@@ -1,0 +1,41 @@
+"""The client port of a member that has started without its peer."""
+
+from __future__ import annotations
+
+import http.client
+import time
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+from etcd_pinwheel.server_stub.local import LocalMember, ReservedPorts
+
+START_SECONDS = 60.0
+
+
+def metrics_while_starting(binary: Path | None, timeout_seconds: float = START_SECONDS) -> str:
+    """Return the HTTP status of ``/metrics``, or ``no response`` after ``timeout_seconds``."""
+    with ExitStack() as stack:
+        ports = ReservedPorts(3)
+        stack.callback(ports.release)
+        client, peer, absent = ports.numbers
+        cluster = f"a=http://127.0.0.1:{peer},b=http://127.0.0.1:{absent}"
+        member = LocalMember(binary=binary, name="a", ports=(client, peer), cluster=cluster)
+        stack.callback(member.close)
+        member.launch()
+        deadline = time.monotonic() + START_SECONDS
+        while True:
+            assert member.is_alive, member.output
+            assert time.monotonic() < deadline, member.output
+            try:
+                return _status(member.endpoint, timeout_seconds)
+            except ConnectionError:  # the port is not open yet
+                time.sleep(0.05)
+
+
+def _status(endpoint: str, timeout_seconds: float) -> str:
+    with closing(http.client.HTTPConnection(endpoint, timeout=timeout_seconds)) as connection:
+        try:
+            connection.request("GET", "/metrics")
+            return str(connection.getresponse().status)
+        except TimeoutError:
+            return "no response"
