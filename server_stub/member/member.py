@@ -6,6 +6,7 @@ import asyncio
 import random
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from ..auth.jwt_tokens import SignedTokens
 from ..config import Settings
@@ -15,6 +16,7 @@ from ..replication.consensus import Consensus
 from ..replication.periodic_snapshots import PeriodicSnapshots
 from ..replication.raft_events import RaftEvents
 from ..replication.state_transfer import StateTransfer
+from ..services.alarm_compat import check_proposal
 from ..services.authentication import Authenticator
 from ..services.automatic_promotion import AutomaticPromotion
 from ..services.corruption import CorruptionChecks
@@ -204,6 +206,7 @@ class Member:
         raft, membership, peers = self.raft, self.membership, self.peers
         self.peer_addresses = PeerAddresses(self.id, membership, peers)
         self.kinds = MemberKinds(self.id, membership, peers)
+        self.proposals.check = partial(check_proposal, self.applier, self.kinds)
         self.applier.rules.has_etcd = self.kinds.has_etcd
         self.rules_upgrade = RulesUpgrade(
             self.id, settings, self.applier.rules, self.kinds, self.proposals, self.reads

@@ -126,6 +126,8 @@ class Proposals:
         self._loop = asyncio.get_running_loop()
         self._wakeups = Wakeups(self._loop)
         self._alarms_to_raise: set[asyncio.Task[None]] = set()
+        self.check: Callable[[InternalRaftRequest], None] = lambda _: None
+        """Raise ``Refused`` for a request that must stay out of the log."""
         self.is_fenced = False
         """Whether this member has diverged; see :mod:`.fence`."""
         self.is_open = True
@@ -174,6 +176,7 @@ class Proposals:
             raise Refused(STOPPED)
         if self.is_fenced and not any(map(request.HasField, _ALLOWED_WHILE_FENCED)):
             raise Refused(CORRUPT)
+        self.check(request)
         self._check_backlog(request)
         request.header.ID = self._ids.next()
         if not request.HasField("cluster_member_attr_set"):  # its markers are unknown fields
