@@ -1,6 +1,7 @@
 """Requests that are never sent through an etcd, because they break the etcds themselves.
 
 They are sent through a bundled member instead, which must make them safe for the whole cluster.
+The only exception is in :meth:`Exclusions.is_unsafe_through_any_member`.
 """
 
 from __future__ import annotations
@@ -15,6 +16,8 @@ from .messages import ROOT, Request, Token, operations
 from .values import ALL_KEYS, INVALID_URLS
 
 _ALL_RELEASES = ("3.5", "3.6", "3.7")
+_QUOTA_ALARM = (-1, 1)
+"""Stands for the NOSPACE alarms that any member can raise until the end of the round."""
 _CERTAIN_REJECTIONS = ("denied", "not found", "is empty", "token", "is old", "txn request")
 
 
@@ -67,6 +70,11 @@ def unknown_alarm_action(request: Request) -> bool:
     return request.rpc is rpcs.MAINTENANCE_ALARM and request.message.action not in range(3)
 
 
+def unknown_alarm_type(request: Request) -> bool:
+    """Every etcd 3.5 panics when such an alarm is raised."""
+    return _raises_alarm(request) and request.message.alarm not in range(3)
+
+
 def unsupported_downgrade(request: Request) -> bool:
     """etcd 3.5 accepts a downgrade, and every etcd exits once the cluster version is lowered."""
     return request.rpc is rpcs.MAINTENANCE_DOWNGRADE and request.message.action == 1
@@ -76,6 +84,14 @@ def may_recreate_a_key(request: Request) -> bool:
     """Return whether a txn may delete a key and put it again. This alone is not excluded."""
     ops = list(operations(request.message)) if request.rpc is rpcs.KV_TXN else []
     return _has_open_ended_delete(ops) and any(op.HasField("request_put") for op in ops)
+
+
+def _raises_alarm(request: Request) -> bool:
+    return request.rpc is rpcs.MAINTENANCE_ALARM and request.message.action == 1
+
+
+def _may_exceed_quota(request: Request) -> bool:
+    return request.rpc is rpcs.KV_PUT and len(request.message.value) > 100_000
 
 
 def _has_open_ended_delete(ops: list[Any]) -> bool:
@@ -93,11 +109,25 @@ class Exclusions:
             name_too_long_for_bbolt: _ALL_RELEASES,
             unknown_sort_target: ("3.5",),
             unknown_alarm_action: _ALL_RELEASES,
+            unknown_alarm_type: ("3.5",),
             unsupported_downgrade: ("3.5",),
+            self.request_that_may_be_forbidden_during_an_alarm: ("3.5",),
             self.compaction_to_a_recreated_key: _ALL_RELEASES,
         }
         self._rules = [rule for rule, releases in rules.items() if release in releases]
         self._recreating_revisions: set[int] = set()
+        self._mishandles_alarms = release == "3.5"
+        self.alarms: set[tuple[int, int]] = set()
+        """The member ID and type of each alarm that may be active."""
+
+    def must_run_alone(self, request: Request) -> bool:
+        """Return whether a rule holds only if the request's member has applied all earlier ones."""
+        may_alarm = self.alarms or _raises_alarm(request) or _may_exceed_quota(request)
+        return request.rpc is rpcs.KV_COMPACT or (self._mishandles_alarms and bool(may_alarm))
+
+    def is_unsafe_through_any_member(self, request: Request) -> bool:
+        """etcd 3.5 honors only the last type of alarm that changed, until it restarts."""
+        return self._mishandles_alarms and bool(self.alarms) and _raises_alarm(request)
 
     def rule_for(self, request: Request) -> str | None:
         """Return the name of a rule that forbids sending ``request`` through an etcd."""
@@ -108,8 +138,19 @@ class Exclusions:
         revisions = self._recreating_revisions
         return request.rpc is rpcs.KV_COMPACT and request.message.revision in revisions
 
+    def request_that_may_be_forbidden_during_an_alarm(self, request: Request) -> bool:
+        """etcd 3.5 checks no permissions during an alarm, unless it has restarted since."""
+        return bool(self.alarms) and (request.user != ROOT or request.token is not Token.VALID)
+
     def record(self, request: Request, outcome: Outcome, known_revision: int) -> None:
-        """Remember the revision in which a txn may have deleted a key and put it again."""
+        """Track the alarms, and the revisions that may have recreated a key."""
+        message = request.message
+        if _may_exceed_quota(request):
+            self.alarms.add(_QUOTA_ALARM)
+        elif _raises_alarm(request):
+            self.alarms.add((message.memberID, message.alarm))
+        elif request.rpc is rpcs.MAINTENANCE_ALARM and message.action == 2 and not outcome.error:
+            self.alarms.discard((message.memberID, message.alarm))
         if may_recreate_a_key(request):
             if not outcome.error:
                 self._recreating_revisions.add(outcome.response.header.revision)

@@ -81,11 +81,12 @@ class Generator:
             made = self._routed(v.weighted(weights)())
             if v.chance(0.03):
                 made.token = v.choice((Token.STALE, Token.NONE))
-            if v.chance(0.03, "unknown-fields"):
+            is_from_client = made.rpc is not LEASE_CHECKPOINT
+            if v.chance(0.03, "unknown-fields") and is_from_client:
                 v.add_unknown_fields(made.message)
-            if v.chance(0.005, "unknown-fields"):
+            if v.chance(0.005, "unknown-fields") and is_from_client:
                 made.suffix = v.nested_groups()
-            made.is_concurrent = v.chance(concurrency) and made.rpc is not rpcs.KV_COMPACT
+            made.is_concurrent = v.chance(concurrency)
             yield made
             if made.rpc is rpcs.MAINTENANCE_ALARM and made.message.action == 1:
                 yield from map(self._routed, self._during_alarm(made, weights))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import time
 from collections import Counter, deque
 from collections.abc import Callable
@@ -61,6 +62,8 @@ class Run:
         self.errors: Counter[str] = Counter()
         self.events: Counter[str] = Counter()
         self._compared_at = 0
+        self._was_full = False
+        """Whether a request of this round has failed for lack of space."""
         self._exclusions = Exclusions(options.etcd)
         self._history: deque[tuple[int, str, Request, Outcome]] = deque(maxlen=2 * ROUND_SIZE)
         self._in_flight: list[tuple[int, Request, Callable[[], Outcome]]] = []
@@ -110,8 +113,13 @@ class Run:
             log.info("the members agree after %d requests", self.sent)
 
     def _send(self, cluster: Cluster, sent: Request) -> None:
-        if sent.rpc is rpcs.KV_COMPACT:
-            self._collect(cluster)  # The exclusions need the outcomes of all earlier txns.
+        runs_alone = self._exclusions.must_run_alone(sent)
+        if runs_alone:
+            self._collect(cluster)
+            sent.is_concurrent = False
+        if self._exclusions.is_unsafe_through_any_member(sent):
+            self.events["not sent: a second alarm"] += 1
+            return
         if sent.member == cluster.down:
             sent.member = 0
         if sent.member < ETCDS and (rule := self._exclusions.rule_for(sent)):
@@ -119,6 +127,8 @@ class Run:
             sent.member = cluster.up[-1]
             if sent.member < ETCDS:
                 return
+        if runs_alone:
+            cluster.require(request(rpcs.AUTH_AUTH_STATUS, sent.member))  # Catches the member up.
         self.sent += 1
         started = time.monotonic()
         self._in_flight.append((self.sent, sent, cluster.start(sent)))
@@ -128,10 +138,16 @@ class Run:
             )
         if not sent.is_concurrent:
             self._collect(cluster)
-            if self.options.compare_from is not None and self.sent >= self.options.compare_from:
-                self._compare(cluster, with_lease_details=False)
-            elif may_recreate_a_key(sent) and not self._history[-1][-1].error:
-                compare_stores(cluster)  # etcd's hash has a special case at exactly this revision.
+            self._compare_after(cluster, sent, self._history[-1][-1])
+
+    def _compare_after(self, cluster: Cluster, sent: Request, outcome: Outcome) -> None:
+        """Compare the members at once if a later request could hide a difference."""
+        is_full = "space exceeded" in outcome.error and not self._was_full
+        self._was_full |= is_full
+        if is_full or self.sent >= (self.options.compare_from or math.inf):
+            self._compare(cluster, with_lease_details=False)
+        elif may_recreate_a_key(sent) and not outcome.error:
+            compare_stores(cluster)  # etcd's hash has a special case at exactly this revision.
 
     def _collect(self, cluster: Cluster) -> None:
         for number, sent, wait in self._in_flight:
@@ -161,6 +177,8 @@ class Run:
             self.events["alarms left at the end of a round"] += 1
             fields = {"action": 2, "memberID": alarm.memberID, "alarm": alarm.alarm}
             cluster.require(request(rpcs.MAINTENANCE_ALARM, **fields))
+        self._exclusions.alarms.clear()
+        self._was_full = False
 
     def _report(self, failure: Failure) -> str:
         first = min(self._compared_at + 1, self.sent - 10)
