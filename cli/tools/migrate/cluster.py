@@ -43,6 +43,15 @@ class Health:
     leader: pb.Member
     statuses: Mapping[int, pb.StatusResponse]
 
+    def check_no_downgrade(self) -> None:
+        """Raise ``NotYet`` during a downgrade, when etcd's version check lets no etcd join."""
+        downgrade = self.statuses[self.leader.ID].downgradeInfo
+        if downgrade.enabled:
+            raise NotYet(
+                f"a downgrade to {downgrade.targetVersion} is in progress; finish it by restarting"
+                " each member, or cancel it"
+            )
+
 
 class Cluster:
     """A client that reaches each member at its advertised client URLs."""

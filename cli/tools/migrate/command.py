@@ -233,6 +233,7 @@ class Migration:
         self._since = time.monotonic()
 
     def _check(self, health: Health) -> None:
+        health.check_no_downgrade()
         cluster = self._cluster
         same = ""
         if self._with_hashes:

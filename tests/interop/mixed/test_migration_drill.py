@@ -130,6 +130,16 @@ def test_a_cluster_of_each_release_becomes_a_bundled_one_with_etcds_checks_on(et
             assert client.get("kept").text == "yes"
 
 
+def test_nothing_is_added_during_a_downgrade():
+    with ExitStack() as stack:
+        (old,) = stack.enter_context(LocalCluster(*QUICK, size=1))
+        client = stack.enter_context(client_of(old))
+        client.maintenance.enable_downgrade("3.6")
+        code, said = Operator(stack, "a").migrate([old.endpoint], ["m1"], "a", None, "--wait=1s")
+        assert (code, "a downgrade to 3.6.0 is in progress" in said) == (1, True)
+        assert len(client.members.list()) == 1
+
+
 def test_a_two_member_migration_resumes_after_the_promotion():
     """Three voters, of which one replaces another, are the state after that promotion."""
     with LocalCluster(*QUICK, size=3) as cluster:
