@@ -5,7 +5,6 @@ Only these functions need what the extra ``server`` installs, so they import it 
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -43,7 +42,7 @@ def restore(arguments: Sequence[str]) -> str:
     except FlagError as error:
         raise BadArguments(str(error)) from error
     try:
-        member = asyncio.run(restoring.restore(request))
+        member = restoring.restore_blocking(request)
     except (restoring.RestoreError, JoinRefused, BackendError, DataDirError, WalFailed) as error:
         raise Failure(str(error)) from error
     return f"restored {request.file} to {request.settings.data_dir} as member {member.id:x}"

@@ -17,7 +17,7 @@ import os
 import shutil
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -66,7 +66,10 @@ class _InvalidSnapshot(Exception):
 def run(request: RestoreRequest) -> bool:
     """Run the ``restore`` command, print its result, and return whether it succeeded."""
     try:
-        own = asyncio.run(restore(request))
+        own = restore_blocking(request)
+    except KeyboardInterrupt:
+        print("restore: interrupted", file=sys.stderr)
+        return False
     except (RestoreError, JoinRefused, BackendError, DataDirError, WalFailed, OSError) as error:
         print(f"restore: {error}", file=sys.stderr)
         return False
@@ -76,6 +79,15 @@ def run(request: RestoreRequest) -> bool:
         f" as member {own.id:x} of cluster {cluster.id:x}"
     )
     return True
+
+
+def restore_blocking(request: RestoreRequest) -> ClusterMember:
+    """Run :func:`restore` so that Ctrl-C stops it.
+
+    ``asyncio.run`` would defer the signal until the next ``await``, and the copy has none.
+    """
+    with closing(asyncio.new_event_loop()) as loop:
+        return loop.run_until_complete(restore(request))
 
 
 async def restore(request: RestoreRequest) -> ClusterMember:

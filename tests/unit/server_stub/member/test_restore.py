@@ -6,6 +6,7 @@ import asyncio
 import hashlib
 import resource
 import shutil
+import signal
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -337,6 +338,24 @@ async def test_an_interrupted_restore_never_discards_a_used_wal(
     with pytest.raises(RestoreError, match="choose another --wal-dir"):
         await restore(order(snapshot, tmp_path / "new", wal_dir=wal_dir))
     assert read_whole_wal(wal_dir)[0].entries
+
+
+def test_ctrl_c_stops_a_restore_and_leaves_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(
+        "etcd_pinwheel.server_stub.member.restore._build",
+        lambda *_: signal.raise_signal(signal.SIGINT),
+    )
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        code = main(["restore", str(tmp_path / "backup.db"), f"--data-dir={tmp_path / 'new'}"])
+    except KeyboardInterrupt:
+        pytest.fail("the command ended with a traceback")
+    finally:
+        signal.signal(signal.SIGINT, previous)
+    assert (code, capsys.readouterr().err) == (1, "restore: interrupted\n")
+    assert not (tmp_path / "new").exists()
 
 
 async def test_a_restored_store_is_never_rebuilt_from_the_log(
