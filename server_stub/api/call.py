@@ -21,7 +21,7 @@ from typing import Any, Final
 
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
-from ..auth.user import ANYBODY, User
+from ..auth.user import ANONYMOUS, User
 from ..latencies import Latencies
 
 MAX_VERSIONS: Final = 100
@@ -41,7 +41,7 @@ class Call:
     """The deadline in ``time.monotonic()`` seconds, or None if the client set none."""
     common_name: str = ""
     """The common name of the client's verified certificate, if any."""
-    user: User = ANYBODY
+    user: User = ANONYMOUS
     """The caller. The interceptor sets it if authentication is enabled."""
 
     @property

@@ -33,7 +33,7 @@ class User:
         return entry
 
 
-ANYBODY: Final = User("", 0)
+ANONYMOUS: Final = User("", 0)
 """A caller without credentials."""
 MEMBER: Final = User(ROOT_NAME, 0)
 """The identity under which a member revokes expired leases, compacts and raises alarms."""

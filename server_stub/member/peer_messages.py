@@ -103,14 +103,14 @@ class PeerMessages:
         """Return, as the leader, a lease's remaining TTL."""
         return await self._lease_renewal.time_to_live_here(request)
 
-    async def hash_kv(self, revision: int, *, anew: bool) -> KVHash:
+    async def hash_kv(self, revision: int, *, recompute: bool) -> KVHash:
         """Return the hash at a revision.
 
-        Without ``anew``, the hash that a compaction to that revision computed takes precedence.
+        Without ``recompute``, the hash from a compaction to that revision takes precedence.
         With it, FUTURE_REVISION proves that this member does not merely lag, which
         :mod:`..services.divergence` relies on.
         """
-        if not anew:
+        if not recompute:
             return await self._hashing.known_or_at(revision)
         try:
             return await self._hashing.at(revision)

@@ -43,7 +43,7 @@ PROMOTION: Final = Request("POST", "/members/promote/")
 DOWNGRADE: Final = Request("GET", "/downgrade/enabled")
 EXACT: Final = "exact"
 """Marks a hash request from a bundled member that does not need ``KVHash.legacy_hash``."""
-ANEW: Final = "anew"
+RECOMPUTE: Final = "anew"
 """A hash request field that bypasses the hash cached by a compaction. etcd ignores it."""
 
 ERROR_RESPONSES: Final[Mapping[Refusal, tuple[int, str]]] = {
@@ -110,13 +110,13 @@ class PeerClient:
         with _decoding(response):
             return LeaseInternalResponse.FromString(response.body).LeaseTimeToLiveResponse
 
-    async def hash_kv(self, revision: int, timeout_seconds: float, *, anew: bool) -> KVHash:
+    async def hash_kv(self, revision: int, timeout_seconds: float, *, recompute: bool) -> KVHash:
         """Return the peer's KV hash at a revision.
 
         For the revision of a recent compaction, the peer returns the hash that the compaction
-        computed. With ``anew``, a bundled member recomputes it instead.
+        computed. With ``recompute``, a bundled member recomputes it instead.
         """
-        body = json.dumps({"revision": revision, ANEW: anew, EXACT: True}).encode()
+        body = json.dumps({"revision": revision, RECOMPUTE: recompute, EXACT: True}).encode()
         response = await self._call(HASH_KV, body, timeout_seconds)
         with _decoding(response):
             found = json.loads(response.body)  # zero-valued fields are omitted

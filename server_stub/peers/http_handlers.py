@@ -96,13 +96,16 @@ class PeerHandlers:
     async def _hash_kv(self, request: Request, body: bytes) -> Response:
         try:
             fields = json.loads(body)
-            revision, anew = fields.get("revision", 0), fields.get(http_client.ANEW) is True
+            revision, recompute = (
+                fields.get("revision", 0),
+                fields.get(http_client.RECOMPUTE) is True,
+            )
             if not isinstance(revision, int) or abs(revision) >= 1 << 63:
                 raise ValueError
         except (ValueError, AttributeError, RecursionError):
             raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
-        found = await self._context.receiver.hash_kv(revision, anew=anew)
-        is_legacy = http_client.ANEW in fields and http_client.EXACT not in fields
+        found = await self._context.receiver.hash_kv(revision, recompute=recompute)
+        is_legacy = http_client.RECOMPUTE in fields and http_client.EXACT not in fields
         if is_legacy and found.legacy_hash is not None:
             found = found._replace(hash=found.legacy_hash)
         return _json(

@@ -97,8 +97,8 @@ class Receiver(Protocol):
         """Return a lease's remaining TTL, as the leader."""
         ...
 
-    async def hash_kv(self, revision: int, *, anew: bool) -> KVHash:
-        """Return the KV hash at a revision, reusing a compaction's hash unless ``anew`` is set."""
+    async def hash_kv(self, revision: int, *, recompute: bool) -> KVHash:
+        """Return the KV hash at a revision, reusing a compaction's unless ``recompute`` is set."""
         ...
 
     async def check_root(self, token: str) -> None:

@@ -23,7 +23,7 @@ from ..apply.applier import Applier
 from ..auth.jwt_tokens import SignedTokens
 from ..auth.names import build, entry_for, is_utf8
 from ..auth.tokens import new_prefix
-from ..auth.user import ANYBODY, User
+from ..auth.user import ANONYMOUS, User
 from .passwords import Passwords
 from .proposals import Proposals
 from .reads import Reads
@@ -95,7 +95,7 @@ class Authenticator:
         if token is None:
             if self._by_certificate and common_name:
                 return User(common_name, self.store.revision)
-            return ANYBODY
+            return ANONYMOUS
         token = token.removeprefix(_BEARER)
         if self._signed is not None:
             user = self._signed.user_of(token)

@@ -187,7 +187,9 @@ class CorruptionChecks:
         async def fetch(member: int) -> tuple[int, KVHash] | None:
             revision, seconds = own.hash_revision, self._timeout_seconds
             try:
-                found = await self._peers.ask(member).hash_kv(revision, seconds, anew=recompute)
+                found = await self._peers.ask(member).hash_kv(
+                    revision, seconds, recompute=recompute
+                )
             except (PeerUnreachable, Refused) as error:  # It is down, or it lags.
                 log.warning("cannot get the store hash of member %x: %s", member, error)
                 return None

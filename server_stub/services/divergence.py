@@ -162,7 +162,7 @@ class StoreComparison:
         """Return a peer's hash. Raises FUTURE_REVISION only if the peer does not merely lag."""
         peer, seconds = self._peers.ask(member), self._timeout_seconds
         try:
-            return await peer.hash_kv(revision, seconds, anew=True)
+            return await peer.hash_kv(revision, seconds, recompute=True)
         except Refused as refused:
             # A bundled peer catches up before it reports a future revision.
             if refused.refusal is not FUTURE_REVISION or self._peers.is_bundled(member):
@@ -175,7 +175,7 @@ class StoreComparison:
         except Refused as refused:
             if refused.refusal is not LEASE_NOT_FOUND:
                 raise
-        return await peer.hash_kv(revision, seconds, anew=True)
+        return await peer.hash_kv(revision, seconds, recompute=True)
 
 
 class DivergenceMonitor:

@@ -97,8 +97,8 @@ class FakeReceiver(Until):
         await self._answer("look", request.ID)
         return LeaseTimeToLiveResponse(ID=request.ID, TTL=5, keys=[bytes(1 << 20)] * request.keys)
 
-    async def hash_kv(self, revision: int, *, anew: bool) -> KVHash:
-        await self._answer("hash", revision, anew)
+    async def hash_kv(self, revision: int, *, recompute: bool) -> KVHash:
+        await self._answer("hash", revision, recompute)
         return KVHash(77, -1, revision, 12)
 
     async def check_root(self, token: str) -> None:

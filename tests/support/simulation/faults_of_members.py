@@ -9,7 +9,7 @@ from etcd_pinwheel.protos.errors import Refused
 from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry
 from etcd_pinwheel.server_stub.auth.authorizer import Authorizer
 from etcd_pinwheel.server_stub.auth.tokens import SimpleTokens
-from etcd_pinwheel.server_stub.auth.user import ANYBODY
+from etcd_pinwheel.server_stub.auth.user import ANONYMOUS
 from etcd_pinwheel.server_stub.lease.lessor import Lease, Lessor
 from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from etcd_pinwheel.server_stub.mvcc.store import Store
@@ -117,7 +117,7 @@ def permission_checked_before_and_not_at_apply(patch: Patch) -> None:
 
     def checked_first(service: Service, operation: Operation) -> None:
         request, rights = operation.request, service.member.parts.applier.authorizer
-        user = service._identify(operation) or ANYBODY
+        user = service._identify(operation) or ANONYMOUS
         name = next(field.name for field, _ in request.ListFields() if field.name != "header")
         try:
             run_to_end(check(rights, name, user.signed(request), getattr(request, name)))

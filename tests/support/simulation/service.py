@@ -8,7 +8,7 @@ from etcd_pinwheel.protos.errors import Refused
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, LeaseRevokeRequest
 from etcd_pinwheel.protos.membershippb import Attributes, ClusterMemberAttrSetRequest
 from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry
-from etcd_pinwheel.server_stub.auth.user import ANYBODY, MEMBER, User
+from etcd_pinwheel.server_stub.auth.user import ANONYMOUS, MEMBER, User
 from etcd_pinwheel.server_stub.mvcc.watch_stream import WatchStream
 from etcd_pinwheel.server_stub.raft.core import Role
 from etcd_pinwheel.server_stub.services.reads import ReadQueue
@@ -75,7 +75,7 @@ class Service:
         """Return who asks; None: the token is not valid."""
         auth = self.member.parts.applier.auth
         if not auth.is_enabled or not operation.token:
-            return ANYBODY
+            return ANONYMOUS
         name = auth.tokens.user_of(operation.token, self.member.now)
         if name is None:
             return None

@@ -48,7 +48,7 @@ async def test_every_question_is_answered(pair):
     left = await ask.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True), SECONDS)
     assert (left.TTL, left.keys) == (5, [bytes(1 << 20)])
     assert left.HasField("header"), "an etcd dies without one"
-    assert await ask.hash_kv(9, SECONDS, anew=True) == KVHash(77, -1, 9, 12)
+    assert await ask.hash_kv(9, SECONDS, recompute=True) == KVHash(77, -1, 9, 12)
     assert await ask.promote(2**64 - 1, "", SECONDS) == b.receiver.cluster_info().members
     assert b.receiver.questions == [("look", 7), ("hash", 9, True), ("promote", 2**64 - 1)]
 
@@ -73,7 +73,7 @@ async def test_renewals_share_requests_and_those_that_wait_hold_up_no_other(pair
     ids=["etcd", "bundled", "legacy"],
 )
 async def test_only_a_legacy_member_gets_the_legacy_hash(make, body, expected):
-    async def hash_kv(revision, *, anew):
+    async def hash_kv(revision, *, recompute):
         return KVHash(77, -1, revision, 12, legacy_hash=78)
 
     a = await make(A)

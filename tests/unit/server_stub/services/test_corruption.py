@@ -75,7 +75,7 @@ class Leader:
         return [KVHash(each, each - 10, each, each) for each in (30, 20, 10)]
 
     def ask(self, member: int) -> SimpleNamespace:
-        async def hash_kv(revision: int, seconds: float, *, anew: bool) -> KVHash:
+        async def hash_kv(revision: int, seconds: float, *, recompute: bool) -> KVHash:
             self.asked += [revision] * (member == 2)
             if (member, revision) not in self._theirs:
                 raise Refused(COMPACTED)

@@ -98,7 +98,7 @@ class Member:
         self.transfers += 1
 
     def ask(self, member):
-        async def hash_kv(*_, anew):
+        async def hash_kv(*_, recompute):
             self.asked.append(member)
             if isinstance(self.hashes[member], Exception):
                 raise self.hashes[member]
