@@ -136,7 +136,8 @@ class Generator:
 
     def _fill_quota(self) -> Iterator[Request]:
         """Exceed the quota through one member, which raises the alarm in the user's name."""
-        user = self._values.choice((*USERS, ROOT))
+        user = self._values.choice(USERS)
+        yield request(rpcs.AUTH_AUTH_ENABLE)
         perm = {"permType": _READ_WRITE, "key": _BALLAST}
         yield request(rpcs.AUTH_ROLE_GRANT_PERMISSION, name=ROLES[0], perm=perm)
         yield request(rpcs.AUTH_USER_GRANT_ROLE, user=user, role=ROLES[0])
