@@ -16,11 +16,11 @@ from ..replication.consensus import Consensus
 from ..replication.periodic_snapshots import PeriodicSnapshots
 from ..replication.raft_events import RaftEvents
 from ..replication.state_transfer import StateTransfer
-from ..services.alarm_compat import check_proposal
 from ..services.authentication import Authenticator
 from ..services.automatic_promotion import AutomaticPromotion
 from ..services.corruption import CorruptionChecks
 from ..services.divergence import DivergenceMonitor, StoreComparison
+from ..services.etcd_compat import check_proposal
 from ..services.fence import Fence
 from ..services.hashing import Hashing
 from ..services.leader_transfer import LeaderTransfer
