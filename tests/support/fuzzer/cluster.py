@@ -17,6 +17,7 @@ from benchmarks.real_etcd import Release
 from etcd_pinwheel.protos import etcdserverpb, raftpb, rpcs
 from etcd_pinwheel.server_stub.local import LocalCluster
 from etcd_pinwheel.server_stub.local.ports import HOST, ReservedPorts
+from tests.support.mixed_clusters import cluster_version
 
 from .generator import LEASE_CHECKPOINT, QUOTA_BYTES, ClusterView
 from .messages import PASSWORD, Request, Token, lenient, request
@@ -227,6 +228,12 @@ class Cluster:
             shown = lines[-25:] if panic is None else lines[max(panic - 1, 0) : panic + 20]
             output = "\n".join(line[:600] for line in shown)
             raise Failure(f"exited: {names}\nOutput of {self.label(exited[0])}:\n{output}")
+
+    def is_downgraded(self) -> bool:
+        """Return whether a downgrade is enabled, or the cluster version is still below etcd's."""
+        is_enabled = self.require(request(rpcs.MAINTENANCE_STATUS)).downgradeInfo.enabled
+        version = cluster_version(self.members[0])
+        return is_enabled or not self._version.startswith(version.removesuffix("0"))
 
     def make_leader(self, index: int) -> None:
         target = self.view.member_ids[index]

@@ -77,7 +77,7 @@ def unknown_alarm_type(request: Request) -> bool:
 
 def unsupported_downgrade(request: Request) -> bool:
     """etcd 3.5 accepts a downgrade, and every etcd exits once the cluster version is lowered."""
-    return request.rpc is rpcs.MAINTENANCE_DOWNGRADE and request.message.action == 1
+    return _enables_downgrade(request)
 
 
 def may_recreate_a_key(request: Request) -> bool:
@@ -92,6 +92,10 @@ def _raises_alarm(request: Request) -> bool:
 
 def _may_exceed_quota(request: Request) -> bool:
     return request.rpc is rpcs.KV_PUT and len(request.message.value) > 100_000
+
+
+def _enables_downgrade(request: Request) -> bool:
+    return request.rpc is rpcs.MAINTENANCE_DOWNGRADE and request.message.action == 1
 
 
 def _has_open_ended_delete(ops: list[Any]) -> bool:
@@ -112,18 +116,24 @@ class Exclusions:
             unknown_alarm_type: ("3.5",),
             unsupported_downgrade: ("3.5",),
             self.request_that_may_be_forbidden_during_an_alarm: ("3.5",),
+            self.inverted_range_during_a_downgrade: ("3.7",),
             self.compaction_to_a_recreated_key: _ALL_RELEASES,
         }
         self._rules = [rule for rule, releases in rules.items() if release in releases]
         self._recreating_revisions: set[int] = set()
+        self.may_be_downgraded = False
         self._mishandles_alarms = release == "3.5"
         self.alarms: set[tuple[int, int]] = set()
         """The member ID and type of each alarm that may be active."""
 
     def must_run_alone(self, request: Request) -> bool:
         """Return whether a rule holds only if the request's member has applied all earlier ones."""
+        if request.rpc in (rpcs.KV_COMPACT, rpcs.MAINTENANCE_DOWNGRADE):
+            return True
+        if self.inverted_range_during_a_downgrade(request):
+            return True
         may_alarm = self.alarms or _raises_alarm(request) or _may_exceed_quota(request)
-        return request.rpc is rpcs.KV_COMPACT or (self._mishandles_alarms and bool(may_alarm))
+        return self._mishandles_alarms and bool(may_alarm)
 
     def is_unsafe_through_any_member(self, request: Request) -> bool:
         """etcd 3.5 honors only the last type of alarm that changed, until it restarts."""
@@ -138,13 +148,23 @@ class Exclusions:
         revisions = self._recreating_revisions
         return request.rpc is rpcs.KV_COMPACT and request.message.revision in revisions
 
+    def inverted_range_during_a_downgrade(self, request: Request) -> bool:
+        """3.6 and 3.7 permit different inverted ranges, and 3.7 ignores the cluster version."""
+        if not self.may_be_downgraded or request.rpc is not rpcs.KV_TXN:
+            return False
+        ranges = [*request.message.compare]
+        for op in operations(request.message):
+            ranges += op.request_range, op.request_delete_range, *op.request_txn.compare
+        return any(ALL_KEYS < each.range_end <= each.key for each in ranges)
+
     def request_that_may_be_forbidden_during_an_alarm(self, request: Request) -> bool:
         """etcd 3.5 checks no permissions during an alarm, unless it has restarted since."""
         return bool(self.alarms) and (request.user != ROOT or request.token is not Token.VALID)
 
     def record(self, request: Request, outcome: Outcome, known_revision: int) -> None:
-        """Track the alarms, and the revisions that may have recreated a key."""
+        """Track alarms, downgrades, and the revisions that may have recreated a key."""
         message = request.message
+        self.may_be_downgraded |= _enables_downgrade(request)
         if _may_exceed_quota(request):
             self.alarms.add(_QUOTA_ALARM)
         elif _raises_alarm(request):

@@ -110,6 +110,7 @@ class Run:
                 self._restart(cluster)
             self._compare(cluster, is_last or number % _ROUNDS_PER_LEASE_COMPARISON == 0)
             self._clear_alarms(cluster)
+            self._exclusions.may_be_downgraded = cluster.is_downgraded()
             log.info("the members agree after %d requests", self.sent)
 
     def _send(self, cluster: Cluster, sent: Request) -> None:
