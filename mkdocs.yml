@@ -132,6 +132,7 @@ nav:
       - Client cost: benchmarks/client.md
       - Watches and leases: benchmarks/streams.md
       - Bundled server: benchmarks/server.md
+      - Large stores: benchmarks/store.md
       - Large fleets: benchmarks/fleet.md
   - Reference:
       - reference/index.md

@@ -175,7 +175,7 @@ def main() -> None:
     parser.add_argument("--value-bytes", type=int, default=64, help="size of each value")
     parser.add_argument("--large-values", type=int, default=1_000, help="number of 1 MB values")
     parser.add_argument(
-        "--write-docs", action="store_true", help="update docs/benchmarks/server.md"
+        "--write-docs", action="store_true", help="update docs/benchmarks/store.md"
     )
     parser.add_argument("--phase", choices=["fill", "reopen"], help=argparse.SUPPRESS)
     parser.add_argument("--path", type=Path, help=argparse.SUPPRESS)
@@ -213,7 +213,7 @@ def measure(options: argparse.Namespace) -> None:
     console.print(f"results: {report.save_json('memory', {'machine': facts, **measured})}")
     if options.write_docs:
         texts = pages.blocks("memory", facts, [server_table(measured)])
-        console.print(f"page: {pages.write_blocks('server', texts)}")
+        console.print(f"page: {pages.write_blocks('store', texts)}")
 
 
 def server_table(measured: Mapping[str, float]) -> Table:

@@ -335,7 +335,7 @@ def main() -> None:
         help="run only this operation (repeatable)",
     )
     parser.add_argument(
-        "--write-docs", action="store_true", help="update docs/benchmarks/server.md"
+        "--write-docs", action="store_true", help="update docs/benchmarks/store.md"
     )
     parser.add_argument("--probe", help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -356,7 +356,7 @@ def main() -> None:
     console.print(f"results: {report.save_json('pauses', {'machine': facts, **results})}")
     if options.write_docs:
         texts = pages.blocks("large-operations", facts, [found])
-        console.print(f"page: {pages.write_blocks('server', texts)}")
+        console.print(f"page: {pages.write_blocks('store', texts)}")
 
 
 if __name__ == "__main__":

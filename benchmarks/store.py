@@ -3,7 +3,7 @@
 The benchmark puts keys in scattered order, reads the first and the last key, overwrites the keys
 and compacts. It reads the server's I/O counters, so it needs Linux.
 
-    python -m benchmarks.store [--keys 2000 200000] [--value-bytes 100] [--overwrite-every 1]
+    python -m benchmarks.store [--keys 2000 200000] [--value-bytes 100] [--write-docs]
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from typing import Final
 
 import psutil
 
-from benchmarks import report
+from benchmarks import pages, report
 from benchmarks.pauses import BEHIND, FIRST, Server
 from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel.benchmarks.reporting.tables import Table
@@ -126,9 +126,11 @@ def main() -> None:
     parser.add_argument("--keys", type=int, nargs="+", default=[2_000, 200_000], help="store sizes")
     parser.add_argument("--value-bytes", type=int, default=100, help="size of each value")
     parser.add_argument("--overwrite-every", type=int, default=1, help="overwrite every n-th key")
+    parser.add_argument("--write-docs", action="store_true", help="update docs/benchmarks/store.md")
     options = parser.parse_args()
     if min(*options.keys, options.value_bytes, options.overwrite_every) < 1:
         parser.error("--keys, --value-bytes and --overwrite-every must be at least 1")
+    facts = report.machine_with_etcd()
     measured = {
         name: [
             measure(binary, keys, options.value_bytes, options.overwrite_every)
@@ -139,8 +141,11 @@ def main() -> None:
     console = report.console()
     report.show(console, [table(measured)])
     results = {name: [asdict(result) for result in each] for name, each in measured.items()}
-    path = report.save_json("store", {"machine": report.machine_with_etcd(), **results})
+    path = report.save_json("store", {"machine": facts, **results})
     console.print(f"results: {path}")
+    if options.write_docs:
+        texts = pages.blocks("compaction", facts, [table(measured)])
+        console.print(f"page: {pages.write_blocks('store', texts)}")
 
 
 if __name__ == "__main__":
