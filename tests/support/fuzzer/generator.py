@@ -240,7 +240,10 @@ class Generator:
 
     def _compact(self) -> Request:
         physical = self._values.chance(0.3)
-        return self._by_admin(rpcs.KV_COMPACT, revision=self._revision(), physical=physical)
+        # After a compaction to revision 0, HashKV returns that compaction's cached hash instead of
+        # the current one, until the member restarts. The comparison could not work.
+        revision = self._revision() or -1
+        return self._by_admin(rpcs.KV_COMPACT, revision=revision, physical=physical)
 
     # Leases
 
