@@ -177,7 +177,7 @@ class Member:
             None if self.settings.jwt is None else SignedTokens(self.settings.jwt),
             self._lease_clock,
             by_certificate=tls is not None and tls.client_cert_auth,
-            are_all_bundled=lambda: self.kinds.are_all_bundled,
+            may_have_etcd_3_7=lambda: self.kinds.may_have_etcd((3, 7)),
         )
 
     def _make_lease_services(self) -> None:

@@ -62,14 +62,14 @@ class Authenticator:
         clock: Callable[[], float],
         *,
         by_certificate: bool,
-        are_all_bundled: Callable[[], bool],
+        may_have_etcd_3_7: Callable[[], bool],
     ) -> None:
         """Create the service.
 
         ``signed`` replaces simple tokens with JWTs. ``clock`` must be the applier's clock. With
         ``by_certificate``, the common name of a client certificate names the user.
         """
-        self._are_all_bundled = are_all_bundled
+        self._may_have_etcd_3_7 = may_have_etcd_3_7
         self.store = applier.auth
         self.authorizer = applier.authorizer
         self._applier = applier
@@ -122,7 +122,7 @@ class Authenticator:
             return
         if self.store.find_user(text) is None and self.store.find_role(text) is None:
             raise Refused(NAME_NOT_UTF8)
-        if self.store.is_at_least_3_7() and not self._are_all_bundled():
+        if self._may_have_etcd_3_7():
             raise Refused(NAME_STOPS_ETCD)
 
     def _may_be_new(self, token: str) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ..apply.membership import Membership
 from ..peers import Peers
 from ..peers.headers import Program
+from ..version import UNDECIDED_VERSION, Release, release_of
 
 
 class MemberKinds:
@@ -29,6 +30,16 @@ class MemberKinds:
         """Return whether a connection has identified any member as an etcd."""
         programs = (self._peers.program(member.id) for member in self._membership.cluster.members)
         return any(program is not None and not program.is_bundled for program in programs)
+
+    def may_have_etcd(self, release: Release) -> bool:
+        """Return whether a member is, or may turn out to be, an etcd of ``release`` or later.
+
+        During an upgrade, members run a later release than the cluster version says.
+        """
+        if release_of(self._membership.version or UNDECIDED_VERSION) >= release:
+            return not self.are_all_bundled
+        programs = (self._peers.program(member.id) for member in self._membership.cluster.members)
+        return any(each and not each.is_bundled and each.release >= release for each in programs)
 
     def other_programs(self) -> list[Program | None]:
         """Return the program of each other member that has started; None if it is disconnected."""
