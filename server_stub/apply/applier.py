@@ -33,7 +33,6 @@ from ...protos.etcdserverpb import (
     EmptyResponse,
     InternalAuthenticateRequest,
     InternalRaftRequest,
-    LeaseGrantRequest,
     RequestHeader,
 )
 from ...protos.membershippb import (
@@ -65,7 +64,7 @@ class _Kind(NamedTuple):
     """The handler for one kind of request."""
 
     apply: _Apply
-    cost: Callable[[Any], int] = lambda _: 0
+    cost_bytes: int = 0
     """The request's quota cost in bytes. A transaction's cost is computed in slices instead."""
     changes_data: bool = True
     """Whether a CORRUPT alarm rejects the request."""
@@ -118,10 +117,9 @@ class Applier:
         leases = LeaseWrites(backend, store, lessor)
         self._txn_without_caller = _Kind(lambda txn, _: self.writes.txn(txn, skip_ranges=True))
         self._kinds: dict[str, _Kind] = {
-            "put": _Kind(_one_slice(lambda request, _: self.writes.put(request)), put_cost),
             "txn": _Kind(lambda request, _: self.writes.txn(request)),
             "delete_range": _Kind(lambda request, _: self.writes.delete_range(request)),
-            "lease_grant": _Kind(self._with_revision(_one_slice(leases.grant)), _lease_cost),
+            "lease_grant": _Kind(self._with_revision(_one_slice(leases.grant)), LEASE_COST_BYTES),
             "lease_revoke": _Kind(self._with_revision(leases.revoke)),
             "lease_checkpoint": _Kind(_one_slice(leases.checkpoint), changes_data=False),
             "compaction": _Kind(_one_slice(self._compact)),
@@ -194,12 +192,37 @@ class Applier:
         if request is None:
             self._save_position(index, term)
             return None
+        if request.HasField("put"):
+            return self.apply_put(index, term, request, has_caller)
         try:
             response = yield from self._in_one_batch(self._execute(request, now, has_caller))
         except Refused:
             self._finish(index, term)
             raise
         self._finish(index, term)
+        return response
+
+    def apply_put(
+        self, index: int, term: int, request: InternalRaftRequest, has_caller: bool
+    ) -> Message | None:
+        """Apply a put like :meth:`apply_in_slices`, but return no response without a caller.
+
+        Puts dominate the load and take one slice, so they are spared the cost of generators.
+        """
+        if index <= self.index:
+            return None
+        put = request.put
+        try:
+            has_room = self._admit("put", request, put_cost(put), changes_data=True)
+            if self.auth.is_enabled:
+                run_to_end(self.authorizer.check_entry("put", request, put))
+            response = self.writes.put(put, has_caller)
+            if not has_room:
+                raise Refused(NO_SPACE)
+        except Refused:
+            self._save_position(index, term)
+            raise
+        self._save_position(index, term)
         return response
 
     def _in_one_batch(self, work: Work[Message]) -> Work[Message]:
@@ -225,21 +248,27 @@ class Applier:
         name, kind, message = self._parse(request)
         if name == "txn" and not has_caller:
             kind = self._txn_without_caller
-        self.kind = name
-        if request.header.auth_revision > self.auth.revision:
-            self.on_auth_revision_exceeded(request.header)
-        if kind.changes_data and CORRUPT_ALARM in self.alarms.active:
-            raise Refused(CORRUPT)
-        cost = (yield from txn_cost(message)) if name == "txn" else kind.cost(message)
-        if cost and NOSPACE in self.alarms.active:
-            raise Refused(NO_SPACE)
+        cost = (yield from txn_cost(message)) if name == "txn" else kind.cost_bytes
+        has_room = self._admit(name, request, cost, changes_data=kind.changes_data)
         if self.auth.is_enabled and name not in WITHOUT_EFFECT:
             yield from self.authorizer.check_entry(name, request, message)
-        has_room = self.quota.has_room_for(cost)
         response = yield from kind.apply(message, now)
         if not has_room:
             raise Refused(NO_SPACE)
         return response
+
+    def _admit(
+        self, name: str, request: InternalRaftRequest, cost_bytes: int, *, changes_data: bool
+    ) -> bool:
+        """Raise ``Refused`` if an alarm forbids a request. Return whether it fits the quota."""
+        self.kind = name
+        if request.header.auth_revision > self.auth.revision:
+            self.on_auth_revision_exceeded(request.header)
+        if changes_data and CORRUPT_ALARM in self.alarms.active:
+            raise Refused(CORRUPT)
+        if cost_bytes and NOSPACE in self.alarms.active:
+            raise Refused(NO_SPACE)
+        return self.quota.has_room_for(cost_bytes)
 
     def apply_change(
         self,
@@ -349,10 +378,6 @@ def _one_slice(apply: Callable[[Any, float], Message]) -> _Apply:
 
 def _skip(request: Message, now: float) -> EmptyResponse:
     return EmptyResponse()
-
-
-def _lease_cost(_: LeaseGrantRequest) -> int:
-    return LEASE_COST_BYTES
 
 
 def _read_number(backend: Backend, key: bytes) -> int:

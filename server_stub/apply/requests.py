@@ -15,7 +15,7 @@ from ...protos.membershippb import (
     ClusterMemberAttrSetRequest,
     ClusterVersionSetRequest,
 )
-from ..auth.names import is_raw, parse_either, raw_type
+from ..auth.names import is_raw, raw_type
 from .lenient_parser import merge_leniently
 from .rules import RulesMarker
 
@@ -57,8 +57,8 @@ def parse_request(data: bytes) -> InternalRaftRequest:
             if fields.get(_V2_METHOD) in _V2_METHODS:
                 return _from_v2(fields)
         try:
-            request = parse_either(InternalRaftRequest, data)
-        except DecodeError:
+            return InternalRaftRequest.FromString(data)
+        except (DecodeError, UnicodeDecodeError):
             request = _parse_leniently(data)
         return _from_raw(request) if is_raw(request) else request
     except (DecodeError, ValueError):

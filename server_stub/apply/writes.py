@@ -57,12 +57,17 @@ class Writes:
         self._store = store
         self._leases = leases
 
-    def put(self, request: PutRequest) -> PutResponse:
-        """Set one key. Raises ``Refused`` (LEASE_NOT_FOUND, KEY_NOT_FOUND)."""
+    def put(self, request: PutRequest, has_caller: bool = True) -> PutResponse | None:
+        """Set one key, and return a response if a caller waits for it.
+
+        Raises ``Refused`` (LEASE_NOT_FOUND, KEY_NOT_FOUND).
+        """
         if request.lease and not self._leases.exists(request.lease):
             raise Refused(LEASE_NOT_FOUND)
+        response = PutResponse() if has_caller else None
         with self._store.write() as txn:
-            return self._put(txn, request)
+            self._put(txn, request, response)
+        return response
 
     def delete_range(self, request: DeleteRangeRequest) -> Work[DeleteRangeResponse]:
         """Delete a range of keys in one revision. An empty range creates no revision."""
@@ -103,9 +108,9 @@ class Writes:
                 yield
         return head, results
 
-    def _put(self, txn: WriteTxn, request: PutRequest) -> PutResponse:
+    def _put(self, txn: WriteTxn, request: PutRequest, response: PutResponse | None) -> None:
+        """Set one key, and fill in ``response`` if there is one."""
         value, lease = request.value, request.lease
-        response = PutResponse()
         if request.prev_kv or request.ignore_value or request.ignore_lease:
             previous = txn.range(request.key, b"").kvs
             if previous:
@@ -113,13 +118,13 @@ class Writes:
                     value = previous[0].value
                 if request.ignore_lease:
                     lease = previous[0].lease
-                if request.prev_kv:
+                if request.prev_kv and response is not None:
                     response.prev_kv.CopyFrom(previous[0])
             elif request.ignore_value or request.ignore_lease:
                 raise Refused(KEY_NOT_FOUND)
         txn.put(request.key, value, lease)
-        response.header.revision = txn.revision
-        return response
+        if response is not None:
+            response.header.revision = txn.revision
 
     def _delete_range(
         self, txn: WriteTxn, request: DeleteRangeRequest
@@ -144,7 +149,7 @@ class Writes:
             del parents[depth + 1 :]
             added, keys = parents[depth].responses.add(), 0
             if kind == "request_put":
-                added.response_put.CopyFrom(self._put(txn, op.request_put))
+                self._put(txn, op.request_put, added.response_put)
             elif kind == "request_delete_range":
                 deletion = yield from self._delete_range(txn, op.request_delete_range)
                 added.response_delete_range.CopyFrom(deletion)

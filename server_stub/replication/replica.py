@@ -94,15 +94,20 @@ class Replica:
             self._taken.extend(self.raft.committed(limit))
         done: list[AppliedEntry] = []
         while self._taken:
-            work = self._applying or self._apply_entry(self._taken[0], now, request_of)
+            if self._applying is None:
+                applied = self._start(self._taken[0], now, request_of)
+                if isinstance(applied, AppliedEntry):
+                    done.append(applied)
+                    self._taken.popleft()
+                    continue
+                self._applying = applied
             try:
-                next(work)
+                next(self._applying)
             except StopIteration as end:
                 done.append(end.value)
                 self._applying = None
                 self._taken.popleft()
             else:
-                self._applying = work
                 break
         if done:
             self.raft.applied(self.applier.index)
@@ -113,21 +118,35 @@ class Replica:
         """Whether any entry taken from Raft is not fully applied yet."""
         return bool(self._taken)
 
-    def _apply_entry(
+    def _start(
         self, entry: raftpb.Entry, now: float, request_of: RequestOf
-    ) -> Work[AppliedEntry]:
+    ) -> AppliedEntry | Work[AppliedEntry]:
+        """Apply a put or a membership change at once. Return the work for any other entry."""
         if entry.Type != raftpb.EntryNormal:
             return self._apply_change(entry)
         data = entry.Data
         awaited = request_of(data) if data else None
-        applied = AppliedEntry(entry, awaited or (parse_request(data) if data else None))
+        request = awaited or (parse_request(data) if data else None)
+        applied, has_caller = AppliedEntry(entry, request), awaited is not None
+        if request is None or not request.HasField("put"):
+            return self._apply_in_slices(applied, now, has_caller)
+        applied.kind = "put"
+        try:
+            applied.response = self.applier.apply_put(entry.Index, entry.Term, request, has_caller)
+        except Refused as refused:
+            applied.refused = refused
+        return applied
+
+    def _apply_in_slices(
+        self, applied: AppliedEntry, now: float, has_caller: bool
+    ) -> Work[AppliedEntry]:
         try:
             applied.response = yield from self.applier.apply_in_slices(
-                entry.Index, entry.Term, applied.request, now, has_caller=awaited is not None
+                applied.entry.Index, applied.entry.Term, applied.request, now, has_caller=has_caller
             )
         except Refused as refused:
             applied.refused = refused
-        if data:
+        if applied.request is not None:
             applied.kind = self.applier.kind
         return applied
 
