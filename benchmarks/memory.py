@@ -174,9 +174,7 @@ def main() -> None:
     parser.add_argument("--key-bytes", type=int, default=64, help="size of each key")
     parser.add_argument("--value-bytes", type=int, default=64, help="size of each value")
     parser.add_argument("--large-values", type=int, default=1_000, help="number of 1 MB values")
-    parser.add_argument(
-        "--write-docs", action="store_true", help="update docs/benchmarks/store.md"
-    )
+    parser.add_argument("--write-docs", action="store_true", help="update docs/benchmarks/store.md")
     parser.add_argument("--phase", choices=["fill", "reopen"], help=argparse.SUPPRESS)
     parser.add_argument("--path", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()

@@ -334,9 +334,7 @@ def main() -> None:
         choices=list(OPERATIONS),
         help="run only this operation (repeatable)",
     )
-    parser.add_argument(
-        "--write-docs", action="store_true", help="update docs/benchmarks/store.md"
-    )
+    parser.add_argument("--write-docs", action="store_true", help="update docs/benchmarks/store.md")
     parser.add_argument("--probe", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.probe:
