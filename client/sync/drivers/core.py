@@ -163,9 +163,9 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
 
     def join(self) -> None:
         """Wait for the threads of closed streams to end."""
+        self._timers.end()  # first, because a stream's thread may be serving the timers
         for pump in self._pumps():
             pump.join()
-        self._timers.end()
         for core in list(self._reentrant_cores.values()):
             core.runtime.end()
 

@@ -84,7 +84,8 @@ class SyncPump(Pump[Q, R]):
         uwsgi.check_threads()
         attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
         thread = ClientThread(lambda: self._serve(attempt, number), self._rpc.name)
-        self._threads.add(thread)
+        # Pruned here, because a thread that removed itself could no longer be joined
+        self._threads = {thread, *(each for each in self._threads if each.is_alive())}
         try:
             thread.start()
         except (RuntimeError, MemoryError) as error:
@@ -107,9 +108,6 @@ class SyncPump(Pump[Q, R]):
         except Exception as bug:  # a bug: report it to all users instead of hanging
             self.close(bug)
             raise
-        finally:
-            with self.lock:
-                self._threads.discard(threading.current_thread())
         self._pass_on(attempt, partial(self._broke, number, error))
         self._timers.stand_in()
 

@@ -26,9 +26,12 @@ from etcd_pinwheel import (
     WaitTimedOut,
     put,
 )
+from etcd_pinwheel.client.runtime.timers import Timers
 from etcd_pinwheel.client.streams.progress import answers_in_order
+from etcd_pinwheel.client.sync.drivers.pump import SyncPump
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.real_etcds import CURRENT, ETCD
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -313,6 +316,23 @@ def test_nothing_is_left_behind(server: LocalMember, face: str, connect: Connect
     with pytest.raises(ClientClosed):
         watch.next_event(SHORT)
     assert lease.lost.is_set()
+
+
+def test_closing_waits_for_a_stream_thread_that_is_ending(server, monkeypatch):
+    ending = []
+
+    def linger(_timers):
+        ending.append(threading.current_thread())
+        threading.Event().wait(SHORT)
+
+    monkeypatch.setattr(Timers, "stand_in", linger)
+    join = SyncPump.join
+    monkeypatch.setattr(
+        SyncPump, "join", lambda pump: wait_until(lambda: ending, SOON) and join(pump)
+    )
+    with Client([server.endpoint]) as client:
+        client.watch("w").open()
+    assert [thread.is_alive() for thread in ending] == [False]
 
 
 @pytest.mark.parametrize("waiting", ["for _ in watch: pass", "watch.next_event()"])
