@@ -108,6 +108,8 @@ def test_names_passwords_and_permissions(etcd, connect):
         for name in names:
             for login, writer in ((theirs, ours), (ours, theirs)):
                 token = login(rpcs.AUTH_AUTHENTICATE, name=name, password=b"pw").token
+                # etcd rejects a token until it has applied the login. This read makes it catch up.
+                writer(rpcs.KV_RANGE, key=b"k")
                 change(writer, rpcs.KV_PUT, token=token, key=b"k")
         token = theirs(rpcs.AUTH_AUTHENTICATE, name=b"ann", password=b"pw").token
         for key in (bytes([each]) for each in b"bdefhjlmnp"):
