@@ -100,7 +100,9 @@ class Selector:
         """
         pool, fallback = self._pool(kind), self._tracker.fallback
         if avoided is not None:
-            others = [each for each in fallback if each is not avoided and _may_respond(each)]
+            others = [
+                each for each in fallback if each is not avoided and _may_respond(each, tried, now)
+            ]
             if others:
                 pool, fallback = [each for each in pool if each is not avoided], others
         candidates = _untried(pool, fallback, tried)
@@ -239,7 +241,10 @@ class Selector:
         return other if excess > 0 else one
 
 
-def _may_respond(record: Record) -> bool:
+def _may_respond(record: Record, tried: Sequence[Endpoint], now: float) -> bool:
+    """Return False if the member has ignored its last probe or this call's last attempt."""
+    if tried and record.endpoint == tried[-1] and record.is_late(now):
+        return False
     return record.health is None or record.health.answered
 
 

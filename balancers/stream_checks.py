@@ -8,7 +8,8 @@ a quorum replaces the check.
 
 Rule 2: moving. If the host is silent, a second member (the *witness*) gets a check. The streams
 move only if the witness responds and the host still does not. During an election or an overload,
-both are slow, and nothing moves.
+both are slow, and nothing moves. If no other member in the rotation is responsive, all members take
+turns as the witness, so an ejected member that has recovered returns before its next probe.
 
 Rule 3: backoff. Slow checks lengthen the interval, up to ``probe_interval``, and fast checks
 gradually shorten it again.
@@ -43,6 +44,8 @@ class StreamChecks:
         self._tracker = tracker
         self.due_at = inf
         """When :meth:`advance` must run next, unless an event comes first."""
+        self._was_due_at = -inf
+        """When the next check was due at the time that the last stream ended."""
         self._host: Record | None = None
         """The member that is being checked."""
         self._started_at = -inf
@@ -69,10 +72,13 @@ class StreamChecks:
         pool = self._tracker.fallback
         hosts = [record for record in pool if record.streams]
         if not hosts or len(pool) < 2 or not self._options.stream_check_interval:
-            self.due_at = inf
+            if self.due_at < inf:
+                self._was_due_at, self.due_at = self.due_at, inf
             return []
         if self.due_at == inf:
-            self.due_at = now + self._interval()
+            # A silent keep-alive stream can be reopened more often than once per interval
+            is_reopened = now < self._was_due_at + self._options.stream_check_interval
+            self.due_at = self._was_due_at if is_reopened else now + self._interval()
         if now < self.due_at:
             return []
         host = min(hosts, key=lambda record: max(record.confirmed_at, record.check_sent_at))
@@ -102,10 +108,14 @@ class StreamChecks:
             self._finish(inf, now)
         elif not self._has_witness:
             self._has_witness = True
-            self._random.shuffle(others)
-            witness = min(others, key=lambda each: (not each.in_rotation, each.is_late(now)))
-            return self._tracker.check_quorum(witness, now)
+            return self._tracker.check_quorum(self._choose_witness(others, now), now)
         return []
+
+    def _choose_witness(self, others: list[Record], now: float) -> Record:
+        """Prefer a responsive member. Without one, an ejected member may have recovered."""
+        self._random.shuffle(others)
+        responsive = (each for each in others if each.in_rotation and not each.is_late(now))
+        return next(responsive, None) or min(others, key=lambda each: each.check_sent_at)
 
     def _move(self, host: Record, now: float) -> list[RequestAwareAction]:
         self._host, self.due_at = None, now + 2 * self._interval()  # the round had two checks

@@ -4,8 +4,8 @@ from itertools import pairwise
 
 import pytest
 
-from etcd_pinwheel.balancers import CheckQuorum, Drain, StreamsChanged
-from tests.support.balancers.routing import READ, STREAM, A, B, C, Routing
+from etcd_pinwheel.balancers import CheckQuorum, DoneInfo, Drain, Failure, StreamsChanged
+from tests.support.balancers.routing import READ, STREAM, WRITE, A, B, C, Routing
 
 
 def watching(*hosts, endpoints=(A, B, C), **options):
@@ -96,3 +96,77 @@ def test_a_new_stream_joins_the_others_unless_it_just_left_them():
     client = watching(C)
     assert {client.balancer.pick_for(STREAM, client.now) for _ in range(10)} == {C}
     assert client.balancer.pick_for(STREAM, client.now, [C]) != C
+
+
+def reopen_until_served(client, host, *, patience, attempts):
+    """Reopen a silent stream as the keep-alive does, and return the members that it tried."""
+    hosts = []
+    for attempt in range(attempts):
+        client.run(patience)
+        client.report(StreamsChanged(host, 0))
+        if attempt:  # the first stream had responded before the fault
+            client.balancer.done_for(
+                host, DoneInfo(STREAM, Failure.TIMED_OUT, patience), client.now
+            )
+        client.run(0.01)
+        hosts.append(host := client.balancer.pick_for(STREAM, client.now, [host]))
+        client.report(StreamsChanged(host, 1))
+        if host not in client.cluster.silent:
+            break
+    return hosts
+
+
+def with_ejected_member(ejected, endpoints, **options):
+    """Return a client whose stream left ``ejected`` for C, and that has stopped probing it."""
+    client = watching(ejected, endpoints=endpoints, **options)
+    client.load(WRITE, seconds=0.2)  # finds the leader
+    client.cluster.silent.add(ejected)
+    client.run(3)
+    assert client.drained == [ejected]
+    client.report(StreamsChanged(C, 1))
+    client.run(12)
+    return client
+
+
+@pytest.mark.parametrize("patience", [0.5, 1.05])
+@pytest.mark.parametrize(
+    ("recovered", "endpoints"), [(A, (A, C)), (B, (B, C)), (A, (A, B, C)), (B, (A, B, C))]
+)
+def test_a_stream_finds_a_recovered_member_when_all_others_fall_silent(
+    recovered, endpoints, patience
+):
+    client = with_ejected_member(recovered, endpoints)
+    client.cluster.silent = {*endpoints} - {recovered}
+    hosts = reopen_until_served(client, C, patience=patience, attempts=round(4 / patience))
+    assert hosts[-1] == recovered
+
+
+def test_a_stream_prefers_a_suspect_leader_to_the_silent_member_that_it_just_left():
+    client = with_ejected_member(A, (A, C))
+    client.cluster.silent = {C}
+    client.start(READ)
+    client.run(0.1)
+    assert client.balancer.pick_for(STREAM, client.now, [C]) == A
+
+
+def test_reopening_a_stream_does_not_postpone_checks():
+    client = watching()
+    for _ in range(20):
+        client.run(0.5)
+        client.report(StreamsChanged(B, 0))
+        client.run(0.01)
+        client.report(StreamsChanged(B, 1))
+    assert len(gaps(client)) >= 7
+    assert 1.0 <= min(gaps(client)) <= max(gaps(client)) < 1.25
+
+
+def test_the_first_check_after_a_time_without_streams_waits_for_an_interval():
+    client = watching()
+    client.run(5)
+    client.report(StreamsChanged(B, 0))
+    client.run(30)
+    client.actions.clear()
+    client.report(StreamsChanged(B, 1))
+    opened_at = client.now
+    client.run(2)
+    assert client.times_of(CheckQuorum)[0] >= opened_at + 1.0
