@@ -32,6 +32,7 @@ from ..cluster.membership import (
     save_member,
 )
 from ..mvcc.backend import BUNDLED_KEY, CLUSTER_VERSION_KEY, DOWNGRADE_KEY, Backend, Bucket
+from ..version import UNDECIDED_VERSION, Release, release_of
 from .requests import is_bundled
 
 log = logging.getLogger(__name__)
@@ -67,6 +68,11 @@ class Membership:
         self.downgrade_target: str = ""
         """The target version of the downgrade in progress, or empty if there is none."""
         self.reload()
+
+    @property
+    def release(self) -> Release:
+        """The major and minor numbers of the cluster version, which is 3.0 until it is decided."""
+        return release_of(self.version or UNDECIDED_VERSION)
 
     def reload(self) -> None:
         """Load the cluster from the backend, on start and after a snapshot was installed."""

@@ -182,6 +182,11 @@ class Peers:
         peer = self._peers.get(peer_id)
         return peer is not None and peer.is_bundled
 
+    def is_etcd(self, peer_id: int, min_release: Release = (0, 0)) -> bool:
+        """Return whether a member last identified itself as an etcd of ``min_release`` or later."""
+        program = self.program(peer_id)
+        return program is not None and not program.is_bundled and program.release >= min_release
+
     @property
     def traffic(self) -> Mapping[int, Traffic]:
         """The traffic statistics by member ID."""

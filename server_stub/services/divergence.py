@@ -247,17 +247,13 @@ class DivergenceMonitor:
         ahead = {member for member, revision in self._auth_revisions.items() if revision > own}
         voters = {member.id for member in members if not member.is_learner}
         # All etcds apply auth entries alike, and some may never propose one, so one speaks for all.
-        if any(map(self._is_etcd, ahead)):
-            ahead.update(filter(self._is_etcd, voters))
+        if any(map(self._peers.is_etcd, ahead)):
+            ahead.update(filter(self._peers.is_etcd, voters))
         if 2 * len(ahead & voters) > len(voters):
             self._fence.activate(
                 f"member {proposers[0]:x} had reached auth revision {header.auth_revision},"
                 f" and this member only {own}"
             )
-
-    def _is_etcd(self, member_id: int) -> bool:
-        program = self._peers.program(member_id)
-        return program is not None and not program.is_bundled
 
     def _is_comparison_due(self) -> bool:
         corrupt = {alarm.memberID for alarm in self._applier.alarms.raised(CORRUPT)}

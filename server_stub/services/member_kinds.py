@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..apply.membership import Membership
 from ..peers import Peers
 from ..peers.headers import Program
-from ..version import UNDECIDED_VERSION, Release, release_of
+from ..version import Release
 
 
 class MemberKinds:
@@ -26,20 +26,19 @@ class MemberKinds:
         """Whether every member is known to be bundled."""
         return all(self._is_bundled(member.id) for member in self._membership.cluster.members)
 
-    def has_etcd(self) -> bool:
-        """Return whether a connection has identified any member as an etcd."""
-        programs = (self._peers.program(member.id) for member in self._membership.cluster.members)
-        return any(program is not None and not program.is_bundled for program in programs)
+    def has_etcd(self, min_release: Release = (0, 0)) -> bool:
+        """Return whether a connection has identified an etcd member of ``min_release`` or later."""
+        members = self._membership.cluster.members
+        return any(self._peers.is_etcd(member.id, min_release) for member in members)
 
-    def may_have_etcd(self, release: Release) -> bool:
-        """Return whether a member is, or may turn out to be, an etcd of ``release`` or later.
+    def may_have_etcd(self, min_release: Release) -> bool:
+        """Return whether a member is, or may turn out to be, an etcd of ``min_release`` or later.
 
         During an upgrade, members run a later release than the cluster version says.
         """
-        if release_of(self._membership.version or UNDECIDED_VERSION) >= release:
+        if self._membership.release >= min_release:
             return not self.are_all_bundled
-        programs = (self._peers.program(member.id) for member in self._membership.cluster.members)
-        return any(each and not each.is_bundled and each.release >= release for each in programs)
+        return self.has_etcd(min_release)
 
     def other_programs(self) -> list[Program | None]:
         """Return the program of each other member that has started; None if it is disconnected."""

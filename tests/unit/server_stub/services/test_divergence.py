@@ -73,6 +73,9 @@ class Member:
     def is_bundled(self, member):
         return self.kinds[member] in "bl"
 
+    def is_etcd(self, member):
+        return self.kinds.get(member) in ("e", "n")
+
     def is_legacy(self, member):
         return self.kinds[member] == "l"
 
