@@ -29,12 +29,12 @@ from ..config import Settings
 from ..member.compactor import Compactor
 from ..mvcc.slices import Work, run_to_end
 from ..mvcc.store import Store
+from ..services import txn_compat
 from ..services.authentication import Authenticator
+from ..services.etcd_compat import check_txn_proposal
 from ..services.member_kinds import MemberKinds
 from ..services.proposals import Proposals
 from ..services.reads import Reads
-from ..version import UNDECIDED_VERSION, release_of
-from . import txn_compat
 from .call import Call, Method, Pieces
 from .header import Headers
 from .single_key import is_single_key, read_single_key
@@ -74,11 +74,11 @@ class KV:
         self._proposals = proposals
         self._reads = reads
         self._store = store
+        self._applier = applier
         self._writes = applier.writes
         self._compactor = compactor
         self._authenticator = authenticator
         self._kinds = kinds
-        self._membership = applier.membership
         self._authorizer = authenticator.authorizer
         self._headers = headers
         self._settings = settings
@@ -238,16 +238,16 @@ class KV:
 
     def _needs_nested_ranges(self, request: TxnRequest, call: Call) -> bool:
         """Return whether an older etcd could apply a transaction that this member rejects."""
-        release = release_of(self._membership.version or UNDECIDED_VERSION)
+        release = self._applier.membership.release
         if release >= txn_compat.CHECKS_ALL_RANGES or self._kinds.are_all_bundled:
             return False
         may_read_all = not self._authenticator.is_on or self._authorizer.is_root(call.user)
         return txn_compat.can_fail_on_ranges(request, may_read_all=may_read_all)
 
     async def _propose_txn(self, request: TxnRequest, call: Call) -> TxnResponse:
-        if not self._kinds.are_all_bundled:
-            await self._slices.run(txn_compat.check_puts(request))
         entry = call.user.signed(InternalRaftRequest(txn=request))
+        if not self._kinds.are_all_bundled:
+            await self._slices.run(check_txn_proposal(self._applier, self._kinds, entry))
         response = cast("TxnResponse", await self._proposals.propose(entry))
         self._headers.fill(response.header)
         return response

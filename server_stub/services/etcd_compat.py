@@ -7,71 +7,63 @@ flight.
 from __future__ import annotations
 
 from ...protos.errors import PERMISSION_DENIED, UNKNOWN_METHOD, Refused
-from ...protos.etcdserverpb import AlarmRequest, AlarmType, InternalRaftRequest, TxnRequest
+from ...protos.etcdserverpb import AlarmRequest, AlarmType, InternalRaftRequest
 from ..apply.applier import Applier
 from ..apply.requests import WITHOUT_EFFECT
-from ..auth.keys import is_well_formed
 from ..auth.names import decode_name
 from ..auth.user import ROOT_NAME
-from ..mvcc.slices import run_to_end
-from ..version import UNDECIDED_VERSION, release_of
+from ..mvcc.slices import Work, run_to_end
 from .member_kinds import MemberKinds
+from .txn_compat import check_puts, has_inverted_range
 
 
 def check_proposal(applier: Applier, kinds: MemberKinds, request: InternalRaftRequest) -> None:
-    """Raise ``Refused`` for a request that an etcd member would mishandle."""
-    if applier.alarms.active or request.HasField("alarm"):
-        _check_for_alarms(applier, kinds, request)
-    if applier.auth.is_enabled and request.HasField("txn"):
-        _check_inverted_ranges(applier, kinds, request)
+    """Raise ``Refused`` for a request that an etcd member would mishandle.
 
-
-def _check_for_alarms(applier: Applier, kinds: MemberKinds, request: InternalRaftRequest) -> None:
-    """Protect etcd 3.5, which panics when an alarm of an unknown type is raised.
-
-    After any other alarm is raised, it checks no permissions until the alarm is cleared or the
-    member restarts. It would apply a request that this member rejects.
+    A transaction can take too long to check here, so its handler runs :func:`check_txn_proposal`.
     """
-    release = release_of(applier.membership.version or UNDECIDED_VERSION)
-    if release >= (3, 6) or kinds.are_all_bundled:
+    may_meet_alarm = applier.alarms.active or request.HasField("alarm")
+    if not may_meet_alarm or request.HasField("txn") or not _may_have_etcd_3_5(applier, kinds):
         return
     alarm = request.alarm
     if alarm.action == AlarmRequest.ACTIVATE and alarm.alarm not in AlarmType.values():
-        raise Refused(UNKNOWN_METHOD)
+        raise Refused(UNKNOWN_METHOD)  # etcd 3.5 would panic
+    run_to_end(_check_permissions(applier, request))
+
+
+def check_txn_proposal(
+    applier: Applier, kinds: MemberKinds, request: InternalRaftRequest
+) -> Work[None]:
+    """Raise ``Refused`` for a transaction that an etcd member would mishandle."""
+    yield from check_puts(request.txn)
+    if applier.alarms.active and _may_have_etcd_3_5(applier, kinds):
+        yield from _check_permissions(applier, request)
+    if applier.auth.is_enabled and _etcds_differ_on_inverted_ranges(applier, kinds):
+        is_root = applier.auth.has_role(decode_name(request.header.username), ROOT_NAME)
+        if not is_root and (yield from has_inverted_range(request.txn)):
+            raise Refused(PERMISSION_DENIED)
+
+
+def _may_have_etcd_3_5(applier: Applier, kinds: MemberKinds) -> bool:
+    return applier.membership.release < (3, 6) and not kinds.are_all_bundled
+
+
+def _check_permissions(applier: Applier, request: InternalRaftRequest) -> Work[None]:
+    """Reject a request now, because etcd 3.5 would apply it while this member rejects it.
+
+    After an alarm is raised, etcd 3.5 checks no permissions until it is cleared or etcd restarts.
+    """
     if applier.auth.is_enabled:
         for field, message in request.ListFields():
             if field.name != "header" and field.name not in WITHOUT_EFFECT:
-                run_to_end(applier.authorizer.check_entry(field.name, request, message))
+                yield from applier.authorizer.check_entry(field.name, request, message)
 
 
-def _check_inverted_ranges(
-    applier: Applier, kinds: MemberKinds, request: InternalRaftRequest
-) -> None:
-    """Reject a non-root user's inverted range during an upgrade to etcd 3.7 or a downgrade from it.
+def _etcds_differ_on_inverted_ranges(applier: Applier, kinds: MemberKinds) -> bool:
+    """Return whether the cluster is being upgraded to etcd 3.7 or downgraded from it.
 
     etcd 3.7 permits other inverted ranges than 3.6 does, whatever the cluster version is.
     """
     if applier.auth.is_at_least_3_7() and not applier.membership.downgrade_target:
-        return
-    programs = filter(None, kinds.other_programs())
-    if not any(not each.is_bundled and each.release >= (3, 7) for each in programs):
-        return
-    is_root = applier.auth.has_role(decode_name(request.header.username), ROOT_NAME)
-    if not is_root and _has_inverted_range(request.txn):
-        raise Refused(PERMISSION_DENIED)
-
-
-def _has_inverted_range(request: TxnRequest) -> bool:
-    pending = [request]
-    while pending:
-        txn = pending.pop()
-        ranges = [(compare.key, compare.range_end) for compare in txn.compare]
-        for op in (*txn.success, *txn.failure):
-            ranges += (
-                (each.key, each.range_end) for each in (op.request_range, op.request_delete_range)
-            )
-            if op.HasField("request_txn"):
-                pending.append(op.request_txn)
-        if any(end and not is_well_formed(key, end) for key, end in ranges):
-            return True
-    return False
+        return False
+    return kinds.has_etcd((3, 7))

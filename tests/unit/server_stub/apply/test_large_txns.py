@@ -5,12 +5,12 @@ from google.protobuf.message import DecodeError
 
 from etcd_pinwheel.protos.errors import KEY_NOT_FOUND, NO_SPACE, USER_EMPTY, Refused
 from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmRequest, InternalRaftRequest, TxnRequest
-from etcd_pinwheel.server_stub.api.txn_compat import check_puts
 from etcd_pinwheel.server_stub.apply.lenient_parser import merge_leniently
 from etcd_pinwheel.server_stub.apply.quota import txn_cost
 from etcd_pinwheel.server_stub.apply.requests import parse_request
 from etcd_pinwheel.server_stub.auth.user import User
 from etcd_pinwheel.server_stub.mvcc.slices import KEYS_PER_SLICE, run_to_end
+from etcd_pinwheel.server_stub.services.txn_compat import check_puts
 from tests.support.server_stub.machine import Machine, put
 from tests.support.server_stub.raw_protobuf import ODD_FIELDS, deep_txn, field, tag
 

@@ -10,6 +10,7 @@ from typing import Final
 from ...protos.errors import KEY_NOT_FOUND, Refused
 from ...protos.etcdserverpb import RequestOp, TxnRequest, TxnResponse
 from ..apply.txn import lowest_open_start
+from ..auth.keys import is_well_formed
 from ..mvcc.slices import Pacer, Work
 
 CHECKS_ALL_RANGES: Final = (3, 7)
@@ -39,6 +40,26 @@ def check_puts(request: TxnRequest) -> Work[None]:
                     raise Refused(KEY_NOT_FOUND)
             if pacer.is_due():
                 yield
+
+
+def has_inverted_range(request: TxnRequest) -> Work[bool]:
+    """Return whether a comparison, range or deletion ends before it starts, at any depth."""
+    pacer = Pacer()
+    pending = [request]
+    while pending:
+        txn = pending.pop()
+        ranges = [(compare.key, compare.range_end) for compare in txn.compare]
+        for op in (*txn.success, *txn.failure):
+            ranges += (
+                (each.key, each.range_end) for each in (op.request_range, op.request_delete_range)
+            )
+            if op.HasField("request_txn"):
+                pending.append(op.request_txn)
+        if any(end and not is_well_formed(key, end) for key, end in ranges):
+            return True
+        if pacer.is_due(1 + len(ranges)):
+            yield
+    return False
 
 
 def can_fail_on_ranges(request: TxnRequest, *, may_read_all: bool) -> bool:
