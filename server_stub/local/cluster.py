@@ -90,6 +90,8 @@ class LocalCluster(Startable):
         self._ids: dict[int, str] = {}
         self._learners: set[str] = set()
         """The names of the members that were learners at their last status response."""
+        self._leaving: set[str] = set()
+        """The members being removed. They may exit before the removal is acknowledged."""
         self._cleanup = ExitStack()
         self._loop: LoopThread | None = None
         if partitions or not self._processes:
@@ -194,7 +196,7 @@ class LocalCluster(Startable):
         """
         statuses = self.statuses(timeout_seconds)
         voters = {member.name for member in self.members} - self._learners
-        quorum = len(voters) // 2 + 1
+        quorum = len(voters - self._leaving) // 2 + 1
         for member in self.members:
             own = statuses.get(member.name)
             if own is None or not own.is_leader:
@@ -324,7 +326,11 @@ class LocalCluster(Startable):
         Raises:
             LocalMemberError: The cluster rejected the change.
         """
-        self._membership.remove(member.peer_url, timeout_seconds)
+        self._leaving.add(member.name)
+        try:
+            self._membership.remove(member.peer_url, timeout_seconds)
+        finally:
+            self._leaving.discard(member.name)
         with suppress(LocalMemberError):
             if member.is_alive:
                 member.wait(REMOVED_SECONDS)

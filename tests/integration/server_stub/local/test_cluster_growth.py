@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from etcd_pinwheel.server_stub.local import CallFailed
-from tests.support.mixed_clusters import ROOT, STEADY, enable_auth
+from etcd_pinwheel.protos.rpcs import CLUSTER_MEMBER_REMOVE
+from etcd_pinwheel.server_stub.local import CallFailed, membership
+from tests.support.mixed_clusters import QUICK, ROOT, STEADY, enable_auth
 from tests.support.server_stub.driving import (
     CUT_OFF_SECONDS,
     Start,
@@ -100,3 +101,20 @@ def test_membership_changes_use_the_cluster_login(start):
     assert in_the_end(lambda: not learner.status(20).is_learner)
     cluster.remove(learner)
     assert len(cluster) == 1
+
+
+def test_a_removal_succeeds_if_the_leader_exits_before_it_responds(start, monkeypatch):
+    cluster = start(*QUICK, size=2)
+    leaving = cluster.wait_for_leader()
+    call_as = membership.call_as
+
+    def lose_the_response(login, endpoint, rpc, *arguments):
+        response = call_as(login, endpoint, rpc, *arguments)
+        if rpc is CLUSTER_MEMBER_REMOVE:
+            leaving.wait(60)
+            raise CallFailed(endpoint, rpc.name, "UNAVAILABLE", "etcdserver: server stopped")
+        return response
+
+    monkeypatch.setattr(membership, "call_as", lose_the_response)
+    cluster.remove(leaving)
+    assert cluster.members == [cluster.wait_for_leader()]
