@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import termios
+from functools import partial
 
 import pytest
 
@@ -44,9 +45,14 @@ def at_a_terminal(columns, *command):
 )
 def test_a_wide_table(etcd, columns, version, is_turned):
     server = f"--endpoints={etcd.endpoint}"
-    etcdctl = release(version).etcdctl
-    expected = subprocess.run([etcdctl, server, *STATUS], capture_output=True, text=True).stdout
+    theirs = partial(
+        subprocess.check_output, [release(version).etcdctl, server, *STATUS], text=True
+    )
     ours = (sys.executable, "-m", "etcd_pinwheel.cli", f"--output-version={version}")
-    shown = at_a_terminal(columns, *ours, server, *STATUS)
+    # A new etcd's database size changes with its first commits, so compare between two of them
+    before, expected = None, theirs()
+    while before != expected:
+        shown = at_a_terminal(columns, *ours, server, *STATUS)
+        before, expected = expected, theirs()
     assert (shown != expected.splitlines()) is is_turned
     assert max(map(len, shown)) <= 80 or not is_turned
