@@ -115,7 +115,7 @@ MOVED_MODULES: Final = {
     "server_stub.api.needs": "server_stub.api.auth_requirements",
     "server_stub.api.readings": "server_stub.api.metric_sources",
     "server_stub.api.turns": "server_stub.api.slice_runner",
-    "server_stub.api.txns_among_etcds": "server_stub.api.txn_compat",
+    "server_stub.api.txns_among_etcds": "server_stub.services.txn_compat",
     "server_stub.auth.rights": "server_stub.auth.authorizer",
     "server_stub.auth.signed_tokens": "server_stub.auth.jwt_tokens",
     "server_stub.caller_certificates": "server_stub.client_certificates",

@@ -1,4 +1,4 @@
-"""What a member concludes from the cluster version and from the programs of its peers."""
+"""Detection of etcd members from the cluster version and the peers' headers."""
 
 from functools import partial
 from types import SimpleNamespace
