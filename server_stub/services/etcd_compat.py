@@ -64,6 +64,6 @@ def _etcds_differ_on_inverted_ranges(applier: Applier, kinds: MemberKinds) -> bo
 
     etcd 3.7 permits other inverted ranges than 3.6 does, whatever the cluster version is.
     """
-    if applier.auth.is_at_least_3_7() and not applier.membership.downgrade_target:
+    if applier.membership.release >= (3, 7) and not applier.membership.downgrade_target:
         return False
     return kinds.has_etcd((3, 7))
