@@ -99,8 +99,7 @@ def test_a_new_stream_joins_the_others_unless_it_just_left_them():
 
 
 def reopen_until_served(client, host, *, patience, attempts):
-    """Reopen a silent stream as the keep-alive does, and return the members that it tried."""
-    hosts = []
+    """Reopen a silent stream as the keep-alive does, and return its last member."""
     for attempt in range(attempts):
         client.run(patience)
         client.report(StreamsChanged(host, 0))
@@ -109,16 +108,16 @@ def reopen_until_served(client, host, *, patience, attempts):
                 host, DoneInfo(STREAM, Failure.TIMED_OUT, patience), client.now
             )
         client.run(0.01)
-        hosts.append(host := client.balancer.pick_for(STREAM, client.now, [host]))
+        host = client.balancer.pick_for(STREAM, client.now, [host])
         client.report(StreamsChanged(host, 1))
         if host not in client.cluster.silent:
             break
-    return hosts
+    return host
 
 
-def with_ejected_member(ejected, endpoints, **options):
+def with_ejected_member(ejected, endpoints):
     """Return a client whose stream left ``ejected`` for C, and that has stopped probing it."""
-    client = watching(ejected, endpoints=endpoints, **options)
+    client = watching(ejected, endpoints=endpoints)
     client.load(WRITE, seconds=0.2)  # finds the leader
     client.cluster.silent.add(ejected)
     client.run(3)
@@ -137,8 +136,8 @@ def test_a_stream_finds_a_recovered_member_when_all_others_fall_silent(
 ):
     client = with_ejected_member(recovered, endpoints)
     client.cluster.silent = {*endpoints} - {recovered}
-    hosts = reopen_until_served(client, C, patience=patience, attempts=round(4 / patience))
-    assert hosts[-1] == recovered
+    host = reopen_until_served(client, C, patience=patience, attempts=round(4 / patience))
+    assert host == recovered
 
 
 def test_a_stream_prefers_a_suspect_leader_to_the_silent_member_that_it_just_left():
