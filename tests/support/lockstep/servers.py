@@ -6,8 +6,12 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from etcd_pinwheel.protos.etcdserverpb import StatusRequest
+from etcd_pinwheel.protos.rpcs import MAINTENANCE_STATUS
 from etcd_pinwheel.server_stub.local import LocalMember
+from etcd_pinwheel.server_stub.local.calls import call_as
 from tests.support.real_etcds import CURRENT
+from tests.support.waiting import wait_until
 
 from .pair import Pair
 from .remote import Remote
@@ -38,6 +42,18 @@ PROGRESS_BY_THE_CLOCK = {
 """Flags for progress notifications five times a second."""
 
 
+def wait_for_storage_version(member: LocalMember) -> None:
+    """Wait until a new etcd has upgraded its storage, which can take 4 s after it is ready."""
+    if not CURRENT.is_since("3.6"):
+        return
+
+    def is_current() -> bool:
+        status = call_as(None, member.endpoint, MAINTENANCE_STATUS, StatusRequest(), 60)
+        return status.storageVersion.split(".")[:2] == status.version.split(".")[:2]
+
+    assert wait_until(is_current, 60)
+
+
 class Servers:
     """Both processes and their channels; ``flags`` are for both.
 
@@ -58,6 +74,8 @@ class Servers:
         try:
             self.etcd.start()
             self.ours.start()
+            for member in (self.etcd, self.ours):
+                wait_for_storage_version(member)
         except BaseException:
             self.etcd.close()
             self.ours.close()
