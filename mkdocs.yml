@@ -101,6 +101,7 @@ nav:
       - integrations/index.md
       - Web frameworks and Celery: integrations/frameworks.md
       - Containers: integrations/containers.md
+      - pydantic-settings and dynaconf: integrations/settings-libraries.md
       - tooz and torchrun: integrations/drivers.md
       - Migrating from python-etcd3: integrations/python-etcd3.md
       - Migrating from other clients: integrations/other-clients.md

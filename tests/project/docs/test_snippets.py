@@ -36,6 +36,7 @@ GUIDE = [
     *sorted(page for section in SECTIONS for page in (DOCS / section).glob("*.md")),
     DOCS / "integrations" / "other-clients.md",
     DOCS / "integrations" / "python-etcd3.md",
+    DOCS / "integrations" / "settings-libraries.md",
 ]
 """The other integration pages need their frameworks, so tests/interop runs them."""
 HOME = ROOT / "README.md", ROOT / "docs" / "index.md"
