@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import os
 import re
 import tomllib
@@ -13,6 +12,7 @@ from io import StringIO
 from pathlib import Path
 from typing import Any, Final
 
+from ...text_files import UndecodableText, decode_text
 from ..balancing import BUILT_IN
 from ..endpoints import PathLike, parse_endpoints
 from ..errors import ConfigError
@@ -100,21 +100,11 @@ def _is_policy(name: Any) -> bool:
 
 def _load(name: str) -> dict[str, Any]:
     try:
-        return tomllib.loads(_decode(Path(os.path.expanduser(name)).read_bytes()))
+        text = decode_text(Path(os.path.expanduser(name)).read_bytes())
+        return tomllib.loads(StringIO(text, newline=None).read())  # normalizes line endings
     except OSError as error:
         raise ConfigError(name, f"cannot be read: {error.strerror}") from error
+    except UndecodableText as error:
+        raise ConfigError(name, f"{error}; save the file as UTF-8") from error
     except ValueError as error:
         raise ConfigError(name, f"is not TOML: {error}") from error
-
-
-def _decode(data: bytes) -> str:
-    """Decode UTF-8 with or without a byte-order mark, or the UTF-16 that Windows tools write."""
-    is_utf_16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    if b"\0" in data and not is_utf_16:
-        raise ValueError("it has null bytes, like UTF-16 without a BOM; save it as UTF-8")
-    try:
-        text = data.decode("utf-16" if is_utf_16 else "utf-8-sig")
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise ValueError(f"line {line} is not in UTF-8; save the file as UTF-8") from error
-    return StringIO(text, newline=None).read()  # normalizes line endings
