@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 from pathlib import Path
+from types import TracebackType
 from typing import Final
 
 from ..extras import install
@@ -19,6 +20,7 @@ def main() -> int:
     """Run the command line; return the exit code, unless Ctrl-C has ended it."""
     gc.set_threshold(_OBJECTS_BEFORE_COLLECTING)
     open_missing_streams()
+    sys.excepthook = _print_crash
     try:
         exit_code = _run()
     except KeyboardInterrupt:  # while modules were imported
@@ -34,6 +36,18 @@ def open_missing_streams() -> None:
     for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
         if getattr(sys, name) is None:
             setattr(sys, name, Path(os.devnull).open(mode, encoding="utf-8"))  # noqa: SIM115
+
+
+def _print_crash(
+    kind: type[BaseException], error: BaseException, traceback: TracebackType | None
+) -> None:
+    """Print an uncaught exception. Its message may quote untrusted text."""
+    from traceback import format_exception
+
+    from ..escaping import escape_message
+
+    report = "".join(format_exception(kind, error, traceback))
+    print(escape_message(report.rstrip("\n")), file=sys.stderr)
 
 
 def _run() -> int:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from ..client.errors import CallError, ConfigError, EtcdError, Refused, WaitTimedOut
+from ..escaping import escape_line
 from ..protos.rpcs import AUTH_AUTHENTICATE
 
 ERROR: Final = 1
@@ -64,10 +65,10 @@ def explained(error: EtcdError) -> str:
     if isinstance(error, CallError) and not isinstance(error, WaitTimedOut) and error.text:
         told = error.text if isinstance(error, Refused) else error.explanation
         if error.text.startswith("etcdserver:"):
-            return told
+            return escape_line(told)
         found = (_with_endpoint(url, reason) for url, reason in error.reasons.items())
         reasons = "; ".join(dict.fromkeys(found))
-        return f"{told}: {reasons}" if reasons else told
+        return escape_line(f"{told}: {reasons}" if reasons else told)
     return str(error)
 
 
@@ -80,7 +81,7 @@ def _with_endpoint(url: str, reason: str) -> str:
 def about_file(error: OSError) -> str:
     """Return what went wrong with which file, as other programs say it."""
     reason = error.strerror or str(error)
-    return f"{error.filename}: {reason}" if error.filename else reason
+    return escape_line(f"{error.filename}: {reason}" if error.filename else reason)
 
 
 def in_a_line(error: EtcdError) -> str:

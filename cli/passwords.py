@@ -8,10 +8,10 @@ from __future__ import annotations
 import os
 import sys
 
-import click
-
 from ..client.keys import text_of
+from ..escaping import escape_line
 from .exits import BadArguments
+from .output import stderr
 
 
 def credentials(user: str, password: str | None, prompt: str) -> dict[str, str]:
@@ -43,9 +43,9 @@ def ask(prompt: str) -> str:
     try:
         import getpass
 
-        return getpass.getpass(f"{prompt}: ")
+        return getpass.getpass(f"{escape_line(prompt)}: ")
     except EOFError:  # Ctrl-D
-        click.echo(err=True)
+        stderr.notice()
         raise BadArguments("no password was typed") from None
 
 

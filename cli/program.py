@@ -18,6 +18,7 @@ import click
 from ..client.errors import EtcdError
 from . import exits
 from .flags import ETCDCTL, Verbs, write_connection_flags
+from .output import stderr
 from .signals import Terminated
 
 COMMANDS: Final = {
@@ -137,7 +138,7 @@ def run(argv: Sequence[str], name: str) -> int:
 
 def _warn(message: Warning | str, *_: object, **__: object) -> None:
     """Write a warning of the client's as a sentence. The line of code is not the user's."""
-    click.echo(f"{click.style('Warning:', fg='yellow')} {message}", err=True)
+    stderr.warning(str(message))
 
 
 def _run(argv: Sequence[str], name: str) -> int:
@@ -165,7 +166,7 @@ def _code(result: Any) -> int:
 
 
 def _ended(message: str, exit_code: int) -> int:
-    click.echo(f"{click.style('Error:', fg='red')} {message}", err=True)
+    stderr.error(message)
     return exit_code
 
 

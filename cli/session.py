@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from dataclasses import replace
@@ -19,6 +18,7 @@ from .connection import settings_of, with_secure_discovery, with_tls
 from .flags import is_etcdctl
 from .limits import RequestSizeLimit
 from .local_policy import allow_local_import
+from .output.logs import enable_debug_logs, escaping_last_resort
 from .output.output import Output
 from .output.releases import LATEST
 
@@ -90,10 +90,10 @@ class Session:
     def log(self) -> None:
         """Log what the client does, if ``--debug`` asks for it."""
         if self.flags.get("debug"):
-            logging.basicConfig()
-            logging.getLogger("etcd_pinwheel").setLevel(logging.DEBUG)
+            enable_debug_logs()
 
     def __enter__(self) -> Self:
+        self._closing.enter_context(escaping_last_resort())
         return self
 
     def __exit__(

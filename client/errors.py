@@ -60,6 +60,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 
+from ..escaping import escape_line
 from ..protos.errors import Code
 
 if TYPE_CHECKING:
@@ -300,7 +301,8 @@ class CallError(EtcdError):
         where = f" at {self.endpoint}" if self.endpoint else ""
         tries = "1 attempt" if self.attempts == 1 else f"{self.attempts} attempts"
         summary = f"{self.explanation} [{self.rpc}{where}, {tries}, {self.elapsed_seconds:.3f} s]"
-        return summary + "".join(f"\n  {url}: {reason}" for url, reason in self.reasons.items())
+        lines = [summary, *(f"  {url}: {reason}" for url, reason in self.reasons.items())]
+        return "\n".join(map(escape_line, lines))  # a server's message ends up in tracebacks
 
 
 class NotSent(CallError, ConnectionError):

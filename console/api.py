@@ -21,6 +21,7 @@ from starlette.requests import Request
 from starlette.routing import BaseRoute, Route
 
 from ..client.errors import InvalidArgument
+from ..escaping import escape_line
 from .answers import answering
 from .event_stream import EventStream
 from .fields import Fields, body_of
@@ -143,7 +144,8 @@ class Api:
         writer = Writer(visitor.etcd, author, self._place.models, self._place.word, look)
         done = await action(writer, Fields(await body_of(request)))
         who = visitor.etcd.config.username or author or "no user"
-        _log.info("%s: %s, by %s, revision %d", name, done.about, who, done.revision)
+        about, who = escape_line(done.about), escape_line(who)
+        _log.info("%s: %s, by %s, revision %d", name, about, who, done.revision)
         return {"said": done.said, "undo": done.undo, "rest": done.rest}
 
     async def _look(self, request: Request) -> tuple[Screen, Look]:

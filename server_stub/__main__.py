@@ -83,7 +83,9 @@ def _print(text: str) -> int:
 
 
 def _usage_error(error: Exception) -> int:
-    print(f"{error}\nSee --help for the flags.", file=sys.stderr)
+    from ..escaping import escape_message
+
+    print(f"{escape_message(str(error))}\nSee --help for the flags.", file=sys.stderr)
     return EXIT_USAGE
 
 

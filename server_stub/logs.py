@@ -10,6 +10,8 @@ from datetime import UTC, datetime
 from logging.handlers import RotatingFileHandler
 from typing import Any, Final
 
+from ..escaping import escape_line, escape_message
+
 _LEVELS: Final = {
     "debug": logging.DEBUG,
     "info": logging.INFO,
@@ -101,12 +103,22 @@ def _console_formatter() -> logging.Formatter:
         more = event.pop(_FIELDS_KEY, {})
         return {**event, **more}
 
+    renderer = structlog.dev.ConsoleRenderer(colors=False)
+
+    def render(logger: Any, method: str, event: Any) -> str:
+        # structlog escapes neither the message nor all field values.
+        error = event.pop("exc_info", None)
+        line = escape_line(renderer(logger, method, event))
+        if not error:
+            return line
+        return escape_message(f"{line}\n{logging.Formatter().formatException(error)}")
+
     return structlog.stdlib.ProcessorFormatter(
         foreign_pre_chain=[structlog.stdlib.add_log_level, structlog.stdlib.ExtraAdder()],
         processors=[
             add_fields,
             structlog.stdlib.ProcessorFormatter.remove_processors_meta,
-            structlog.dev.ConsoleRenderer(colors=False),
+            render,
         ],
     )
 

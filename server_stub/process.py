@@ -12,6 +12,7 @@ import sys
 from contextlib import suppress
 from typing import Final
 
+from ..escaping import escape_line
 from .apply.requests import UnknownRequest
 from .auth.jwt_tokens import TokenKeyError
 from .cluster.standalone import NotAMember
@@ -57,7 +58,8 @@ def run(settings: Settings) -> bool:
             backups=settings.log_backups,
         )
     except OSError as error:
-        print(f"cannot write logs to {error.filename}: {error.strerror}", file=sys.stderr)
+        message = f"cannot write logs to {error.filename}: {error.strerror}"
+        print(escape_line(message), file=sys.stderr)
         return False
     try:
         asyncio.run(serve(settings))

@@ -11,7 +11,8 @@ from typing import IO, Any, Final
 
 from google.protobuf.message import Message
 
-from ...client.keys import bytes_of
+from ...client.keys import bytes_of, text_of
+from ...escaping import escape_json, escape_line, escape_text
 from ...protos import etcdserverpb as pb
 from ..exits import BAD_FEATURE, Failure, ReaderGone
 from . import fields, go_json, simple
@@ -59,9 +60,13 @@ class Output:
         return sys.stdout.buffer
 
     @cached_property
+    def _is_terminal(self) -> bool:
+        return sys.stdout.isatty()
+
+    @cached_property
     def has_colours(self) -> bool:
         """Whether it is a terminal whose user has not refused colours (https://no-color.org)."""
-        return self._for_people and sys.stdout.isatty() and not os.environ.get("NO_COLOR")
+        return self._for_people and self._is_terminal and not os.environ.get("NO_COLOR")
 
     def since(self, release: str) -> bool:
         """Tell whether to print what etcdctl prints since a release, such as "3.6"."""
@@ -80,23 +85,32 @@ class Output:
 
     def key(self, key: bytes) -> None:
         """Write a key, so that a terminal's user can tell it from the values."""
-        if self.has_colours:
-            self._write(b"\x1b[36m" + self._shown(key) + b"\x1b[0m\n")
+        if self._is_terminal and not self.as_hex:
+            shown = escape_line(text_of(key)).encode()
         else:
-            self.data(key)
+            shown = self._shown(key)
+        self._write(b"\x1b[36m" + shown + b"\x1b[0m\n" if self.has_colours else shown + b"\n")
 
     def data(self, data: bytes, end: bytes = b"\n") -> None:
         """Write a key or a value."""
         self._write(self._shown(data) + end)
 
     def line(self, text: str = "") -> None:
-        """Write a line of text."""
-        self._write(bytes_of(f"{text}\n"))
+        """Write the program's own text, which may span lines. Use ``text`` for untrusted text."""
+        self.styled(escape_text(text) if self._is_terminal else text)
+
+    def styled(self, text: str) -> None:
+        """Write text with color codes. The caller must have escaped everything else in it."""
+        try:
+            data = bytes_of(text)
+        except UnicodeEncodeError:  # a lone surrogate that stands for no byte, as JSON allows
+            data = text.encode(errors="backslashreplace")
+        self._write(data + b"\n")
 
     def _shown(self, data: bytes) -> bytes:
         if self.as_hex:
             return hexadecimal(data).encode()
-        return for_terminal(data).encode() if sys.stdout.isatty() else data
+        return for_terminal(data).encode() if self._is_terminal else data
 
     def _write(self, data: bytes) -> None:
         try:
@@ -117,9 +131,12 @@ class Output:
         if not outer:
             self._write(b"")
 
-    def text(self, text: str) -> None:
-        """Write a line with names or keys in it: a terminal gets no control characters."""
-        self.line(for_terminal(text) if sys.stdout.isatty() else text)
+    def text(self, *lines: str) -> None:
+        """Write lines that contain untrusted text. On a terminal, each stays on one line."""
+        for line in lines:
+            content = line.lstrip("\t")
+            indentation = line[: len(line) - len(content)]
+            self.line(indentation + escape_line(content) if self._is_terminal else line)
 
     def table(self, header: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
         """Write a table of this program's own."""
@@ -134,7 +151,7 @@ class Output:
         """
         is_latest = self.since("3.7")
         lines = list(drawn(header, rows, right=True, frame=BOX if is_latest else PLAIN))
-        if rows and is_latest and self._for_people and sys.stdout.isatty():
+        if rows and is_latest and self._for_people and self._is_terminal:
             from shutil import get_terminal_size  # it loads all kinds of compression
 
             columns = get_terminal_size((0, 0)).columns  # 0: it has no size, as without a window
@@ -156,7 +173,11 @@ class Output:
 
     def json(self, value: Any) -> None:
         """Write what JSON consists of, on one line."""
-        self.line(go_json.dumps(value))
+        document = go_json.dumps(value)
+        if self._is_terminal:
+            self.line(escape_json(document))
+        else:  # a lone surrogate is not valid UTF-8, and its Python escape is also a JSON escape
+            self._write(document.encode(errors="backslashreplace") + b"\n")
 
     def reply(
         self,
@@ -188,6 +209,8 @@ class Output:
                 simple.write(self, reply)
             case "json":
                 self.json(self._plain(reply) if plain is None else plain)
+            case "protobuf" if self._is_terminal:
+                self.line(escape_line(text_of(reply.SerializeToString())))
             case "protobuf":
                 self._write(reply.SerializeToString())
             case "fields" if fields.exist_for(type(reply)):

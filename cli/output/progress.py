@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable
 from typing import Final, Self
 
+from ...escaping import escape_line
+
 _BAR_COLUMNS: Final = 30
 _PAUSE_SECONDS: Final = 0.1
 _CLEAR_LINE: Final = "\r\x1b[K"
@@ -26,7 +28,8 @@ class Progress:
         if not self._is_shown or now < self._next:
             return
         self._next = now + _PAUSE_SECONDS
-        self._write(_CLEAR_LINE + (text if share is None else f"{bar(share)} {text}"))
+        line = text if share is None else f"{bar(share)} {text}"
+        self._write(_CLEAR_LINE + escape_line(line))
 
     def clear(self) -> None:
         """Make room for another line; the next update is shown at once."""

@@ -6,6 +6,7 @@ import re
 from typing import Final
 
 from ...client.keys import bytes_of, text_of
+from ...escaping import escape_character, escape_line, escape_text
 
 _ESCAPES: Final = {
     '"': '\\"',
@@ -23,7 +24,7 @@ _ESCAPES: Final = {
 def quoted(data: bytes | str) -> str:
     """Return Go's ``%q``, which etcdctl's format ``fields`` uses."""
     text = data if isinstance(data, str) else text_of(data)
-    return '"' + "".join(_ESCAPES.get(each) or visible(each) for each in text) + '"'
+    return '"' + "".join(_ESCAPES.get(each) or escape_character(each) for each in text) + '"'
 
 
 _LETTERS: Final = {written[1]: each for each, written in _ESCAPES.items()} | {"'": "'"}
@@ -57,31 +58,15 @@ def hexadecimal(data: bytes) -> str:
 
 
 def for_terminal(data: bytes | str) -> str:
-    """Return text that a terminal only shows: line ends and tabs stay, other controls are escaped.
-
-    Any client may have written a value, and a terminal obeys what it is sent.
-    """
-    text = data if isinstance(data, str) else text_of(data)
-    return "".join(each if each in "\n\t" else visible(each) for each in text)
+    """Escape everything that a terminal would interpret, except newlines and tabs."""
+    return escape_text(data if isinstance(data, str) else text_of(data))
 
 
 def one_line(value: object) -> str:
-    """Return a value, which may be text from the store, as a terminal can show it on one line."""
-    return for_terminal(printed(value)).replace("\n", "\\n")
+    """Format a value as one printable line."""
+    return escape_line(printed(value))
 
 
 def printed(value: object) -> str:
-    """Return a value as Go prints it: ``true``, not ``True``."""
+    """Format a value as Go does: ``true`` instead of ``True``."""
     return str(value).lower() if isinstance(value, bool) else str(value)
-
-
-def visible(character: str) -> str:
-    """Return a character, or its number if it cannot be printed."""
-    number = ord(character)
-    if 0xDC80 <= number <= 0xDCFF:  # a byte that is no UTF-8
-        return f"\\x{number - 0xDC00:02x}"
-    if character.isprintable():
-        return character
-    if number < 0x80:
-        return f"\\x{number:02x}"
-    return f"\\u{number:04x}" if number < 0x10000 else f"\\U{number:08x}"

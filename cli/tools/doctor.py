@@ -22,6 +22,7 @@ from ...client.doctor.text import Text
 from ...client.errors import ConfigError, DiscoveryFailed, InvalidArgument
 from ..connection import settings_of
 from ..flags import Verb
+from ..output import stderr
 from ..output.quoting import one_line
 from ..session import Session, with_session
 from .screen import COLUMNS, wants_json
@@ -51,7 +52,7 @@ def doctor(session: Session, hashes: bool | None) -> int:
     try:
         etcd = session.etcd
         if sys.stderr.isatty():
-            click.echo("Asking the endpoints...", err=True)
+            stderr.notice("Asking the endpoints...")
         examined = examine(etcd, with_hashes=hashes)
     except InvalidArgument as error:
         findings = [problem("A setting of the client is wrong.", "{reason}", reason=str(error))]
@@ -71,8 +72,8 @@ def doctor(session: Session, hashes: bool | None) -> int:
         session.out.json({"findings": [asdict(each) for each in findings], "seen": _plain(seen)})
     else:
         for finding in findings:
-            session.out.line(told(finding, coloured=session.out.has_colours))
-        session.out.line(summary(findings, seen))
+            session.out.styled(told(finding, coloured=session.out.has_colours))
+        session.out.text(summary(findings, seen))
     return int(needs_action(findings))
 
 

@@ -14,6 +14,7 @@ from ...client.recipes.discovery.instance import check_service
 from ...client.streams.watch import EventType
 from ..exits import BadArguments
 from ..flags import Verb
+from ..output import stderr
 from ..output.quoting import one_line
 from ..session import Session, with_session
 from .screen import clock, table, wants_json
@@ -48,7 +49,7 @@ def services(
     catalog.load(found.kvs)
     _show(session, catalog, service)
     for key, why in catalog.unreadable.items():
-        click.echo(f"{one_line(key)} is no registration: {one_line(why)}", err=True)
+        stderr.notice(f"{one_line(key)} is no registration: {one_line(why)}")
     if not watch:
         return
     start = found.revision + 1

@@ -11,6 +11,7 @@ from typing import Any, Final
 import click
 
 from ...client.keys import bytes_of, prefix_end
+from ...escaping import shell_word
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import BAD_FEATURE, ERROR, INVALID_INPUT, UNDECIDED, BadArguments, Failure
@@ -191,7 +192,8 @@ def _own_keys(
         rpcs.KV_RANGE, pb.RangeRequest(key=start, range_end=end, keys_only=True, limit=1)
     )
     if found.kvs:
-        text = f'prefix "{prefix}" has keys. Delete with etcdctl del --prefix {prefix} first'
+        word = shell_word(prefix)
+        text = f'prefix "{prefix}" has keys. Delete with etcdctl del --prefix {word} first'
         raise Failure(text, INVALID_INPUT)
     try:
         yield

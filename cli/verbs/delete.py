@@ -11,6 +11,7 @@ import click
 from ...protos.etcdserverpb import DeleteRangeRequest
 from ...protos.rpcs import KV_DELETE_RANGE
 from ..flags import Verb
+from ..output import stderr
 from ..output.quoting import quoted
 from ..session import Session, with_session
 from .ranges import range_of
@@ -40,8 +41,8 @@ def delete(session: Session, /, is_range: bool, **words_and_flags: Any) -> None:
 
 def _let_cancel(request: DeleteRangeRequest) -> None:
     start, end = quoted(request.key), quoted(request.range_end)
-    click.echo(f"All keys from {start} up to {end} are deleted in 2 seconds.", err=True)
-    click.echo("Ctrl-C cancels that; --range does not wait.", err=True)
+    stderr.notice(f"All keys from {start} up to {end} are deleted in 2 seconds.")
+    stderr.notice("Ctrl-C cancels that; --range does not wait.")
     time.sleep(SECONDS_TO_CANCEL)
 
 

@@ -7,8 +7,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Final, TypeVar
 
-import click
-
 from ...client.config import Config
 from ...client.endpoints import Endpoint, is_connection_url
 from ...client.errors import EtcdError
@@ -17,6 +15,7 @@ from ...client.sync.client import Client
 from ...protos.etcdserverpb import MemberListRequest
 from ...protos.rpcs import CLUSTER_MEMBER_LIST
 from ..exits import Failure, in_a_line
+from ..output import stderr
 from ..session import Session
 from ..trust import trusting_what_is_there
 
@@ -69,7 +68,7 @@ class Members:
             yield endpoint, wait()
         except EtcdError as error:
             self.failed = error
-            click.echo(f"Failed to {purpose} {endpoint} ({in_a_line(error)})", err=True)
+            stderr.notice(f"Failed to {purpose} {endpoint} ({in_a_line(error)})")
 
 
 def config_for(session: Session, urls: list[str]) -> Config:

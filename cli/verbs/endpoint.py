@@ -14,7 +14,7 @@ from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import ERROR, Failure, in_a_line
 from ..flags import INT64, Verb, Verbs
-from ..output import fields, go_json
+from ..output import fields, go_json, stderr
 from ..output.amounts import duration, size
 from ..output.listing import show
 from ..session import Session, with_session
@@ -156,7 +156,7 @@ def health(session: Session, words: tuple[str, ...], cluster: bool) -> None:
         for each in found:
             if each.problem:
                 text = f"{each.endpoint} is unhealthy: failed to commit proposal: {each.problem}"
-                click.echo(text, err=True)
+                stderr.notice(text)
             else:
                 took = duration(each.took_seconds)
                 session.out.text(

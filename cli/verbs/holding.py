@@ -8,14 +8,13 @@ import subprocess
 from collections.abc import Callable, Sequence
 from typing import TypeAlias
 
-import click
-
 from ...client.streams.keep_alive import LossReason
 from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpcs import KV_RANGE
 from ..exits import Failure
 from ..flags import is_etcdctl
+from ..output import stderr
 from ..session import Session
 from ..signals import handling, terminable
 
@@ -62,7 +61,7 @@ def run_command(command: Sequence[str], lock: Held) -> int:
             process.terminate()
 
     def lose(reason: LossReason) -> None:
-        click.echo(f"The lock was lost ({reason}): stopping {command[0]}", err=True)
+        stderr.notice(f"The lock was lost ({reason}): stopping {command[0]}")
         stop()
 
     # Nothing is raised here, or the lock might be given up while the command runs. A terminal sends

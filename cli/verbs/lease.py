@@ -79,8 +79,8 @@ def list_(session: Session) -> None:
     session.out.refuse_table()
     reply = session.etcd.call(rpcs.LEASE_LEASE_LEASES, pb.LeaseLeasesRequest())
     ids = [lease.ID for lease in reply.leases]
-    text = "\n".join([f"found {len(ids)} leases", *(f"{each:016x}" for each in ids)])
-    _show(session, reply, text, leases=[{"id": each} for each in ids])
+    lines = [f"found {len(ids)} leases", *(f"{each:016x}" for each in ids)]
+    _show(session, reply, *lines, leases=[{"id": each} for each in ids])
 
 
 @lease.command("keep-alive", cls=Verb, short_help="Renew a lease, once or until Ctrl-C.")
@@ -119,10 +119,10 @@ def _show_renewal(session: Session, lease: int, ttl_seconds: int) -> None:
     _show(session, reply, text, ID=lease, TTL=ttl_seconds)
 
 
-def _show(session: Session, reply: Message, text: str, **fields: Any) -> None:
+def _show(session: Session, reply: Message, *lines: str, **fields: Any) -> None:
     """Write a reply. In JSON etcdctl has these fields among those of the header."""
     header: Any = getattr(reply, "header", None)
-    session.out.reply(reply, lambda: session.out.text(text), plain={**plain(header), **fields})
+    session.out.reply(reply, lambda: session.out.text(*lines), plain={**plain(header), **fields})
 
 
 def _id_in(words: tuple[str, ...]) -> int:

@@ -16,6 +16,7 @@ from ...client.recipes.mirroring.lag import MirrorLag
 from .. import passwords
 from ..exits import BadArguments, Failure
 from ..flags import FILE, INT64, Verb, is_denied
+from ..output import stderr
 from ..output.output import Output
 from ..output.progress import Progress
 from ..session import Session, with_session
@@ -143,7 +144,7 @@ def follow(
         trouble = mirror.last_error.partition("\n")[0]
         if trouble != known:
             progress.clear()
-            click.echo(f"Waiting: {trouble}" if trouble else "Copying again", err=True)
+            stderr.notice(f"Waiting: {trouble}" if trouble else "Copying again")
             known = trouble
         if clock() >= count_at:
             progress.clear()

@@ -7,11 +7,11 @@ from typing import Any
 
 import click
 
+from ...escaping import shell_assignment
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import BadArguments
 from ..flags import Verb, Verbs
-from ..output.quoting import quoted
 from ..session import Session, with_session
 from .arguments import check_count, consistency_flag, is_serializable, member_id
 from .changes import change
@@ -72,16 +72,12 @@ def add(session: Session, words: tuple[str, ...], peer_urls: str, learner: bool)
     hint = f": is it --peer-urls={words[-1]}?" if "://" in words[-1] else ""
     check_count(words, 1, 1, f"member add takes one name{hint}")
     request = pb.MemberAddRequest(peerURLs=_urls(peer_urls), isLearner=learner)
-
-    def told(reply: pb.MemberAddResponse) -> str:
-        cluster = reply.header.cluster_id
-        role = " as learner" if reply.member.isLearner and session.out.since("3.6") else ""
-        return (
-            f"Member {reply.member.ID:16x} added{role} to cluster {cluster:16x}\n\n"
-            + start_settings(words[0], reply.member.ID, peer_urls, reply.members)
-        )
-
-    change(session, rpcs.CLUSTER_MEMBER_ADD, request, told)
+    session.out.refuse_missing(pb.MemberAddResponse)
+    reply = session.etcd.call(rpcs.CLUSTER_MEMBER_ADD, request)
+    role = " as learner" if reply.member.isLearner and session.out.since("3.6") else ""
+    summary = f"Member {reply.member.ID:16x} added{role} to cluster {reply.header.cluster_id:16x}"
+    variables = start_settings(words[0], reply.member.ID, peer_urls, reply.members)
+    session.out.reply(reply, lambda: session.out.line(f"{summary}\n\n{variables}"))
 
 
 def start_settings(name: str, own_id: int, peer_urls: str, members: Iterable[pb.Member]) -> str:
@@ -91,12 +87,13 @@ def start_settings(name: str, own_id: int, peer_urls: str, members: Iterable[pb.
         for each in members
         for url in each.peerURLs
     )
-    return (
-        f"ETCD_NAME={quoted(name)}\n"
-        f"ETCD_INITIAL_CLUSTER={quoted(everyone)}\n"
-        f"ETCD_INITIAL_ADVERTISE_PEER_URLS={quoted(peer_urls)}\n"
-        'ETCD_INITIAL_CLUSTER_STATE="existing"'
-    )
+    variables = {
+        "ETCD_NAME": name,
+        "ETCD_INITIAL_CLUSTER": everyone,
+        "ETCD_INITIAL_ADVERTISE_PEER_URLS": peer_urls,
+        "ETCD_INITIAL_CLUSTER_STATE": "existing",
+    }
+    return "\n".join(shell_assignment(*variable) for variable in variables.items())
 
 
 @member.command(cls=Verb, short_help="Let a learner vote.")

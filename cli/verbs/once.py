@@ -15,6 +15,7 @@ from ...client.recipes.periods import KINDS, Every
 from ...client.sync.lock import Leadership
 from ..exits import BadArguments, Failure, explained
 from ..flags import INT64, VerbWithCommand
+from ..output import stderr
 from ..session import Session, with_session
 from ..signals import terminable
 from .holding import run_command
@@ -83,7 +84,7 @@ def once(
     except _Failed as failed:
         return failed.exit_code
     if not is_done_here and sys.stderr.isatty():
-        click.echo(f"{name} has been done for {period or f'this {every}'}.", err=True)
+        stderr.notice(f"{name} has been done for {period or f'this {every}'}.")
     return 0
 
 
@@ -94,4 +95,4 @@ def _tell_if_away(session: Session, name: str) -> None:
     except EtcdError as error:
         if not is_temporary(error):
             raise
-        click.echo(f"{explained(error)}. Waiting for etcd ...", err=True)
+        stderr.notice(f"{explained(error)}. Waiting for etcd ...")

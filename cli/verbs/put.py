@@ -11,6 +11,7 @@ from ...protos.etcdserverpb import PutRequest
 from ...protos.rpcs import KV_PUT
 from ..exits import BadArguments
 from ..flags import Verb
+from ..output import stderr
 from ..session import Session, with_session
 from .arguments import lease_id
 
@@ -66,7 +67,7 @@ def put_request(
 
 def _standard_input() -> str:
     if sys.stdin.isatty():
-        click.echo("Type the value, and Ctrl-D at its end:", err=True)
+        stderr.notice("Type the value, and Ctrl-D at its end:")
     value = sys.stdin.buffer.read()
     if not value:  # a job without an input must not empty the key
         raise BadArguments("no value: standard input is empty; write '' for an empty value")

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ...escaping import shell_word
 from ..exits import BadArguments, Failure
 from ..server_code import server_code
 
@@ -61,7 +62,8 @@ def defragment(data_dir: Path) -> tuple[int, int]:
         from ...server_stub.storage.data_dir import is_bbolt
         from ...server_stub.storage.lmdb_file import LmdbFile
     if is_bbolt(store):
-        raise Failure(f"{data_dir} is etcd's own: use etcdutl defrag --data-dir {data_dir}")
+        command = f"etcdutl defrag --data-dir {shell_word(str(data_dir))}"
+        raise Failure(f"{data_dir} is etcd's own: use {command}")
     try:
         before = store.stat().st_size
         file = LmdbFile(store, map_size_for(before))

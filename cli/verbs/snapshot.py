@@ -9,6 +9,7 @@ import click
 from ...client.errors import EtcdError
 from ..exits import NOT_SAVED, Failure, about_file, explained
 from ..flags import FILE, INT64, Verb, Verbs
+from ..output import stderr
 from ..output.amounts import size
 from ..output.fields import Bare
 from ..output.listing import show
@@ -110,4 +111,4 @@ def restore(words: tuple[str, ...], **given: str | bool | None) -> None:
         if value
     ]
     done = restore_files([*flags, str(Path(words[0]).absolute())])
-    click.echo(f"{done}, for the server pinwheel serve", err=True)
+    stderr.notice(f"{done}, for the server pinwheel serve")

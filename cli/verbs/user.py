@@ -105,7 +105,7 @@ def get(session: Session, words: tuple[str, ...], detail: bool) -> None:
     reply = session.etcd.call(rpcs.AUTH_USER_GET, pb.AuthUserGetRequest(name=words[0]))
     if not detail:
         roles = "".join(f" {role}" for role in reply.roles)
-        out.reply(reply, lambda: out.text(f"User: {words[0]}\nRoles:{roles}"))
+        out.reply(reply, lambda: out.text(f"User: {words[0]}", f"Roles:{roles}"))
         return
     out.text(f"User: {words[0]}")
     for role in reply.roles:

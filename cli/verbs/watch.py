@@ -20,6 +20,7 @@ from ...protos.rpcs import KV_RANGE
 from ..exits import ERROR, WATCH_ENDED, BadArguments, Failure, explained
 from ..flags import INT64, VerbWithCommand
 from ..limits import check_size
+from ..output import stderr
 from ..output.go_json import plain
 from ..output.quoting import quoted
 from ..session import Session, with_session
@@ -70,7 +71,7 @@ def _begin(session: Session, words: list[str]) -> ResponseWatch:
         try:
             _follow(session, changes, command)
         except Failure as failure:
-            click.echo(str(failure), err=True)
+            stderr.notice(str(failure))
 
     threading.Thread(target=follow, daemon=True, name="watch").start()
     return changes

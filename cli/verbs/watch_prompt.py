@@ -9,6 +9,7 @@ import click
 
 from ...client.keys import text_of
 from ..exits import INVALID_INPUT, Failure
+from ..output import stderr
 from ..watching import ResponseWatch
 from .txn_script import words_of
 
@@ -32,5 +33,5 @@ def read_watches(begin: Callable[[list[str]], ResponseWatch]) -> None:
                 case _:
                     raise Failure("watch and progress supported")
         except (Failure, click.UsageError) as error:
-            click.echo(f"Invalid command {line} ({error})", err=True)
+            stderr.notice(f"Invalid command {line} ({error})")
     raise Failure("error reading watch request line: EOF", INVALID_INPUT)

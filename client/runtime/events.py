@@ -19,6 +19,7 @@ from types import ModuleType
 from typing import Any, Final, TypeGuard
 
 from ...balancers.api import Health
+from ...escaping import escape_line
 from ..errors import ConfigError, EtcdError, InvalidArgument
 from . import reentrancy
 from .clock import monotonic
@@ -339,7 +340,12 @@ def _report(level: str, event: str, **fields: Any) -> None:
 def _log(level: str, event: str, **fields: Any) -> None:
     with suppress(Exception):
         if structlog := _structlog():
-            getattr(structlog.get_logger(NAME), level)(event, **fields)
+            # Unlike %r below, structlog's console renderer prints most strings as they are.
+            escaped = {
+                name: escape_line(value) if isinstance(value, str) else value
+                for name, value in fields.items()
+            }
+            getattr(structlog.get_logger(NAME), level)(event, **escaped)
         else:
             text = " ".join((event, *(f"{name}=%r" for name in fields)))
             getattr(_standard_log, level)(text, *fields.values(), extra={"event": event, **fields})

@@ -21,6 +21,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from ...escaping import escape_line
 from ...protos import raftpb
 from ..bbolt.reader import BboltDamaged
 from ..cluster.membership import (
@@ -71,13 +72,11 @@ def run(request: RestoreRequest) -> bool:
         print("restore: interrupted", file=sys.stderr)
         return False
     except (RestoreError, JoinRefused, BackendError, DataDirError, WalFailed, OSError) as error:
-        print(f"restore: {error}", file=sys.stderr)
+        print(escape_line(f"restore: {error}"), file=sys.stderr)
         return False
     cluster = Cluster.initial(request.settings)
-    print(
-        f"restored {request.file} to {request.settings.data_dir}"
-        f" as member {own.id:x} of cluster {cluster.id:x}"
-    )
+    paths = escape_line(f"{request.file} to {request.settings.data_dir}")
+    print(f"restored {paths} as member {own.id:x} of cluster {cluster.id:x}")
     return True
 
 

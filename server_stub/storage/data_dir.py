@@ -22,6 +22,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final, Self
 
+from ...escaping import shell_word
 from ..bbolt.pages import MAGIC
 from .directories import DIRECTORY_MODE, FILE_MODE, lock_directory, sync_directory
 from .segment import SegmentName, segments_of
@@ -253,7 +254,8 @@ def _reject_bbolt(store: Path) -> None:
             store,
             "it is a bbolt file, so etcd itself wrote this directory. Keep it unchanged. To replace"
             " a member of a running cluster, use `pinwheel migrate`. To start a new cluster from a"
-            f" copy, run: etcd-pinwheel-server restore {store} --skip-hash-check --data-dir NEW",
+            f" copy, run: etcd-pinwheel-server restore {shell_word(str(store))} --skip-hash-check"
+            " --data-dir NEW",
         )
 
 

@@ -18,6 +18,7 @@ from ....server_stub.local.cluster import LocalCluster
 from ....server_stub.local.errors import LocalMemberError
 from ...exits import BadArguments, Failure
 from ...flags import Verb
+from ...output import stderr
 from ...output.output import Output
 from ...program import COMMANDS, run
 from ...server_code import server_code
@@ -128,10 +129,10 @@ class Console:
             except (BadOrder, LocalMemberError, ValueError) as error:
                 if not self._is_interactive:
                     raise Failure(f"{line.strip()}: {error}") from None
-                click.echo(f"{click.style('Error:', fg='red')} {error}", err=True)
+                stderr.error(str(error))
         if not self._has_input and not self._is_interactive:
             hint = "to keep it until Ctrl-C: echo wait | pinwheel cluster"
-            click.echo(f"There were no commands, so the cluster has ended; {hint}", err=True)
+            stderr.notice(f"There were no commands, so the cluster has ended; {hint}")
         return 0
 
     def _greet(self) -> None:

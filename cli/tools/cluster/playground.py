@@ -177,7 +177,7 @@ class Playground:
 
     def _log(self, members: Sequence[AnyMember]) -> str:
         (member,) = members
-        return "\n".join(member.output.splitlines()[-_SHOWN_LINES:])
+        return "\n".join(member.output.rstrip("\n").split("\n")[-_SHOWN_LINES:])
 
 
 def _running(members: Sequence[AnyMember]) -> Sequence[AnyMember]:

@@ -17,6 +17,7 @@ from ....extras import install
 from ....server_stub.local.errors import LocalMemberError
 from ...exits import BadArguments, Failure
 from ...flags import FILE, Verb, connection_flags_in
+from ...output.logs import EscapingFormatter
 from ...output.output import Output
 from ...server_code import server_code
 from ...session import Session, with_session
@@ -180,7 +181,7 @@ def _run(
     writes = logging.getLogger("etcd_pinwheel.console")
     writes.setLevel(logging.INFO)
     writes.addHandler(handler := logging.StreamHandler())
-    handler.setFormatter(logging.Formatter("%(asctime)s  %(message)s", "%H:%M:%S"))
+    handler.setFormatter(EscapingFormatter("%(asctime)s  %(message)s", "%H:%M:%S"))
     if wants_json(out):
         out.json({"address": server.address})
     else:

@@ -18,6 +18,7 @@ from ....client.errors import CallError, PermissionDenied
 from ....loadgen.stats import Figures, figures
 from ...exits import BadArguments, Failure, code_of, explained
 from ...flags import DURATION, Verb
+from ...output import stderr
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ...signals import Terminated
@@ -104,7 +105,7 @@ async def _show_live(load: Load, plan: Plan) -> None:
     """Keep a line about the run on the terminal, if there is one."""
     if not sys.stderr.isatty():
         return
-    click.echo("Now break something: restart a member, pause it, cut it off.", err=True)
+    stderr.notice("Now break something: restart a member, pause it, cut it off.")
     while True:
         line = live_line(load.results, load.now, plan.seconds)
         click.echo(

@@ -254,7 +254,7 @@ class Migration:
         members = self._cluster.members
         if step.action is Action.AWAIT_START and (added := step.of.new_in(members)):
             urls = ",".join(step.of.peer_urls)
-            self._out.text(f"\n{start_settings(new, added.ID, urls, members)}\n")
+            self._out.line(f"\n{start_settings(new, added.ID, urls, members)}\n")
 
     def _execute(self, step: Step, health: Health) -> None:
         cluster, leader = self._cluster, health.leader

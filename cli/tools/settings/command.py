@@ -19,6 +19,7 @@ from ....client.sync.client import Client
 from ....client.sync.recipes.releases import Releases
 from ...exits import BadArguments, Failure
 from ...flags import Verbs
+from ...output import stderr
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ..screen import table, wants_json
@@ -347,7 +348,7 @@ def _read(file: str) -> dict[str, Any]:
     """Read a file as a release would have it, with dates as text."""
     read, remarks = read_settings(file)
     for remark in remarks:
-        click.echo(f"Warning: {file}: {one_line(remark)}", err=True)
+        stderr.warning(one_line(f"{file}: {remark}"))
     try:
         values: dict[str, Any] = json.loads(to_json(read))
     except InvalidArgument as error:
