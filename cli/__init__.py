@@ -1,5 +1,5 @@
-"""``pinwheel``, the command line; under the name ``etcdctl`` it takes that program's place.
+"""The ``pinwheel`` command, which is a drop-in replacement when it is invoked as ``etcdctl``.
 
-Begin with program.py, which lists the commands. A command reads its arguments with click, asks the
-cluster through a :class:`.Session`, and prints through the session's output.
+Start with program.py, which lists the commands. Each command parses its arguments with click, and
+uses a :class:`.Session` to call the cluster and print the result.
 """

@@ -1,4 +1,4 @@
-"""``--max-request-bytes``: larger requests are rejected before they are sent."""
+"""Client-side enforcement of ``--max-request-bytes``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .exits import Failure
 
 
 class RequestSizeLimit(Interceptor):
-    """Applies :func:`check_size` to the requests of a command, except for its login."""
+    """Interceptor that applies :func:`check_size` to every request except the login."""
 
     def __init__(self, max_bytes: int) -> None:
         self._max_bytes = max_bytes
@@ -23,5 +23,4 @@ class RequestSizeLimit(Interceptor):
 def check_size(max_bytes: int | None, request: Message) -> None:
     """Raise Failure if a request is too large. None and 0 mean no limit."""
     if max_bytes and (size := request.ByteSize()) > max_bytes:
-        problem = f"the request has {size} bytes, and --max-request-bytes allows"
-        raise Failure(f"{problem} {max_bytes}: it was not sent")
+        raise Failure(f"request not sent: its {size} bytes exceed --max-request-bytes={max_bytes}")

@@ -1,4 +1,4 @@
-"""Let commands import a custom balancing policy from the working directory."""
+"""Import support for a custom balancing policy in the working directory."""
 
 from __future__ import annotations
 

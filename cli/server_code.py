@@ -1,4 +1,4 @@
-"""What to say when the bundled server's own packages are missing."""
+"""Installation hint for commands that need the bundled server's dependencies."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .exits import Failure
 
 @contextmanager
 def server_code() -> Iterator[None]:
-    """Raise Failure with how to install what the server needs, if the block misses it."""
+    """Turn a missing server dependency into a Failure that says how to install it."""
     try:
         yield
     except ModuleNotFoundError as missing:

@@ -1,4 +1,4 @@
-"""Signals that end a command which holds something that others wait for."""
+"""Signal handling for commands that must clean up, such as by releasing a lock."""
 
 from __future__ import annotations
 
@@ -9,32 +9,32 @@ from contextlib import AbstractContextManager, contextmanager
 from types import FrameType
 from typing import Final, NoReturn, TypeAlias
 
-_NOTICE_SECONDS: Final = 0.5
+_WAKEUP_INTERVAL_SECONDS: Final = 0.5
 
 ENDING: Final = tuple(
     getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)
 )
-"""The signals that end a program which has something to clean up; Windows has no SIGHUP."""
+"""The signals that request a graceful shutdown. Windows has no SIGHUP."""
 
 Handler: TypeAlias = Callable[[int, FrameType | None], object]
 
 
 class Terminated(KeyboardInterrupt):
-    """SIGTERM has come."""
+    """The equivalent of KeyboardInterrupt for SIGTERM and SIGHUP."""
 
 
 @contextmanager
 def noticed() -> Iterator[None]:
-    """Have every signal handled within half a second, whatever the block waits for.
+    """Ensure that signal handlers run within 0.5 s, even during a blocking call.
 
-    Python overlooks one that comes just before a call that blocks, until that call ends. The signal
-    of a timer interrupts it.
+    If a signal arrives just before a blocking call, Python does not run its handler until the call
+    returns. A periodic SIGALRM interrupts the call.
     """
-    if not hasattr(signal, "setitimer"):  # on Windows
+    if not hasattr(signal, "setitimer"):  # Windows
         yield
         return
     signal.signal(signal.SIGALRM, lambda *_: None)
-    signal.setitimer(signal.ITIMER_REAL, _NOTICE_SECONDS, _NOTICE_SECONDS)
+    signal.setitimer(signal.ITIMER_REAL, _WAKEUP_INTERVAL_SECONDS, _WAKEUP_INTERVAL_SECONDS)
     try:
         yield
     finally:
@@ -42,33 +42,33 @@ def noticed() -> Iterator[None]:
 
 
 def terminable() -> AbstractContextManager[None]:
-    """Have SIGTERM end the block as Ctrl-C does, so that a lock or a leadership is given up."""
+    """Raise Terminated on SIGTERM, so that the block cleans up as it does on Ctrl-C."""
     return handling({signal.SIGTERM: _terminate})
 
 
 def ended_by_signals() -> AbstractContextManager[None]:
-    """Let SIGTERM and SIGHUP end the block as Ctrl-C does, so that nothing is left behind."""
+    """Interrupt the block on the first SIGINT, SIGTERM or SIGHUP, and ignore later ones."""
 
-    def end(number: int, frame: FrameType | None) -> NoReturn:
-        for each in ENDING:  # a second one must not interrupt the cleaning up
+    def interrupt(number: int, frame: FrameType | None) -> NoReturn:
+        for each in ENDING:  # a second signal must not interrupt the cleanup
             signal.signal(each, signal.SIG_IGN)
         raise KeyboardInterrupt if number == signal.SIGINT else Terminated
 
-    return handling(dict.fromkeys(ENDING, end))
+    return handling(dict.fromkeys(ENDING, interrupt))
 
 
 @contextmanager
 def handling(handlers: Mapping[signal.Signals, Handler]) -> Iterator[None]:
-    """Handle signals in the block; only in the main thread, which alone gets them."""
+    """Install signal handlers for the block. Do nothing outside the main thread."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    before = {number: signal.signal(number, handler) for number, handler in handlers.items()}
+    previous = {number: signal.signal(number, handler) for number, handler in handlers.items()}
     try:
         yield
     finally:
-        for number, former in before.items():
-            signal.signal(number, former)
+        for number, handler in previous.items():
+            signal.signal(number, handler)
 
 
 def _terminate(number: int, frame: FrameType | None) -> None:

@@ -1,5 +1,5 @@
-"""Writing to a cluster at a certain pace, and judging how it did: ``pinwheel check``.
+"""The load generator behind ``pinwheel check``.
 
-workloads.py says how much is written, writers.py writes it, processes.py spreads that over
-processes, and verdict.py judges the result.
+workloads.py defines the workloads, writers.py runs them, processes.py splits them across processes,
+stats.py collects the measurements, and verdict.py evaluates them.
 """

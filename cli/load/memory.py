@@ -1,4 +1,4 @@
-"""How much memory a member uses, from its metrics."""
+"""A member's memory usage, read from its ``/metrics`` page."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _TIMEOUT_SECONDS: Final = 10.0
 
 
 def resident_bytes(config: Config, endpoint: Endpoint) -> float | None:
-    """Return the memory of a member's process; None: it does not say."""
+    """Return a member's resident memory in bytes, or None if the metric cannot be read."""
     if endpoint.url.startswith("unix"):
         return None
     setup = connection_setup(config, endpoint)

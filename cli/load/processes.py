@@ -1,4 +1,4 @@
-"""Spreads a load over processes: one process of Python writes only so much."""
+"""Multiprocess load generation, because one Python process cannot reach the larger rates."""
 
 from __future__ import annotations
 
@@ -12,56 +12,59 @@ from multiprocessing.connection import wait
 from typing import Any
 
 from ..exits import Failure
-from .figures import Figures
+from .stats import WriteStats
 from .writers import Task, write
 
 
-def spread(task: Task, processes: int) -> list[Task]:
-    """Return the part of each process."""
+def split(task: Task, processes: int) -> list[Task]:
+    """Split a task evenly into one task per process."""
     return [
         replace(
             task,
-            writers=_part(task.writers, at, processes),
-            keys=None if task.keys is None else _part(task.keys, at, processes),
+            writers=_portion(task.writers, index, processes),
+            keys=None if task.keys is None else _portion(task.keys, index, processes),
             per_second=None if task.per_second is None else task.per_second / processes,
         )
-        for at in range(processes)
+        for index in range(processes)
     ]
 
 
-def _part(whole: int, at: int, parts: int) -> int:
-    return whole * (at + 1) // parts - whole * at // parts
+def _portion(total: int, index: int, parts: int) -> int:
+    return total * (index + 1) // parts - total * index // parts
 
 
-def write_in_processes(task: Task, processes: int, report: Callable[[int], None]) -> Figures:
-    """Do a task in so many processes, or in this one; ``report`` gets the number of keys written.
+def write_in_processes(task: Task, processes: int, report: Callable[[int], None]) -> WriteStats:
+    """Run a task in ``processes`` worker processes, or in this process if that is 1.
 
-    Raises Failure if a process dies.
+    ``report`` is called periodically with the total number of keys written.
+
+    Raises:
+        Failure: A worker failed or exited unexpectedly.
     """
     if processes == 1:
         return write(task, report)
     context = get_context("spawn")
-    total = Figures()
-    written: dict[Any, int] = {}  # their type depends on the system
+    total = WriteStats()
+    written: dict[Any, int] = {}  # by pipe; the pipe type is platform-specific
     started = []
     try:
-        for part in spread(task, processes):
-            ours, theirs = context.Pipe(duplex=False)
-            process = context.Process(target=_work, args=(part, theirs), daemon=True)
-            with _deaf_to_interrupts():
+        for part in split(task, processes):
+            receiver, sender = context.Pipe(duplex=False)
+            process = context.Process(target=_run_worker, args=(part, sender), daemon=True)
+            with _ignoring_sigint():
                 process.start()
             started.append(process)
-            theirs.close()
-            written[ours] = 0
+            sender.close()
+            written[receiver] = 0
         working = set(written)
         while working:
             for each in wait(list(working)):
-                told = _received(each)
-                if isinstance(told, Figures):
-                    total.add(told)
+                message = _receive(each)
+                if isinstance(message, WriteStats):
+                    total.merge(message)
                     working.remove(each)
                 else:
-                    written[each] = told
+                    written[each] = message
                     report(sum(written.values()))
     finally:
         for process in started:
@@ -73,28 +76,28 @@ def write_in_processes(task: Task, processes: int, report: Callable[[int], None]
 
 
 @contextmanager
-def _deaf_to_interrupts() -> Iterator[None]:
-    """Let processes that are started meanwhile ignore Ctrl-C, which is for their parent."""
-    before = signal.signal(signal.SIGINT, signal.SIG_IGN)
+def _ignoring_sigint() -> Iterator[None]:
+    """Make processes started in the block ignore Ctrl-C, which the parent handles."""
+    previous = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
         yield
     finally:
-        signal.signal(signal.SIGINT, before)
+        signal.signal(signal.SIGINT, previous)
 
 
-def _received(connection: Any) -> int | Figures:
+def _receive(connection: Any) -> int | WriteStats:
     try:
-        told: int | Figures | str = connection.recv()
+        message: int | WriteStats | str = connection.recv()
     except EOFError:
-        raise Failure("a process that wrote to the cluster has died") from None
-    if isinstance(told, str):
-        raise Failure(told)
-    return told
+        raise Failure("a load generator process exited unexpectedly") from None
+    if isinstance(message, str):
+        raise Failure(message)
+    return message
 
 
-def _work(task: Task, connection: Any) -> None:
-    """Run in a process of its own."""
-    warnings.simplefilter("ignore")  # the parent has warned
+def _run_worker(task: Task, connection: Any) -> None:
+    """Run a task in a worker, sending key counts and then the statistics or an error message."""
+    warnings.simplefilter("ignore")  # the parent has already shown them
     try:
         connection.send(write(task, connection.send))
     except Exception as error:

@@ -1,7 +1,7 @@
-"""Whether a cluster has passed ``check perf``, by etcdctl's limits.
+"""Evaluation of a ``check perf`` run against etcdctl's thresholds.
 
-This client may be slower than the cluster. What it measures then says nothing about the cluster, so
-a limit that is missed for that reason is no failure, and the check ends undecided.
+This client may be slower than the cluster. A threshold that is missed because the client was
+overloaded says nothing about the cluster, so the result is UNDECIDED instead of FAIL.
 """
 
 from __future__ import annotations
@@ -10,21 +10,20 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from .figures import Figures
+from .stats import WriteStats
 
-LEAST_SHARE: Final = 0.9
-"""The share of the wanted writes that has to be carried out."""
-MOST_SECONDS: Final = 0.5
-"""What the slowest write may take."""
-MOST_DEVIATION_SECONDS: Final = 0.1
-BUSY_SHARE: Final = 0.85
-"""A process that uses more of a processor has no time left for more writes."""
-LATE_SHARE: Final = 0.1
-"""A process that is late for more of the time misses too many writes."""
+MIN_THROUGHPUT_FRACTION: Final = 0.9
+"""The fraction of the target rate that the cluster must exceed."""
+MAX_LATENCY_SECONDS: Final = 0.5
+MAX_STDDEV_SECONDS: Final = 0.1
+OVERLOAD_CPU_UTILIZATION: Final = 0.85
+"""At this utilization or above, a process has no CPU time left for more writes."""
+OVERLOAD_LAG_FRACTION: Final = 0.1
+"""At this much event loop lag or more, a process misses too many scheduled writes."""
 
 
 class Result(Enum):
-    """How a check ended."""
+    """The outcome of a check."""
 
     PASS = "PASS"
     FAIL = "FAIL"
@@ -33,68 +32,73 @@ class Result(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The result, and what led to it."""
+    """A result and the output lines that explain it."""
 
     result: Result
     lines: tuple[str, ...]
 
 
-def judge(figures: Figures, wanted_per_second: float) -> Verdict:
-    """Compare what was measured with etcdctl's limits."""
-    is_slow = figures.busy_share >= BUSY_SHARE or figures.late_share >= LATE_SHARE
-    per_second = int(figures.writes_per_second) + 1
-    slowest, deviation = figures.slowest_seconds, figures.deviation_seconds
+def judge(stats: WriteStats, target_per_second: float) -> Verdict:
+    """Compare the measurements with etcdctl's thresholds."""
+    is_overloaded = (
+        stats.cpu_utilization >= OVERLOAD_CPU_UTILIZATION
+        or stats.lag_fraction >= OVERLOAD_LAG_FRACTION
+    )
+    per_second = int(stats.writes_per_second) + 1
+    slowest, stddev = stats.slowest_seconds, stats.stddev_seconds
     checks = (
         (
-            _result(figures.writes_per_second > LEAST_SHARE * wanted_per_second, is_slow),
+            _result(
+                stats.writes_per_second > MIN_THROUGHPUT_FRACTION * target_per_second, is_overloaded
+            ),
             f"Throughput is {per_second} writes/s",
             f"Throughput too low: {per_second} writes/s",
         ),
         (
             _result(
-                slowest <= MOST_SECONDS,
-                is_slow or slowest - figures.latest_seconds <= MOST_SECONDS,
+                slowest <= MAX_LATENCY_SECONDS,
+                is_overloaded or slowest - stats.max_lag_seconds <= MAX_LATENCY_SECONDS,
             ),
             f"Slowest request took {slowest:f}s",
             f"Slowest request took too long: {slowest:f}s",
         ),
         (
-            _result(deviation <= MOST_DEVIATION_SECONDS, is_slow),
-            f"Stddev is {deviation:f}s",
-            f"Stddev too high: {deviation:f}s",
+            _result(stddev <= MAX_STDDEV_SECONDS, is_overloaded),
+            f"Stddev is {stddev:f}s",
+            f"Stddev too high: {stddev:f}s",
         ),
     )
-    lines = error_lines(figures)
+    lines = error_lines(stats)
     results = {result for result, _, _ in checks} | ({Result.FAIL} if lines else set())
     for result, good, bad in checks:
         lines.append(f"{result.value}: {good if result is Result.PASS else bad}")
     if Result.FAIL in results:
         return Verdict(Result.FAIL, tuple(lines))
     if Result.UNDECIDED in results:
-        return Verdict(Result.UNDECIDED, (*lines, _why_undecided(figures)))
+        return Verdict(Result.UNDECIDED, (*lines, _why_undecided(stats)))
     return Verdict(Result.PASS, tuple(lines))
 
 
-def _result(is_kept: bool, may_be_the_client: bool) -> Result:
-    if is_kept:
+def _result(is_met: bool, may_be_the_client: bool) -> Result:
+    if is_met:
         return Result.PASS
     return Result.UNDECIDED if may_be_the_client else Result.FAIL
 
 
-def error_lines(figures: Figures) -> list[str]:
-    """Return a line for each kind of error, after a first one; none without errors."""
-    if not figures.errors:
+def error_lines(stats: WriteStats) -> list[str]:
+    """Return a heading and one line per distinct error, or an empty list without errors."""
+    if not stats.errors:
         return []
-    counts = (f"FAIL: ERROR({text}) -> {count}" for text, count in figures.errors.most_common())
+    counts = (f"FAIL: ERROR({text}) -> {count}" for text, count in stats.errors.most_common())
     return ["FAIL: too many errors", *counts]
 
 
-def _why_undecided(figures: Figures) -> str:
-    if figures.busy_share >= BUSY_SHARE:
-        reason = f"its processor was busy for {100 * figures.busy_share:.0f} % of the time"
+def _why_undecided(stats: WriteStats) -> str:
+    if stats.cpu_utilization >= OVERLOAD_CPU_UTILIZATION:
+        reason = f"CPU utilization was {stats.cpu_utilization:.0%}"
     else:
-        reason = f"it was held up for up to {figures.latest_seconds:.2f} s, by other programs"
+        reason = f"it stalled for up to {stats.max_lag_seconds:.2f}s"
     return (
-        f"This client was too slow to tell: {reason}."
-        " Run it on a machine with more free processors, or use a smaller --load."
+        f"Inconclusive: this client was the bottleneck ({reason})."
+        " Use a machine with more idle CPUs, or a smaller --load."
     )

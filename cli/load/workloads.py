@@ -1,4 +1,4 @@
-"""How much ``check perf`` and ``check datascale`` write: etcdctl's numbers."""
+"""The workloads of ``check perf`` and ``check datascale``, with the same sizes as in etcdctl."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from typing import Final
 
 @dataclass(frozen=True, slots=True)
 class Perf:
-    """A load at a steady pace."""
+    """A constant-rate workload."""
 
     writes_per_second: int
     writers: int
-    """How many writes are under way at a time."""
+    """The maximum number of writes in flight."""
 
 
 @dataclass(frozen=True, slots=True)
 class Datascale:
-    """An amount of data, written as fast as the cluster accepts it."""
+    """A fixed number of keys, written as fast as the cluster accepts them."""
 
     keys: int
     writers: int

@@ -1,4 +1,4 @@
-"""Writes keys to a cluster from one process, at a pace, with many writes under way at a time."""
+"""Concurrent, rate-limited writers within one process."""
 
 from __future__ import annotations
 
@@ -14,16 +14,15 @@ from ...client.aio.client import AsyncClient
 from ...client.config import Config
 from ...client.errors import EtcdError
 from ..exits import in_a_line
-from .figures import Figures
+from .stats import WriteStats
 
-_WRITE_SECONDS: Final = 30.0
-"""Then a write counts as failed."""
-_LOOK_SECONDS: Final = 0.05
+_WRITE_TIMEOUT_SECONDS: Final = 30.0
+_SAMPLE_INTERVAL_SECONDS: Final = 0.05
 
 
 @dataclass(frozen=True, slots=True)
 class Task:
-    """What one process writes: for some time at a pace, or a number of keys as fast as it can."""
+    """A write workload: either ``per_second`` for ``seconds``, or ``keys`` at full speed."""
 
     config: Config
     prefix: bytes
@@ -35,72 +34,72 @@ class Task:
     seconds: float | None = None
 
 
-class Pace:
-    """Gives each write its time, evenly. A pause is not made up for afterwards."""
+class Pacer:
+    """Scheduler that spaces writes evenly. It does not burst to catch up after a stall."""
 
     def __init__(self, task: Task, now: float) -> None:
-        self._left = task.keys
-        self._gap_seconds = 1 / task.per_second if task.per_second else 0.0
+        self._remaining = task.keys
+        self._interval_seconds = 1 / task.per_second if task.per_second else 0.0
         self._next = now
         self._end = None if task.seconds is None else now + task.seconds
 
     def seconds_until_next(self, now: float) -> float | None:
-        """Return how long the next write has to wait; None: there is none."""
+        """Reserve the next write and return its delay in seconds, or None if the task is done."""
         start = max(self._next, now)
-        if self._left == 0 or (self._end is not None and start >= self._end):
+        if self._remaining == 0 or (self._end is not None and start >= self._end):
             return None
-        if self._left is not None:
-            self._left -= 1
-        self._next = start + self._gap_seconds
+        if self._remaining is not None:
+            self._remaining -= 1
+        self._next = start + self._interval_seconds
         return start - now
 
 
-def write(task: Task, report: Callable[[int], None]) -> Figures:
-    """Do a task; ``report`` is called now and then with the number of keys written so far."""
+def write(task: Task, report: Callable[[int], None]) -> WriteStats:
+    """Run a task, periodically calling ``report`` with the number of keys written so far."""
     return asyncio.run(_write(task, report))
 
 
-async def _write(task: Task, report: Callable[[int], None]) -> Figures:
-    figures = Figures()
+async def _write(task: Task, report: Callable[[int], None]) -> WriteStats:
+    stats = WriteStats()
     random = SystemRandom()
     value = bytes(task.value_bytes)
     async with AsyncClient(config=task.config) as etcd:
-        await etcd.get(task.prefix, timeout=_WRITE_SECONDS)  # connects
-        began, processor = time.monotonic(), time.process_time()
-        pace = Pace(task, began)
+        await etcd.get(task.prefix, timeout=_WRITE_TIMEOUT_SECONDS)  # connect before timing starts
+        started, cpu_started = time.monotonic(), time.process_time()
+        pacer = Pacer(task, started)
 
-        async def write_on() -> None:
-            while (pause := pace.seconds_until_next(time.monotonic())) is not None:
-                if pause:
-                    await asyncio.sleep(pause)
+        async def run_writer() -> None:
+            while (delay := pacer.seconds_until_next(time.monotonic())) is not None:
+                if delay:
+                    await asyncio.sleep(delay)
                 key = task.prefix + random.randbytes(8).ljust(task.key_bytes, b"\0")
                 sent = time.monotonic()
                 try:
-                    await etcd.put(key, value, timeout=_WRITE_SECONDS)
+                    await etcd.put(key, value, timeout=_WRITE_TIMEOUT_SECONDS)
                 except EtcdError as error:
-                    figures.errors[in_a_line(error)] += 1
+                    stats.errors[in_a_line(error)] += 1
                 else:
-                    figures.answered(time.monotonic() - sent)
+                    stats.record_write(time.monotonic() - sent)
 
-        delays: list[float] = []
-        watching = asyncio.create_task(_watch(figures, report, delays))
+        lags: list[float] = []
+        monitor = asyncio.create_task(_monitor(stats, report, lags))
         try:
-            await asyncio.gather(*(write_on() for _ in range(task.writers)))
+            await asyncio.gather(*(run_writer() for _ in range(task.writers)))
         finally:
-            watching.cancel()
+            monitor.cancel()
             with suppress(asyncio.CancelledError):
-                await watching
-        figures.elapsed_seconds = time.monotonic() - began
-        figures.busy_share = (time.process_time() - processor) / figures.elapsed_seconds
-        figures.latest_seconds = max(delays, default=0.0)
-        figures.late_share = sum(delays) / figures.elapsed_seconds
-    return figures
+                await monitor
+        stats.elapsed_seconds = time.monotonic() - started
+        stats.cpu_utilization = (time.process_time() - cpu_started) / stats.elapsed_seconds
+        stats.max_lag_seconds = max(lags, default=0.0)
+        stats.lag_fraction = sum(lags) / stats.elapsed_seconds
+    return stats
 
 
-async def _watch(figures: Figures, report: Callable[[int], None], delays: list[float]) -> None:
-    """Report the progress, and note how late this process is each time."""
+async def _monitor(stats: WriteStats, report: Callable[[int], None], lags: list[float]) -> None:
+    """Report progress periodically, and append each sample of event loop lag to ``lags``."""
     while True:
-        due = time.monotonic() + _LOOK_SECONDS
-        await asyncio.sleep(_LOOK_SECONDS)
-        delays.append(time.monotonic() - due)
-        report(figures.writes)
+        due = time.monotonic() + _SAMPLE_INTERVAL_SECONDS
+        await asyncio.sleep(_SAMPLE_INTERVAL_SECONDS)
+        lags.append(time.monotonic() - due)
+        report(stats.writes)

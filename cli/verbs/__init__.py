@@ -1,1 +1,1 @@
-"""etcdctl's commands, with its flags, output and exit codes."""
+"""The etcdctl-compatible commands, with the same flags, output and exit codes."""

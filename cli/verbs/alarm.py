@@ -1,4 +1,4 @@
-"""``alarm``: what members complain about."""
+"""The ``alarm`` commands."""
 
 from __future__ import annotations
 
@@ -11,12 +11,16 @@ from ..session import Session, with_session
 from .arguments import check_count
 
 
-@click.group(cls=Verbs, short_help="List and disarm alarms.")
+@click.group(cls=Verbs)
 def alarm() -> None:
-    """List and disarm alarms: NOSPACE, a full store, and CORRUPT, a store unlike the others."""
+    """List and disarm alarms.
+
+    A member raises NOSPACE when its database exceeds the quota, and CORRUPT when its data differs
+    from that of the other members.
+    """
 
 
-@alarm.command("list", cls=Verb, short_help="List the active alarms.")
+@alarm.command("list", cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def list_(session: Session, words: tuple[str, ...]) -> None:
@@ -25,11 +29,14 @@ def list_(session: Session, words: tuple[str, ...]) -> None:
     _show(session, _active(session))
 
 
-@alarm.command(cls=Verb, short_help="Disarm all alarms.")
+@alarm.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def disarm(session: Session, words: tuple[str, ...]) -> None:
-    """Disarm all alarms. Before that, free space with compaction and defrag."""
+    """Disarm all alarms.
+
+    For NOSPACE, first free space with the compaction and defrag commands.
+    """
     check_count(words, 0, 0, "alarm disarm command accepts no arguments")
     session.out.refuse_missing(pb.AlarmResponse)
     disarmed = pb.AlarmResponse()

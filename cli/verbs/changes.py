@@ -1,4 +1,4 @@
-"""Requests that change something, and are answered with a line of text."""
+"""Shared code for commands that send one write request and print a confirmation."""
 
 from __future__ import annotations
 
@@ -15,13 +15,16 @@ Reply = TypeVar("Reply", bound=Message)
 
 
 def change(
-    session: Session, rpc: Rpc[Request, Reply], request: Request, told: str | Callable[[Reply], str]
+    session: Session,
+    rpc: Rpc[Request, Reply],
+    request: Request,
+    message: str | Callable[[Reply], str],
 ) -> None:
-    """Send a request, and print what it has done; ``told``: that, or how to find it in the reply.
+    """Send a request and print ``message``, which may be a function of the response.
 
-    A format that the reply does not have is refused before anything is changed.
+    An unsupported output format is rejected before the request is sent.
     """
     session.out.refuse_missing(rpc.reply)
     reply = session.etcd.call(rpc, request)
-    text = told if isinstance(told, str) else told(reply)
+    text = message if isinstance(message, str) else message(reply)
     session.out.reply(reply, lambda: session.out.text(text))

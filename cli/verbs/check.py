@@ -1,12 +1,13 @@
-"""``check``: whether a cluster is fast enough, and how much memory its data takes."""
+"""The ``check`` commands, which measure a cluster's write performance and memory usage."""
 
 from __future__ import annotations
 
+import math
 import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import click
 
@@ -20,44 +21,64 @@ from ..load import workloads
 from ..output.progress import Progress
 from ..output.quoting import quoted
 from ..session import Session, with_session
-from .defrag import defragmented
+from .defrag import defragment_members
 from .each_member import Members
 
-PER_PROCESS: Final = 2_000
-"""The writes per second that one process is given."""
-CLEANING_SECONDS: Final = 30.0
-LONG_CLEANING_SECONDS: Final = 300.0
-"""For up to 3 million keys."""
+Command = TypeVar("Command", bound=Callable[..., Any])
+
+WRITES_PER_SECOND_PER_PROCESS: Final = 2_000
+PERF_CLEANUP_TIMEOUT_SECONDS: Final = 30.0
+DATASCALE_CLEANUP_TIMEOUT_SECONDS: Final = 300.0
+"""The cleanup deletes up to 3 million keys."""
 
 
-@click.group(cls=Verbs, short_help="Check the cluster's speed and memory.")
+@click.group(cls=Verbs)
 def check() -> None:
-    """Check whether the cluster is fast enough, or how much memory its data takes.
+    """Check the cluster's performance or memory usage.
 
-    Both commands write to the cluster, and delete what they have written.
+    Both checks write test keys to the cluster and delete them afterward.
     """
 
 
-def _common(command: Callable[..., Any]) -> Callable[..., Any]:
-    for option in (
-        click.option("--auto-defrag", is_flag=True, help="Defragment the members afterwards."),
-        click.option("--auto-compact", is_flag=True, help="Compact the history afterwards."),
+def _check_options(default_prefix: str) -> Callable[[Command], Command]:
+    """Return a decorator that adds the options that both checks fraction."""
+    options = (
+        click.argument("words", nargs=-1, metavar=""),
         click.option(
             "--load",
             default="s",
+            show_default=True,
+            metavar="SIZE",
             shell_complete=completing(*workloads.LONG_NAMES),
-            help="How much is written: s, m, l or xl.  [s]",
+            help="Workload size: s, m, l or xl.",
         ),
-        click.argument("words", nargs=-1, metavar=""),
-    ):
-        command = option(command)
-    return command
+        click.option(
+            "--prefix",
+            default=default_prefix,
+            show_default=True,
+            metavar="PREFIX",
+            help="Prefix for the test keys. It must have no keys yet.",
+        ),
+        click.option("--auto-compact", is_flag=True, help="Compact the entire history afterward."),
+        click.option("--auto-defrag", is_flag=True, help="Defragment the endpoints afterward."),
+    )
+
+    def decorate(command: Command) -> Command:
+        for option in reversed(options):
+            command = option(command)
+        return command
+
+    return decorate
 
 
-@check.command(cls=Verb, short_help="Check the cluster's speed.")
-@_common
-@click.option("--prefix", default="/etcdctl-check-perf/", help="What the keys begin with.")
-@click.option("--duration", type=DURATION, default=workloads.PERF_SECONDS, help="How long.  [60s]")
+@check.command(cls=Verb)
+@_check_options("/etcdctl-check-perf/")
+@click.option(
+    "--duration",
+    type=DURATION,
+    default=workloads.PERF_SECONDS,
+    help="How long to write.  [default: 60s]",
+)
 @with_session
 def perf(
     session: Session,
@@ -68,47 +89,50 @@ def perf(
     prefix: str,
     duration: float,
 ) -> int:
-    """Write at a steady pace for a minute: 150, 1000, 8000 or 15000 keys a second.
+    """Check write throughput and latency.
 
-    The cluster fails (exit code 1) if it carries out less than 90 % of that, if a write takes more
-    than 0.5 s, or if their times vary by more than 0.1 s. If this program itself was too slow to
-    tell, it says so, and the exit code is 6.
+    Writes at a constant rate that depends on --load: 150 (s), 1,000 (m), 8,000 (l) or 15,000 (xl)
+    keys per second.
+
+    Exits with 1 if a write fails, throughput is below 90% of that rate, a write takes more than
+    0.5s, or the standard deviation of the latency exceeds 0.1s. Exits with 6 if the result is
+    inconclusive because this client was the bottleneck.
     """
     from ..load.processes import write_in_processes
     from ..load.verdict import Result, judge
     from ..load.writers import Task
 
-    chosen = workloads.PERF[_load_of(load)]
+    workload = workloads.PERF[_parse_load(load)]
     task = Task(
         session.config,
         bytes_of(prefix),
         key_bytes=workloads.PERF_KEY_BYTES,
         value_bytes=workloads.PERF_VALUE_BYTES,
-        writers=chosen.writers,
-        per_second=chosen.writes_per_second,
+        writers=workload.writers,
+        per_second=workload.writes_per_second,
         seconds=duration,
     )
-    processes = min(-(-chosen.writes_per_second // PER_PROCESS), os.cpu_count() or 1)
+    needed = math.ceil(workload.writes_per_second / WRITES_PER_SECOND_PER_PROCESS)
+    processes = min(needed, os.cpu_count() or 1)
     with (
-        _own_keys(session, prefix, auto_compact, auto_defrag, CLEANING_SECONDS),
+        _scratch_prefix(session, prefix, auto_compact, auto_defrag, PERF_CLEANUP_TIMEOUT_SECONDS),
         Progress() as progress,
     ):
-        began = time.monotonic()
+        started = time.monotonic()
 
         def report(written: int) -> None:
-            share = (time.monotonic() - began) / duration
-            progress.update(share, f"{written} keys written")
+            fraction = (time.monotonic() - started) / duration
+            progress.update(fraction, f"{written} keys written")
 
-        figures = write_in_processes(task, processes, report)
-    verdict = judge(figures, chosen.writes_per_second)
+        stats = write_in_processes(task, processes, report)
+    verdict = judge(stats, workload.writes_per_second)
     for line in (*verdict.lines, verdict.result.value):
         session.out.text(line)
     return {Result.PASS: 0, Result.FAIL: ERROR, Result.UNDECIDED: UNDECIDED}[verdict.result]
 
 
-@check.command(cls=Verb, short_help="Check how much memory data takes.")
-@_common
-@click.option("--prefix", default="/etcdctl-check-datascale/", help="What the keys begin with.")
+@check.command(cls=Verb)
+@_check_options("/etcdctl-check-datascale/")
 @with_session
 def datascale(
     session: Session,
@@ -118,42 +142,45 @@ def datascale(
     auto_defrag: bool,
     prefix: str,
 ) -> int:
-    """Write 10000, 100000, 1 million or 3 million keys, and show the memory that they take.
+    """Measure the memory that a data set uses.
 
-    It is that of the first of the --endpoints.
+    Writes 10,000 (s), 100,000 (m), 1 million (l) or 3 million (xl) keys, depending on --load, and
+    prints how much the resident memory of the first endpoint has grown.
     """
     from ..load.processes import write_in_processes
     from ..load.verdict import error_lines
     from ..load.writers import Task
 
-    size = _load_of(load)
-    chosen = workloads.DATASCALE[size]
-    bytes_of_each = workloads.DATASCALE_KEY_BYTES + workloads.DATASCALE_VALUE_BYTES
+    size = _parse_load(load)
+    workload = workloads.DATASCALE[size]
+    pair_bytes = workloads.DATASCALE_KEY_BYTES + workloads.DATASCALE_VALUE_BYTES
     task = Task(
         session.config,
         bytes_of(prefix),
         key_bytes=workloads.DATASCALE_KEY_BYTES,
         value_bytes=workloads.DATASCALE_VALUE_BYTES,
-        writers=chosen.writers,
-        keys=chosen.keys,
+        writers=workload.writers,
+        keys=workload.keys,
     )
     processes = 1 if size == "s" else os.cpu_count() or 1
     with (
-        _own_keys(session, prefix, auto_compact, auto_defrag, LONG_CLEANING_SECONDS),
+        _scratch_prefix(
+            session, prefix, auto_compact, auto_defrag, DATASCALE_CLEANUP_TIMEOUT_SECONDS
+        ),
         Progress() as progress,
     ):
-        before = _memory(session, "before")
+        before = _resident_bytes(session, "before")
         session.out.line(
-            f"Start data scale check for work load [{chosen.keys} key-value pairs,"
-            f" {bytes_of_each} bytes per key-value, {chosen.writers} concurrent clients]."
+            f"Start data scale check for work load [{workload.keys} key-value pairs,"
+            f" {pair_bytes} bytes per key-value, {workload.writers} concurrent clients]."
         )
-        figures = write_in_processes(
+        stats = write_in_processes(
             task,
             processes,
-            lambda written: progress.update(written / chosen.keys, f"{written} keys written"),
+            lambda written: progress.update(written / workload.keys, f"{written} keys written"),
         )
-        used = _memory(session, "after") - before
-    if errors := error_lines(figures):
+        used = _resident_bytes(session, "after") - before
+    if errors := error_lines(stats):
         for line in errors:
             session.out.text(line)
         return ERROR
@@ -161,31 +188,34 @@ def datascale(
     return 0
 
 
-def _load_of(name: str) -> str:
+def _parse_load(name: str) -> str:
     size = workloads.LONG_NAMES.get(name, name)
     if size not in workloads.PERF:
-        raise Failure(f"unknown load option {name}: s, m, l or xl is needed", BAD_FEATURE)
+        raise Failure(f"unknown load option {name}; use s, m, l or xl", BAD_FEATURE)
     return size
 
 
-def _memory(session: Session, when: str) -> float:
+def _resident_bytes(session: Session, when: str) -> float:
     from ..load.memory import resident_bytes
 
     endpoints = session.config.endpoints or session.etcd.sync_endpoints()
     found = resident_bytes(session.config, endpoints[0])
     if found is None:
         text = f"FAIL: Could not read process_resident_memory_bytes {when} the put operations."
-        raise Failure(f"{text} {endpoints[0].url}/metrics does not have it")
+        raise Failure(f"{text} {endpoints[0].url}/metrics is unreachable or lacks that metric")
     return found
 
 
 @contextmanager
-def _own_keys(
+def _scratch_prefix(
     session: Session, prefix: str, compact: bool, defragment: bool, timeout: float
 ) -> Iterator[None]:
-    """Refuse a prefix that has keys; afterwards delete them, also when the check is interrupted."""
+    """Reserve an unused prefix for the block, and delete its keys even after an interrupt.
+
+    Compaction and defragmentation run only if the block completes.
+    """
     if not prefix:
-        raise BadArguments("--prefix must not be empty: all keys that begin with it are deleted")
+        raise BadArguments("--prefix must not be empty: the check deletes all keys under it")
     start = bytes_of(prefix)
     end = prefix_end(start)
     found = session.etcd.call(
@@ -208,7 +238,7 @@ def _own_keys(
         out.line(f"Compacted with revision {request.revision}")
     if defragment:
         members = Members(session, cluster=False)
-        for endpoint, _ in defragmented(
-            members, begin=lambda at: out.text(f"Defragmenting {quoted(at)}")
+        for endpoint, _ in defragment_members(
+            members, on_start=lambda at: out.text(f"Defragmenting {quoted(at)}")
         ):
             out.text(f"Defragmented {quoted(endpoint)}")

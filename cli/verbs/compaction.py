@@ -1,4 +1,4 @@
-"""``compaction``: forget old revisions."""
+"""The ``compaction`` command."""
 
 from __future__ import annotations
 
@@ -11,17 +11,23 @@ from ..flags import Verb
 from ..session import Session, with_session
 
 
-@click.command(cls=Verb, short_help="Forget the history before a revision.")
+@click.command(cls=Verb)
 @click.argument("words", metavar="REVISION", nargs=-1)
-@click.option("--physical", is_flag=True, help="Wait until the space is free for new data.")
+@click.option(
+    "--physical", is_flag=True, help="Wait until the old revisions are physically removed."
+)
 @with_session
 def compaction(session: Session, words: tuple[str, ...], physical: bool) -> None:
-    """Forget the history before a revision. Keys keep their present values."""
+    """Discard the key history before a revision.
+
+    Current values are not affected. Revisions before REVISION can no longer be read or watched. To
+    shrink the database file afterward, run defrag.
+    """
     if len(words) != 1:
-        raise BadArguments("compaction needs one revision")
+        raise BadArguments(f"compaction requires one revision; got {len(words)} arguments")
     try:
         request = CompactionRequest(revision=int(words[0]), physical=physical)
     except ValueError:
-        raise Failure(f"{words[0]!r} is no revision: a number is needed") from None
+        raise Failure(f"revision must be a 64-bit integer; got {words[0]!r}") from None
     session.etcd.call(KV_COMPACT, request)
     session.out.line(f"compacted revision {request.revision}")

@@ -1,4 +1,4 @@
-"""``completion``: what makes a shell complete commands and flags."""
+"""The ``completion`` command."""
 
 from __future__ import annotations
 
@@ -11,20 +11,21 @@ from ..flags import Verb
 SHELLS = ("bash", "zsh", "fish", "powershell")
 
 
-@click.command(cls=Verb, short_help="Make your shell complete commands and flags.")
+@click.command(cls=Verb)
 @click.argument("shell", type=click.Choice(SHELLS))
 def completion(shell: str) -> None:
-    """Print a script with which your shell completes commands and flags.
+    """Print a shell completion script.
 
     \b
-    source <(pinwheel completion bash)                  # in ~/.bashrc
-    source <(pinwheel completion zsh)                   # in ~/.zshrc
-    pinwheel completion fish > ~/.config/fish/completions/pinwheel.fish
-    pinwheel completion powershell >> $PROFILE
+    Examples:
+      source <(pinwheel completion bash)    # in ~/.bashrc
+      source <(pinwheel completion zsh)     # in ~/.zshrc
+      pinwheel completion fish > ~/.config/fish/completions/pinwheel.fish
+      pinwheel completion powershell >> $PROFILE
     """
     root = click.get_current_context().find_root()
     name = root.info_name or ""
-    kind = get_completion_class(shell)
-    if kind is None:
-        raise Failure(f"completion for {shell} needs click 8.5: pip install --upgrade click")
-    click.echo(kind(root.command, {}, name, f"_{name.upper()}_COMPLETE").source())
+    completer = get_completion_class(shell)
+    if completer is None:
+        raise Failure(f"{shell} completion requires click 8.5: pip install --upgrade click")
+    click.echo(completer(root.command, {}, name, f"_{name.upper()}_COMPLETE").source())

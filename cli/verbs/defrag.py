@@ -1,4 +1,4 @@
-"""``defrag``: give the disk space of compacted history back."""
+"""The ``defrag`` command."""
 
 from __future__ import annotations
 
@@ -16,52 +16,56 @@ from ..output.amounts import duration, size
 from ..session import Session, with_session
 from .each_member import Members
 
-LEAST_SECONDS = 60.0
-"""A large store takes longer than the usual 5 seconds."""
+DEFAULT_TIMEOUT_SECONDS = 60.0
+"""The timeout per member. A large database takes longer than the usual command timeout."""
 
 
-@click.command(cls=Verb, short_help="Free the disk space of compacted history.")
+@click.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
-@click.option("--cluster", is_flag=True, help="Defragment all members of the cluster.")
+@click.option("--cluster", is_flag=True, help="Defragment every member, not just --endpoints.")
 @click.option(
-    "--data-dir", type=FILE, help="Defragment this directory of a bundled server that is stopped."
+    "--data-dir",
+    type=FILE,
+    metavar="DIR",
+    help="Defragment the data directory of a stopped bundled server instead.",
 )
 @with_session
 def defrag(session: Session, words: tuple[str, ...], cluster: bool, data_dir: str | None) -> int:
-    """Free the disk space of compacted history, one member after the other.
+    """Reclaim the disk space that compaction has freed.
 
-    A member answers nothing else meanwhile. It has 60 seconds, or --command-timeout.
+    Members are defragmented one at a time, because a member serves no requests until it is done.
+    --command-timeout applies to each member and defaults to 60s.
     """
     if data_dir is not None:
         from .server_files import defragment
 
         before, after = defragment(Path(data_dir))
-        text = f"Finished defragmenting {data_dir}: {size(after)}, before {size(before)}"
+        text = f"Finished defragmenting {data_dir}: {size(before)} -> {size(after)}"
         session.out.text(text)
         return 0
     members = Members(session, cluster=cluster)
-    timeout = session.flags.get("command_timeout") or LEAST_SECONDS
-    for endpoint, took_seconds in defragmented(members, timeout):
+    timeout = session.flags.get("command_timeout") or DEFAULT_TIMEOUT_SECONDS
+    for endpoint, took_seconds in defragment_members(members, timeout):
         took = f". took {duration(took_seconds)}" if session.out.since("3.6") else ""
         session.out.text(f"Finished defragmenting etcd member[{endpoint}]{took}")
-    return ERROR if members.failed else 0
+    return ERROR if members.last_error else 0
 
 
-def defragmented(
+def defragment_members(
     members: Members,
-    timeout: float = LEAST_SECONDS,
-    begin: Callable[[str], object] = lambda endpoint: None,
+    timeout: float = DEFAULT_TIMEOUT_SECONDS,
+    on_start: Callable[[str], object] = lambda endpoint: None,
 ) -> Iterator[tuple[str, float]]:
-    """Defragment one member after the other; yield the endpoint of each, and the seconds taken.
+    """Defragment the members one at a time, yielding each endpoint and the seconds it took.
 
-    ``begin`` is called with the endpoint first.
+    ``on_start`` is called with each endpoint before its request is sent.
     """
 
-    def ask(endpoint: str) -> float:
-        begin(endpoint)
-        began = time.perf_counter()
+    def defragment_member(endpoint: str) -> float:
+        on_start(endpoint)
+        started = time.perf_counter()
         request = pb.DefragmentRequest()
         members.etcd.call(rpcs.MAINTENANCE_DEFRAGMENT, request, endpoint=endpoint, timeout=timeout)
-        return time.perf_counter() - began
+        return time.perf_counter() - started
 
-    yield from members.ask_in_turn(ask, "defragment etcd member")
+    yield from members.call_sequentially(defragment_member, "defragment etcd member")

@@ -1,4 +1,4 @@
-"""``downgrade``: prepare a cluster for the previous version of etcd. A command of etcdctl 3.6."""
+"""The ``downgrade`` commands, which etcdctl has had since 3.6."""
 
 from __future__ import annotations
 
@@ -11,37 +11,44 @@ from ..session import Session, with_session
 from .arguments import check_count
 from .changes import change
 
-_NO_VERSION = "one version is needed, e.g. 3.6"
+_VERSION_REQUIRED = "downgrade requires one target version, such as 3.6"
 
 
-@click.group(cls=Verbs, short_help="Prepare the cluster for an older version.")
+@click.group(cls=Verbs)
 def downgrade() -> None:
-    """Prepare the cluster for members of the previous minor version."""
+    """Downgrade the cluster to the previous minor version."""
 
 
-@downgrade.command(cls=Verb, short_help="Check whether a downgrade is possible.")
+@downgrade.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="VERSION")
 @with_session
 def validate(session: Session, words: tuple[str, ...]) -> None:
-    """Check whether the cluster can be downgraded to VERSION, and change nothing."""
-    check_count(words, 1, 1, _NO_VERSION)
+    """Check whether the cluster can be downgraded.
+
+    VERSION is the target version, such as 3.6. The cluster is not changed.
+    """
+    check_count(words, 1, 1, _VERSION_REQUIRED)
     _request(session, pb.DowngradeRequest.VALIDATE, words[0], "validate")
 
 
-@downgrade.command(cls=Verb, short_help="Begin a downgrade.")
+@downgrade.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="VERSION")
 @with_session
 def enable(session: Session, words: tuple[str, ...]) -> None:
-    """Begin the downgrade to VERSION. Then replace the members' programs, one by one."""
-    check_count(words, 1, 1, _NO_VERSION)
+    """Start a downgrade.
+
+    VERSION is the target version, such as 3.6. Afterward, restart the members with the older
+    binary, one at a time.
+    """
+    check_count(words, 1, 1, _VERSION_REQUIRED)
     _request(session, pb.DowngradeRequest.ENABLE, words[0], "enable")
 
 
-@downgrade.command(cls=Verb, short_help="Cancel a downgrade.")
+@downgrade.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def cancel(session: Session, words: tuple[str, ...]) -> None:
-    """Cancel a downgrade that has begun."""
+    """Cancel the downgrade in progress."""
     _request(session, pb.DowngradeRequest.CANCEL, "", "cancel")
 
 

@@ -1,4 +1,4 @@
-"""Asking members one by one: those of ``--endpoints``, or with ``--cluster`` all of them."""
+"""Fan-out of a request to each of ``--endpoints``, or to every member with ``--cluster``."""
 
 from __future__ import annotations
 
@@ -19,19 +19,19 @@ from ..output import stderr
 from ..session import Session
 from ..trust import trusting_what_is_there
 
-Answer = TypeVar("Answer")
+Result = TypeVar("Result")
 
-MOST_AT_ONCE: Final = 32
+MAX_CONCURRENT_CALLS: Final = 32
 
 
 class Members:
-    """The members that a command asks, by their endpoints as the user wrote them."""
+    """The members that a command calls, identified by their endpoints as the user wrote them."""
 
     def __init__(self, session: Session, *, cluster: bool) -> None:
-        """``cluster``: all members of the cluster, at the URLs that they advertise."""
+        """Select the configured endpoints or, with ``cluster``, all advertised client URLs."""
         self.etcd: Client = session.etcd
         if cluster:
-            self.endpoints = _advertised(session)
+            self.endpoints = _advertised_urls(session)
             self.etcd = session.client_at(config_for(session, self.endpoints))
         elif (written := session.flags.get("endpoints")) and not is_connection_url(written):
             self.endpoints = [each.strip() for each in written.split(",") if each.strip()]
@@ -41,53 +41,59 @@ class Members:
                 each.url.removeprefix("http://") if each.scheme_given else each.target
                 for each in known
             ]
-        self.failed: EtcdError | None = None
-        """The last error of a member that did not answer."""
+        self.last_error: EtcdError | None = None
+        """The error of the last member whose call failed."""
 
-    def ask(self, question: Callable[[str], Answer], purpose: str) -> list[tuple[str, Answer]]:
-        """Ask all members at once; return the answers by endpoint, and print who gave none."""
-        with threads(min(len(self.endpoints), MOST_AT_ONCE)) as pool:
-            asked = [(each, pool.submit(question, each)) for each in self.endpoints]
+    def call_concurrently(
+        self, call: Callable[[str], Result], action: str
+    ) -> list[tuple[str, Result]]:
+        """Call all members concurrently, and return each successful endpoint with its result.
+
+        A failure is printed to stderr as ``Failed to <action> <endpoint> (<reason>)``.
+        """
+        with threads(min(len(self.endpoints), MAX_CONCURRENT_CALLS)) as pool:
+            futures = [(each, pool.submit(call, each)) for each in self.endpoints]
             return [
-                answer
-                for endpoint, future in asked
-                for answer in self._answer(endpoint, future.result, purpose)
+                result
+                for endpoint, future in futures
+                for result in self._collect(endpoint, future.result, action)
             ]
 
-    def ask_in_turn(
-        self, question: Callable[[str], Answer], purpose: str
-    ) -> Iterator[tuple[str, Answer]]:
-        """Ask one member after the other, for what keeps a member from other work."""
+    def call_sequentially(
+        self, call: Callable[[str], Result], action: str
+    ) -> Iterator[tuple[str, Result]]:
+        """Call the members one at a time, for requests that block a member."""
         for endpoint in self.endpoints:
-            yield from self._answer(endpoint, partial(question, endpoint), purpose)
+            yield from self._collect(endpoint, partial(call, endpoint), action)
 
-    def _answer(
-        self, endpoint: str, wait: Callable[[], Answer], purpose: str
-    ) -> Iterator[tuple[str, Answer]]:
+    def _collect(
+        self, endpoint: str, get_result: Callable[[], Result], action: str
+    ) -> Iterator[tuple[str, Result]]:
+        """Yield the member's result, or report its error and yield nothing."""
         try:
-            yield endpoint, wait()
+            yield endpoint, get_result()
         except EtcdError as error:
-            self.failed = error
-            stderr.notice(f"Failed to {purpose} {endpoint} ({in_a_line(error)})")
+            self.last_error = error
+            stderr.notice(f"Failed to {action} {endpoint} ({in_a_line(error)})")
 
 
 def config_for(session: Session, urls: list[str]) -> Config:
-    """Return the session's settings for other addresses of the same cluster."""
+    """Return the session's configuration for other endpoints of the same cluster."""
     config = session.config
     tls = config.tls_of(config.endpoints[0]) if config.endpoints else None
-    is_unchecked = session.flags.get("insecure_skip_tls_verify")
-    if tls is not None and is_unchecked:  # what is trusted so far is one member's certificate
+    skips_verify = session.flags.get("insecure_skip_tls_verify")
+    if tls is not None and skips_verify:  # the current CA is one member's own certificate
         tls = replace(tls, ca=None, server_name=None)
-    found = tuple(Endpoint(url, tls if url.startswith("https:") else None) for url in urls)
-    config = replace(config, endpoints=found, discovery_srv=None)
-    return trusting_what_is_there(config) if is_unchecked else config
+    endpoints = tuple(Endpoint(url, tls if url.startswith("https:") else None) for url in urls)
+    config = replace(config, endpoints=endpoints, discovery_srv=None)
+    return trusting_what_is_there(config) if skips_verify else config
 
 
-def _advertised(session: Session) -> list[str]:
+def _advertised_urls(session: Session) -> list[str]:
     """Return the client URLs of all members that have started."""
     request = MemberListRequest(linearizable=True)
     members = session.etcd.call(CLUSTER_MEMBER_LIST, request).members
     urls = list(dict.fromkeys(url for member in members for url in member.clientURLs))
     if not urls:
-        raise Failure("no member of the cluster advertises a client URL")
+        raise Failure("no member advertises a client URL; omit --cluster")
     return urls

@@ -1,4 +1,4 @@
-"""``elect``: stand for leader, or see who leads."""
+"""The ``elect`` command."""
 
 from __future__ import annotations
 
@@ -18,15 +18,24 @@ from .holding import hold
 TTL_SECONDS = 60
 
 
-@click.command(cls=Verb, short_help="Stand for leader of an election, or see who leads.")
+@click.command(cls=Verb)
 @click.argument("words", metavar="ELECTION [VALUE]", nargs=-1)
-@click.option("-l", "--listen", is_flag=True, help="Print the leader, and each one that follows.")
+@click.option("-l", "--listen", is_flag=True, help="Print each leader instead of campaigning.")
 @with_session
 def elect(session: Session, words: tuple[str, ...], listen: bool) -> int:
-    """Wait to become leader, with a VALUE for others to see, and lead until Ctrl-C."""
+    """Campaign in a leader election, or observe it.
+
+    Waits until it is elected, prints the leader key and VALUE, and stays leader until Ctrl-C or
+    SIGTERM. Observers see VALUE, so use it to identify the candidate.
+
+    \b
+    Examples:
+      pinwheel elect scheduler "$(hostname)"
+      pinwheel elect --listen scheduler
+    """
     session.out.refuse_table()
     if len(words) != (1 if listen else 2) or not words[0]:
-        raise BadArguments("elect needs an election and a value; with --listen only the election")
+        raise BadArguments("elect requires ELECTION and VALUE, or only ELECTION with --listen")
     election = session.etcd.election(bytes_of(words[0]))
     if not listen:
         return hold(session, election.campaign(bytes_of(words[1]), ttl=TTL_SECONDS))
@@ -50,7 +59,7 @@ def _show(session: Session, leader: KeyValue) -> None:
         lease=leader.lease,
     )
     reply = RangeResponse(kvs=[kv], count=1)
-    if session.out.form != "simple":  # these show who has answered
-        now = session.etcd.call(KV_RANGE, RangeRequest(key=leader.key, count_only=True))
-        reply.header.CopyFrom(now.header)
+    if session.out.form != "simple":  # the other formats include the response header
+        current = session.etcd.call(KV_RANGE, RangeRequest(key=leader.key, count_only=True))
+        reply.header.CopyFrom(current.header)
     session.out.reply(reply)

@@ -1,4 +1,4 @@
-"""``endpoint``: the status, health and hash of each member."""
+"""The ``endpoint`` commands: each member's status, health and hash."""
 
 from __future__ import annotations
 
@@ -24,11 +24,13 @@ CLUSTER = "cluster"
 
 
 def _cluster_flag() -> click.Option:
-    return click.Option(["--cluster"], is_flag=True, help="Ask all members of the cluster.")
+    return click.Option(
+        ["--cluster"], is_flag=True, help="Query every member, not just --endpoints."
+    )
 
 
 class EndpointVerb(Verb):
-    """A command with ``--cluster``, which may also stand before it."""
+    """A subcommand that accepts ``--cluster`` before or after its name."""
 
     def __init__(self, *args: Any, **settings: Any) -> None:
         super().__init__(*args, **settings)
@@ -39,22 +41,26 @@ class EndpointVerb(Verb):
         return super().invoke(ctx)
 
 
-@click.group(cls=Verbs, params=[_cluster_flag()], short_help="Show the members' state.")
+@click.group(cls=Verbs, params=[_cluster_flag()])
 def endpoint(cluster: bool) -> None:
-    """Show the state of the members at --endpoints, or of all with --cluster."""
+    """Show the status, health or hash of each endpoint."""
 
 
-@endpoint.command(cls=EndpointVerb, short_help="Show versions, sizes and the leader.")
+@endpoint.command(cls=EndpointVerb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def status(session: Session, words: tuple[str, ...], cluster: bool) -> int:
-    """Show each member's version, the size of its store, whether it leads, and its progress.
+    """Show each endpoint's version, size and Raft status.
 
-    The format simple has the table's columns, with commas between.
+    The default output has the same columns as -w table, separated by commas and without a header.
+
+    \b
+    Example:
+      pinwheel endpoint status --cluster -w table
     """
     members = Members(session, cluster=cluster)
     request = pb.StatusRequest()
-    found = members.ask(
+    results = members.call_concurrently(
         lambda at: members.etcd.call(rpcs.MAINTENANCE_STATUS, request, endpoint=at),
         "get the status of endpoint",
     )
@@ -66,11 +72,11 @@ def status(session: Session, words: tuple[str, ...], cluster: bool) -> int:
     show(
         session.out,
         header,
-        [_status_row(at, reply) for at, reply in found],
-        json=[{"Endpoint": at, "Status": go_json.plain(reply)} for at, reply in found],
-        fields=(field for at, reply in found for field in _status_fields(at, reply)),
+        [_status_row(at, reply) for at, reply in results],
+        json=[{"Endpoint": at, "Status": go_json.plain(reply)} for at, reply in results],
+        fields=(field for at, reply in results for field in _status_fields(at, reply)),
     )
-    return ERROR if members.failed else 0
+    return ERROR if members.last_error else 0
 
 
 def _status_row(at: str, reply: pb.StatusResponse) -> tuple[object, ...]:
@@ -115,47 +121,47 @@ def _status_fields(at: str, reply: pb.StatusResponse) -> Iterator[fields.Field]:
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """Whether a member could take part in a read that needs a quorum."""
+    """The result of one endpoint's health check."""
 
     endpoint: str
     took_seconds: float
-    problem: str = ""
+    error: str = ""
 
     def as_json(self) -> dict[str, object]:
-        """Return what ``-w json`` prints."""
-        shown = {
+        """Return the object for ``-w json``."""
+        result = {
             "endpoint": self.endpoint,
-            "health": not self.problem,
+            "health": not self.error,
             "took": duration(self.took_seconds),
         }
-        return {**shown, "error": self.problem} if self.problem else shown
+        return {**result, "error": self.error} if self.error else result
 
     def as_fields(self) -> Iterator[fields.Field]:
-        """Yield what ``-w fields`` prints."""
+        """Yield the fields for ``-w fields``."""
         yield "Endpoint", self.endpoint
-        yield "Health", not self.problem
+        yield "Health", not self.error
         yield "Took", fields.Bare(duration(self.took_seconds))
-        yield "Error", fields.Bare(self.problem)
+        yield "Error", fields.Bare(self.error)
         yield fields.BLANK
 
 
-@endpoint.command(cls=EndpointVerb, short_help="Check that the members answer.")
+@endpoint.command(cls=EndpointVerb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def health(session: Session, words: tuple[str, ...], cluster: bool) -> None:
-    """Check that each member answers a read that needs a quorum, and has no alarm.
+    """Check the health of each endpoint.
 
-    The exit code is 1 if one does not.
+    An endpoint is healthy if it serves a linearizable read, which requires a quorum, and reports no
+    alarms. Exits with 1 if any endpoint is unhealthy.
     """
     members = Members(session, cluster=cluster)
-    found = [
-        each for _, each in members.ask(lambda at: _health_of(members, at), "ask the endpoint")
-    ]
+    checked = members.call_concurrently(lambda at: _health_of(members, at), "check endpoint")
+    results = [each for _, each in checked]
 
     def simple() -> None:
-        for each in found:
-            if each.problem:
-                text = f"{each.endpoint} is unhealthy: failed to commit proposal: {each.problem}"
+        for each in results:
+            if each.error:
+                text = f"{each.endpoint} is unhealthy: failed to commit proposal: {each.error}"
                 stderr.notice(text)
             else:
                 took = duration(each.took_seconds)
@@ -167,28 +173,28 @@ def health(session: Session, words: tuple[str, ...], cluster: bool) -> None:
         session.out,
         ("endpoint", "health", "took", "error"),
         [
-            (each.endpoint, not each.problem, duration(each.took_seconds), each.problem)
-            for each in found
+            (each.endpoint, not each.error, duration(each.took_seconds), each.error)
+            for each in results
         ],
-        json=[each.as_json() for each in found],
-        fields=(field for each in found for field in each.as_fields()),
+        json=[each.as_json() for each in results],
+        fields=(field for each in results for field in each.as_fields()),
         simple=simple,
     )
-    if any(each.problem for each in found):
+    if any(each.error for each in results):
         raise Failure("unhealthy cluster")
 
 
 def _health_of(members: Members, at: str) -> Health:
-    began = time.perf_counter()
-    problem = ""
+    started = time.perf_counter()
+    reason = ""
     try:
         members.etcd.call(rpcs.KV_RANGE, pb.RangeRequest(key=b"health"), endpoint=at)
-    except PermissionDenied:  # a quorum was needed to find that out
+    except PermissionDenied:  # the read reached a quorum before it was denied
         pass
     except EtcdError as error:
-        problem = in_a_line(error)
-    took_seconds = time.perf_counter() - began
-    return Health(at, took_seconds, problem or _alarms_at(members, at))
+        reason = in_a_line(error)
+    took_seconds = time.perf_counter() - started
+    return Health(at, took_seconds, reason or _alarms_at(members, at))
 
 
 def _alarms_at(members: Members, at: str) -> str:
@@ -201,30 +207,37 @@ def _alarms_at(members: Members, at: str) -> str:
     return f"Active Alarm(s): {names}" if names else ""
 
 
-@endpoint.command(cls=EndpointVerb, short_help="Hash the members' keys, to compare them.")
+@endpoint.command(cls=EndpointVerb)
 @click.argument("words", nargs=-1, metavar="")
-@click.option("--rev", type=INT64, default=0, help="Hash the keys up to this revision.  [all]")
+@click.option(
+    "--rev",
+    type=INT64,
+    default=0,
+    metavar="REVISION",
+    help="Hash the history up to this revision.  [default: latest]",
+)
 @with_session
 def hashkv(session: Session, words: tuple[str, ...], rev: int, cluster: bool) -> None:
-    """Hash each member's keys and their history. Healthy members have the same hash.
+    """Print a hash of each endpoint's key history.
 
-    Give --rev while the cluster is written to.
+    Consistent members have the same hash at the same revision. If the cluster is receiving writes,
+    pass --rev so that all members hash the same revision.
     """
     members = Members(session, cluster=cluster)
     request = pb.HashKVRequest(revision=rev)
-    found = members.ask(
+    results = members.call_concurrently(
         lambda at: members.etcd.call(rpcs.MAINTENANCE_HASH_KV, request, endpoint=at),
         "get the hash of endpoint",
     )
     show(
         session.out,
         ("endpoint", "hash", "hash revision"),
-        [(at, reply.hash, reply.hash_revision) for at, reply in found],
-        json=[{"Endpoint": at, "HashKV": go_json.plain(reply)} for at, reply in found],
-        fields=(field for at, reply in found for field in _hash_fields(at, reply)),
+        [(at, reply.hash, reply.hash_revision) for at, reply in results],
+        json=[{"Endpoint": at, "HashKV": go_json.plain(reply)} for at, reply in results],
+        fields=(field for at, reply in results for field in _hash_fields(at, reply)),
     )
-    if members.failed:
-        raise Failure(in_a_line(members.failed))
+    if members.last_error:
+        raise Failure(in_a_line(members.last_error))
 
 
 def _hash_fields(at: str, reply: pb.HashKVResponse) -> Iterator[fields.Field]:

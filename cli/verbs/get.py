@@ -1,8 +1,8 @@
-"""``get``: read keys."""
+"""The ``get`` command."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final, TypeVar
 
 import click
@@ -19,6 +19,7 @@ from .arguments import consistency_flag, is_serializable
 from .ranges import range_of
 
 Choice = TypeVar("Choice")
+Command = TypeVar("Command", bound=Callable[..., Any])
 
 _TARGETS: Final = {
     "CREATE": RangeRequest.CREATE,
@@ -30,37 +31,65 @@ _TARGETS: Final = {
 _ORDERS: Final = {"ASCEND": RangeRequest.ASCEND, "DESCEND": RangeRequest.DESCEND}
 
 
-@click.command(cls=Verb, short_help="Read a key, or a range of keys.")
+def _revision_flag(name: str, text: str) -> Callable[[Command], Command]:
+    return click.option(name, type=INT64, default=0, metavar="REVISION", help=text)
+
+
+@click.command(cls=Verb)
 @click.argument("words", metavar="KEY [RANGE_END]", nargs=-1)
-@click.option("--prefix", is_flag=True, help="Read the keys that start with KEY.")
-@click.option("--from-key", is_flag=True, help="Read all keys from KEY on.")
-@click.option("--limit", type=INT64, default=0, help="The most keys to return.")
-@click.option("--rev", type=INT64, default=0, help="Read as of this revision.")
-@click.option("--order", default="", shell_complete=completing(*_ORDERS), help="ASCEND or DESCEND.")
+@click.option("--prefix", is_flag=True, help="Get all keys with the prefix KEY.")
+@click.option("--from-key", is_flag=True, help="Get all keys greater than or equal to KEY.")
+@click.option(
+    "--limit",
+    type=INT64,
+    default=0,
+    metavar="COUNT",
+    help="Get at most this many keys.  [default: no limit]",
+)
+@_revision_flag("--rev", "Read at this revision.  [default: latest]")
+@click.option(
+    "--order",
+    default="",
+    metavar="ORDER",
+    shell_complete=completing(*_ORDERS),
+    help="Sort order: ASCEND or DESCEND.  [default: ASCEND]",
+)
 @click.option(
     "--sort-by",
     default="",
+    metavar="FIELD",
     shell_complete=completing(*_TARGETS),
-    help="CREATE, KEY, MODIFY, VALUE or VERSION.",
+    help="Sort by CREATE, KEY, MODIFY, VALUE or VERSION.  [default: KEY]",
 )
 @consistency_flag
-@click.option("--keys-only", is_flag=True, help="Leave out the values.")
-@click.option("--count-only", is_flag=True, help="Return only the number of keys.")
-@click.option("--print-value-only", is_flag=True, help="Print only values.")
-@click.option("--min-mod-rev", type=INT64, default=0, help="Only keys changed since then.")
-@click.option("--max-mod-rev", type=INT64, default=0, help="Only keys not changed after that.")
-@click.option("--min-create-rev", type=INT64, default=0, help="Only keys created since then.")
-@click.option("--max-create-rev", type=INT64, default=0, help="Only keys created until then.")
-@click.option("--stream", is_flag=True, help="Have the answer sent in parts: for large ranges.")
+@click.option("--keys-only", is_flag=True, help="Get the keys without their values.")
+@click.option(
+    "--count-only", is_flag=True, help="Get only the number of keys. Requires -w fields or -w json."
+)
+@click.option("--print-value-only", is_flag=True, help="Print the values without their keys.")
+@_revision_flag("--min-mod-rev", "Skip keys last modified before this revision.")
+@_revision_flag("--max-mod-rev", "Skip keys last modified after this revision.")
+@_revision_flag("--min-create-rev", "Skip keys created before this revision.")
+@_revision_flag("--max-create-rev", "Skip keys created after this revision.")
+@click.option("--stream", is_flag=True, help="Stream a large range in chunks. Requires etcd 3.7.")
 @with_session
-def get(session: Session, /, print_value_only: bool, stream: bool, **words_and_flags: Any) -> None:
-    """Read a key, or the range from KEY to RANGE_END, which is not included."""
+def get(session: Session, /, print_value_only: bool, stream: bool, **params: Any) -> None:
+    """Get a key or a range of keys.
+
+    With RANGE_END, gets all keys from KEY up to, but not including, RANGE_END.
+
+    \b
+    Examples:
+      pinwheel get config/color --print-value-only
+      pinwheel get --prefix config/
+      pinwheel get --prefix '' --keys-only    # list all keys
+    """
     session.out.refuse_table()
-    if words_and_flags["count_only"] and session.out.form == "simple":
-        raise BadArguments("--count-only needs another format: -w fields or -w json")
+    if params["count_only"] and session.out.form == "simple":
+        raise BadArguments("--count-only requires -w fields or -w json")
     if print_value_only and session.out.form != "simple":
-        raise BadArguments("--print-value-only is for the format simple")
-    request = range_request(**words_and_flags)
+        raise BadArguments(f"--print-value-only requires -w simple; got -w {session.out.form}")
+    request = range_request(**params)
     reply = _stream_range(session, request) if stream else session.etcd.call(KV_RANGE, request)
     session.out.reply(reply, lambda: write(session.out, reply, only_values=print_value_only))
 
@@ -81,14 +110,14 @@ def range_request(
     min_create_rev: int,
     max_create_rev: int,
 ) -> RangeRequest:
-    """Return the request for the command's arguments."""
-    for kind, least, most in (
+    """Build the request from the command's arguments and flags."""
+    for kind, minimum, maximum in (
         ("mod", min_mod_rev, max_mod_rev),
         ("create", min_create_rev, max_create_rev),
     ):
-        if 0 < most < least:
-            told = f"--min-{kind}-rev={least} is above --max-{kind}-rev={most}"
-            raise Failure(f"{told}: no key is in between", BAD_FEATURE)
+        if 0 < maximum < minimum:
+            message = f"--min-{kind}-rev={minimum} must not exceed --max-{kind}-rev={maximum}"
+            raise Failure(message, BAD_FEATURE)
     start, end = range_of(words, prefix=prefix, from_key=from_key)
     return RangeRequest(
         key=start,
@@ -109,18 +138,18 @@ def range_request(
 
 def _choice(flag: str, word: str, choices: Mapping[str, Choice]) -> Choice | None:
     if word and word not in choices:
-        raise Failure(f"{flag} is one of {', '.join(choices)}, not {word}", BAD_FEATURE)
+        raise Failure(f"{flag} must be one of {', '.join(choices)}; got {word!r}", BAD_FEATURE)
     return choices.get(word)
 
 
 def _stream_range(session: Session, request: RangeRequest) -> RangeResponse:
-    """Read a range with RangeStream, which etcd has since 3.7, and merge its parts."""
-    whole = RangeResponse()
+    """Read a range with etcd 3.7's RangeStream, and merge the chunks into one response."""
+    merged = RangeResponse()
     try:
-        for part in session.etcd.stream(KV_RANGE_STREAM, request, timeout=session.config.timeout):
-            whole.MergeFrom(part.range_response)
+        for chunk in session.etcd.stream(KV_RANGE_STREAM, request, timeout=session.config.timeout):
+            merged.MergeFrom(chunk.range_response)
     except CallError as error:
         if error.code is Code.UNIMPLEMENTED:
-            raise Failure(f"{error.text}: leave out --stream") from error
+            raise Failure(f"{error.text}; retry without --stream") from error
         raise
-    return whole
+    return merged

@@ -1,4 +1,4 @@
-"""``help``: explain a command."""
+"""The ``help`` command."""
 
 from __future__ import annotations
 
@@ -7,15 +7,20 @@ import click
 from ..flags import Verb
 
 
-@click.command("help", cls=Verb, short_help="Explain a command.")
+@click.command("help", cls=Verb)
 @click.argument("words", metavar="[COMMAND ...]", nargs=-1)
 def help_(words: tuple[str, ...]) -> None:
-    """Explain a command, e.g. help member add."""
+    """Show the help for a command.
+
+    \b
+    Example:
+      pinwheel help member add
+    """
     context = click.get_current_context().find_root()
     for word in words:
         group = context.command
         if not isinstance(group, click.Group):
-            raise click.UsageError(f"{context.command_path} has no command {word!r}")
+            raise click.UsageError(f"{context.command_path} has no subcommand {word!r}")
         name, found, _ = group.resolve_command(context, [word])
         assert found is not None
         context = click.Context(found, info_name=name, parent=context)

@@ -1,4 +1,4 @@
-"""What ``lock``, ``elect`` and ``once`` have in common: they hold something, for a time."""
+"""Shared code for ``lock``, ``elect`` and ``once``, which hold a lock or leadership."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ Held: TypeAlias = Lock | Leadership
 
 
 def hold(session: Session, entry: Held, work: Callable[[Held], int] | None = None) -> int:
-    """Wait for a lock or a leadership, and keep it until Ctrl-C, SIGTERM or the end of some work.
+    """Acquire a lock or leadership, and hold it until Ctrl-C, SIGTERM or the end of ``work``.
 
-    Returns the exit code. These signals end only the wait with an error: to give up what one has
-    is the usual end.
+    Returns the exit code. A signal is the normal way to release, so it counts as an error only
+    while the command is still waiting to acquire.
     """
     is_held = False
     try:
@@ -48,7 +48,7 @@ def show(session: Session, key: bytes) -> None:
 
 
 def run_command(command: Sequence[str], lock: Held) -> int:
-    """Run a command while a lock is held; return its exit code, as a shell shows it."""
+    """Run a command while the lock is held, and return its exit code (128 + N for signal N)."""
     variables = {"ETCD_LOCK_KEY": os.fsdecode(lock.key), "ETCD_LOCK_REV": str(lock.fence)}
     stdin = subprocess.DEVNULL if is_etcdctl() else None
     started: list[subprocess.Popen[bytes]] = []
@@ -60,12 +60,12 @@ def run_command(command: Sequence[str], lock: Held) -> int:
         for process in started:
             process.terminate()
 
-    def lose(reason: LossReason) -> None:
-        stderr.notice(f"The lock was lost ({reason}): stopping {command[0]}")
+    def on_lost(reason: LossReason) -> None:
+        stderr.notice(f"The lock was lost ({reason}); terminating {command[0]}")
         stop()
 
-    # Nothing is raised here, or the lock might be given up while the command runs. A terminal sends
-    # Ctrl-C to the command, too.
+    # The handlers must not raise, or the lock could be released while the command is still running.
+    # SIGINT is not forwarded, because the terminal also sends it to the command.
     with (
         handling({signal.SIGINT: lambda *_: None, signal.SIGTERM: stop}),
         subprocess.Popen(command, env={**os.environ, **variables}, stdin=stdin) as process,
@@ -73,6 +73,6 @@ def run_command(command: Sequence[str], lock: Held) -> int:
         started.append(process)
         if is_stopped:
             process.terminate()
-        lock.lost.add_callback(lose)
+        lock.lost.add_callback(on_lost)
         code = process.wait()
     return code if code >= 0 else 128 - code

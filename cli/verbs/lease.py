@@ -1,4 +1,4 @@
-"""``lease``: grant, revoke and renew leases, and look at them."""
+"""The ``lease`` commands."""
 
 from __future__ import annotations
 
@@ -19,52 +19,64 @@ from ..session import Session, with_session
 from .arguments import lease_id
 
 
-@click.group(cls=Verbs, short_help="Grant, renew and revoke leases.")
+@click.group(cls=Verbs)
 def lease() -> None:
-    """Grant, renew and revoke leases. A key with a lease is deleted when that ends."""
+    """Grant, renew and revoke leases.
+
+    Keys that are attached to a lease are deleted when it expires or is revoked. Lease IDs are
+    hexadecimal.
+    """
 
 
-@lease.command("grant", cls=Verb, short_help="Grant a lease.")
+@lease.command("grant", cls=Verb)
 @click.argument("words", metavar="SECONDS", nargs=-1)
 @with_session
 def grant(session: Session, words: tuple[str, ...]) -> None:
-    """Grant a lease for some seconds, and print its id."""
+    """Grant a lease and print its ID.
+
+    SECONDS is the lease's time to live (TTL).
+
+    \b
+    Example:
+      pinwheel lease grant 60
+      pinwheel put workers/1 alive --lease=LEASE_ID
+    """
     session.out.refuse_table()
     try:
-        request = pb.LeaseGrantRequest(TTL=int(_only(words, "the seconds that it is to live")))
+        request = pb.LeaseGrantRequest(TTL=int(_single_argument(words, "the TTL in seconds")))
     except ValueError:
-        raise BadArguments(f"{words[0]!r} is no number of seconds") from None
+        raise BadArguments(f"TTL must be a whole number of seconds; got {words[0]!r}") from None
     reply = session.etcd.call(rpcs.LEASE_LEASE_GRANT, request)
     text = f"lease {reply.ID:016x} granted with TTL({reply.TTL}s)"
     _show(session, reply, text, ID=reply.ID, TTL=reply.TTL, Error=reply.error)
 
 
-@lease.command("revoke", cls=Verb, short_help="End a lease, and delete its keys.")
-@click.argument("words", metavar="LEASE", nargs=-1)
+@lease.command("revoke", cls=Verb)
+@click.argument("words", metavar="LEASE_ID", nargs=-1)
 @with_session
 def revoke(session: Session, words: tuple[str, ...]) -> None:
-    """End a lease, and delete its keys."""
+    """Revoke a lease and delete its keys."""
     session.out.refuse_table()
-    request = pb.LeaseRevokeRequest(ID=_id_in(words))
+    request = pb.LeaseRevokeRequest(ID=_lease_argument(words))
     reply = session.etcd.call(rpcs.LEASE_LEASE_REVOKE, request)
     session.out.reply(reply, lambda: session.out.line(f"lease {request.ID:016x} revoked"))
 
 
-@lease.command("timetolive", cls=Verb, short_help="Show how long a lease lives.")
-@click.argument("words", metavar="LEASE", nargs=-1)
-@click.option("--keys", is_flag=True, help="Also print the lease's keys.")
+@lease.command("timetolive", cls=Verb)
+@click.argument("words", metavar="LEASE_ID", nargs=-1)
+@click.option("--keys", is_flag=True, help="Also list the keys attached to the lease.")
 @with_session
 def timetolive(session: Session, words: tuple[str, ...], keys: bool) -> None:
-    """Print how long a lease lives, unless it is renewed."""
+    """Show a lease's granted and remaining TTL."""
     session.out.refuse_table()
-    request = pb.LeaseTimeToLiveRequest(ID=_id_in(words), keys=keys)
+    request = pb.LeaseTimeToLiveRequest(ID=_lease_argument(words), keys=keys)
     reply = session.etcd.call(rpcs.LEASE_LEASE_TIME_TO_LIVE, request)
     fields = {"id": reply.ID, "ttl": reply.TTL, "granted-ttl": reply.grantedTTL}
     attached = plain(reply).get("keys")
-    _show(session, reply, _state(reply, keys), **fields, keys=attached)
+    _show(session, reply, _ttl_line(reply, keys), **fields, keys=attached)
 
 
-def _state(reply: pb.LeaseTimeToLiveResponse, keys: bool) -> str:
+def _ttl_line(reply: pb.LeaseTimeToLiveResponse, keys: bool) -> str:
     if reply.TTL < 0:
         return f"lease {reply.ID:016x} already expired"
     granted = f"granted with TTL({reply.grantedTTL}s), remaining({reply.TTL}s)"
@@ -72,10 +84,10 @@ def _state(reply: pb.LeaseTimeToLiveResponse, keys: bool) -> str:
     return f"lease {reply.ID:016x} {granted}" + (f", attached keys([{attached}])" if keys else "")
 
 
-@lease.command("list", cls=Verb, short_help="List the leases.")
+@lease.command("list", cls=Verb)
 @with_session
 def list_(session: Session) -> None:
-    """Print the ids of all leases."""
+    """List the IDs of all leases."""
     session.out.refuse_table()
     reply = session.etcd.call(rpcs.LEASE_LEASE_LEASES, pb.LeaseLeasesRequest())
     ids = [lease.ID for lease in reply.leases]
@@ -83,15 +95,19 @@ def list_(session: Session) -> None:
     _show(session, reply, *lines, leases=[{"id": each} for each in ids])
 
 
-@lease.command("keep-alive", cls=Verb, short_help="Renew a lease, once or until Ctrl-C.")
-@click.argument("words", metavar="LEASE", nargs=-1)
-@click.option("--once", is_flag=True, help="Renew it once.")
+@lease.command("keep-alive", cls=Verb)
+@click.argument("words", metavar="LEASE_ID", nargs=-1)
+@click.option("--once", is_flag=True, help="Renew the lease once and exit.")
 @with_session
 def keep_alive(session: Session, words: tuple[str, ...], once: bool) -> None:
-    """Renew a lease until it is revoked, or until Ctrl-C; then it lives on until it expires."""
+    """Keep a lease alive.
+
+    Renews the lease until it is revoked or you press Ctrl-C. After Ctrl-C, the lease expires when
+    its TTL runs out.
+    """
     session.out.refuse_table()
-    lease = _id_in(words)
-    seconds_left = None  # not known yet: the client's time limit
+    lease = _lease_argument(words)
+    seconds_left = None  # the TTL is not known yet, so use the client's timeout
     while True:
         try:
             ttl_seconds = session.etcd.leases.keep_alive_once(lease, timeout=seconds_left)
@@ -101,7 +117,8 @@ def keep_alive(session: Session, words: tuple[str, ...], once: bool) -> None:
             session.out.line(f"lease {lease:016x} expired or revoked.")
             return
         except EtcdError as error:
-            raise Failure(f"not renewed: {explained(error)}", BAD_CONNECTION) from None
+            message = f"failed to renew lease {lease:016x}: {explained(error)}"
+            raise Failure(message, BAD_CONNECTION) from None
         _show_renewal(session, lease, ttl_seconds)
         if once:
             return
@@ -111,7 +128,7 @@ def keep_alive(session: Session, words: tuple[str, ...], once: bool) -> None:
 
 def _show_renewal(session: Session, lease: int, ttl_seconds: int) -> None:
     reply = pb.LeaseKeepAliveResponse(ID=lease, TTL=ttl_seconds)
-    if session.out.form != "simple":  # these show who has answered
+    if session.out.form != "simple":  # the other formats include the response header
         state = pb.LeaseTimeToLiveRequest(ID=lease)
         header = session.etcd.call(rpcs.LEASE_LEASE_TIME_TO_LIVE, state).header
         reply.header.CopyFrom(header)
@@ -120,16 +137,16 @@ def _show_renewal(session: Session, lease: int, ttl_seconds: int) -> None:
 
 
 def _show(session: Session, reply: Message, *lines: str, **fields: Any) -> None:
-    """Write a reply. In JSON etcdctl has these fields among those of the header."""
+    """Print a response. As in etcdctl, the JSON has ``fields`` and the header in one object."""
     header: Any = getattr(reply, "header", None)
     session.out.reply(reply, lambda: session.out.text(*lines), plain={**plain(header), **fields})
 
 
-def _id_in(words: tuple[str, ...]) -> int:
-    return lease_id(_only(words, "a lease's id"))
+def _lease_argument(words: tuple[str, ...]) -> int:
+    return lease_id(_single_argument(words, "the lease ID"))
 
 
-def _only(words: tuple[str, ...], what: str) -> str:
+def _single_argument(words: tuple[str, ...], description: str) -> str:
     if len(words) != 1:
-        raise BadArguments(f"one argument is needed: {what}")
+        raise BadArguments(f"expected one argument, {description}; got {len(words)}")
     return words[0]

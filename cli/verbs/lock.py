@@ -1,4 +1,4 @@
-"""``lock``: hold a lock, perhaps while a command runs."""
+"""The ``lock`` command."""
 
 from __future__ import annotations
 
@@ -13,23 +13,33 @@ from ..session import Session, with_session
 from .holding import hold, run_command
 
 
-@click.command(cls=VerbWithCommand, short_help="Hold a lock, e.g. while a command runs.")
+@click.command(cls=VerbWithCommand)
 @click.argument("words", metavar="NAME", nargs=-1)
-@click.option("--ttl", type=INT64, default=10, help="The seconds until others get it if this dies.")
+@click.option(
+    "--ttl",
+    type=INT64,
+    default=10,
+    show_default=True,
+    metavar="SECONDS",
+    help="Time until the lock is released if this process dies.",
+)
 @with_session
 def lock(session: Session, words: tuple[str, ...], ttl: int, command: tuple[str, ...]) -> int:
-    """Wait for a lock, print its key, and hold it until Ctrl-C.
+    """Acquire a lock, optionally to run a command.
 
-    With a command, hold the lock while that runs, and end with its exit code. It gets the variables
-    ETCD_LOCK_KEY and ETCD_LOCK_REV; the latter grows with each holder. If the lock is lost, the
-    command gets SIGTERM.
+    Without COMMAND, prints the lock's key and holds the lock until Ctrl-C or SIGTERM.
+
+    With COMMAND, holds the lock while the command runs and exits with its exit code. The command's
+    environment has ETCD_LOCK_KEY and ETCD_LOCK_REV, a fencing token that increases with each
+    holder. If the lock is lost, the command receives SIGTERM.
 
     \b
-    pinwheel lock backup -- ./backup.sh --full
+    Example:
+      pinwheel lock backup -- ./backup.sh --full
     """
     session.out.refuse_table()
     name, *program = (*words, *(command or ())) or ("",)
     if not name:
-        raise BadArguments("a lock's name is needed; a command may follow")
+        raise BadArguments("lock requires a name: lock NAME [-- COMMAND ...]")
     entry = session.etcd.lock(bytes_of(name), ttl=max(ttl, 1), value=b"")
     return hold(session, entry, partial(run_command, program) if program else None)

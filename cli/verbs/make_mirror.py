@@ -1,4 +1,4 @@
-"""``make-mirror``: keep a copy of keys in another cluster."""
+"""The ``make-mirror`` command."""
 
 from __future__ import annotations
 
@@ -22,42 +22,63 @@ from ..output.progress import Progress
 from ..session import Session, with_session
 from .arguments import check_count
 
-COUNT_SECONDS: Final = 30.0
-"""How often etcdctl prints the number of keys."""
-LOOK_SECONDS: Final = 1.0
+COUNT_INTERVAL_SECONDS: Final = 30.0
+"""The interval at which the key count is printed, as in etcdctl."""
+POLL_INTERVAL_SECONDS: Final = 1.0
 
 
-@click.command("make-mirror", cls=Verb, short_help="Keep a copy of keys in another cluster.")
+@click.command("make-mirror", cls=Verb)
 @click.argument("words", nargs=-1, metavar="DESTINATION")
-@click.option("--prefix", default="", help="Copy the keys that start with this.  [all]")
-@click.option("--dest-prefix", default="", help="What they start with there.  [the same]")
-@click.option("--no-dest-prefix", is_flag=True, help="Leave the prefix out there.")
 @click.option(
-    "--overwrite", is_flag=True, help="Replace what the destination has there. Not for services."
+    "--prefix",
+    default="",
+    metavar="PREFIX",
+    help="Mirror the keys with this prefix.  [default: all keys]",
 )
 @click.option(
-    "--rev", type=INT64, default=0, help="Copy only changes from this revision on.  [everything]"
+    "--dest-prefix",
+    default="",
+    metavar="PREFIX",
+    help="Replace --prefix with this prefix in the destination.",
+)
+@click.option("--no-dest-prefix", is_flag=True, help="Strip --prefix in the destination.")
+@click.option(
+    "--overwrite",
+    is_flag=True,
+    help="Replace or delete existing keys under the destination prefix. Do not set this in a"
+    " service: a restart after a failover would discard newer writes.",
+)
+@click.option(
+    "--rev",
+    type=INT64,
+    default=0,
+    metavar="REVISION",
+    help="Skip the initial copy, and mirror the changes from this revision on.",
 )
 @click.option(
     "--max-txn-ops",
     type=click.IntRange(2),
     default=128,
-    metavar="INTEGER",
-    help="The most operations of a transaction there.  [128]",
+    metavar="COUNT",
+    help="Limit of operations per transaction in the destination.  [default: 128]",
 )
-@click.option("--merge", is_flag=True, help="While it is behind, write several revisions as one.")
 @click.option(
-    "--dest-cacert", type=FILE, help="The certificate authorities to trust there, a PEM file."
+    "--merge", is_flag=True, help="Catch up faster by merging several revisions into one write."
 )
-@click.option("--dest-cert", type=FILE, help="The client's certificate there, a PEM file.")
-@click.option("--dest-key", type=FILE, help="Its key, a PEM file.")
+@click.option(
+    "--dest-cacert", type=FILE, metavar="FILE", help="CA bundle (PEM) to verify the destination."
+)
+@click.option(
+    "--dest-cert", type=FILE, metavar="FILE", help="Client certificate (PEM) for the destination."
+)
+@click.option("--dest-key", type=FILE, metavar="FILE", help="Private key (PEM) for --dest-cert.")
 @click.option(
     "--dest-insecure-transport",
     is_flag=True,
-    help="=false: with TLS there, also without a certificate.",
+    help="Pass --dest-insecure-transport=false to use TLS even without certificate flags.",
 )
-@click.option("--dest-user", help="The user there: name, or name:password.")
-@click.option("--dest-password", help="The user's password there.")
+@click.option("--dest-user", metavar="NAME[:PASSWORD]", help="User for the destination.")
+@click.option("--dest-password", metavar="PASSWORD", help="Password for --dest-user.")
 @with_session
 def make_mirror(
     session: Session,
@@ -76,10 +97,16 @@ def make_mirror(
     dest_user: str | None,
     dest_password: str | None,
 ) -> None:
-    """Copy keys to the cluster at DESTINATION, and then every change, until it is interrupted.
+    """Mirror keys to another cluster.
 
-    Started again, it continues where it was. Every 30 seconds it prints how many keys it has
-    written; a terminal also shows how far the copy is behind.
+    Copies the keys to the cluster at the DESTINATION endpoints, then replicates every change until
+    Ctrl-C. A restarted mirror resumes where it stopped.
+
+    Prints the number of keys written every 30 seconds. A terminal also shows the replication lag.
+
+    \b
+    Example:
+      pinwheel make-mirror 10.1.0.1:2379 --prefix config/
     """
     check_count(words, 1, 1, "make-mirror takes one destination argument")
     if dest_prefix and no_dest_prefix:
@@ -92,7 +119,7 @@ def make_mirror(
         else {}
     )
     has_tls = bool(dest_cacert or dest_cert) or is_denied("dest_insecure_transport")
-    there = Config(
+    destination = Config(
         endpoints=parse_endpoints(words[0], has_tls=has_tls),
         ca=dest_cacert,
         cert=dest_cert,
@@ -103,7 +130,7 @@ def make_mirror(
         connect_timeout=session.config.connect_timeout,
     )
     mirror = session.etcd.make_mirror(
-        session.client(there),
+        session.client(destination),
         prefix=bytes_of(prefix),
         dest_prefix=b"" if no_dest_prefix else bytes_of(dest_prefix or prefix),
         overwrite=overwrite,
@@ -115,12 +142,12 @@ def make_mirror(
         with mirror, Progress() as progress:
             follow(mirror, session.out, progress)
     except MirrorConflict as conflict:
-        told = str(conflict).replace("overwrite=True", "--overwrite")
-        raise Failure(told.replace("start_revision", "--rev")) from conflict
+        message = str(conflict).replace("overwrite=True", "--overwrite")
+        raise Failure(message.replace("start_revision", "--rev")) from conflict
 
 
 class Mirror(Protocol):
-    """What is shown of a mirror."""
+    """The part of a mirror's interface that :func:`follow` uses."""
 
     @property
     def copied(self) -> int: ...
@@ -130,30 +157,30 @@ class Mirror(Protocol):
     def last_error(self) -> str: ...
 
     def wait(self, timeout: float | None = None) -> None:
-        """Wait while it copies; raise what has ended it."""
+        """Wait up to ``timeout`` seconds, and raise the error that stopped the mirror, if any."""
 
 
 def follow(
     mirror: Mirror, out: Output, progress: Progress, clock: Callable[[], float] = time.monotonic
 ) -> None:
-    """Show how a mirror does, until it ends with an error or is interrupted."""
-    count_at = clock() + COUNT_SECONDS
-    known = ""
+    """Report a mirror's progress until it fails or is interrupted."""
+    count_at = clock() + COUNT_INTERVAL_SECONDS
+    reported_error = ""
     while True:
-        mirror.wait(LOOK_SECONDS)
-        trouble = mirror.last_error.partition("\n")[0]
-        if trouble != known:
+        mirror.wait(POLL_INTERVAL_SECONDS)
+        error = mirror.last_error.partition("\n")[0]
+        if error != reported_error:
             progress.clear()
-            stderr.notice(f"Waiting: {trouble}" if trouble else "Copying again")
-            known = trouble
+            stderr.notice(f"Retrying: {error}" if error else "Mirroring resumed")
+            reported_error = error
         if clock() >= count_at:
             progress.clear()
             out.line(str(mirror.copied))
-            count_at += COUNT_SECONDS
-        progress.update(None, f"{mirror.copied} keys written, {_behind(mirror.lag)}")
+            count_at += COUNT_INTERVAL_SECONDS
+        progress.update(None, f"{mirror.copied} keys written, {_describe_lag(mirror.lag)}")
 
 
-def _behind(lag: MirrorLag) -> str:
+def _describe_lag(lag: MirrorLag) -> str:
     if lag.seconds == float("inf"):
-        return "the first copy is under way"
+        return "initial copy in progress"
     return f"{lag.revisions} revisions behind, as of {lag.seconds:.0f} s ago"

@@ -1,4 +1,4 @@
-"""``move-leader``: let another member lead."""
+"""The ``move-leader`` command."""
 
 from __future__ import annotations
 
@@ -14,25 +14,26 @@ from .arguments import check_count, member_id
 from .each_member import Members
 
 
-@click.command("move-leader", cls=Verb, short_help="Let another member lead.")
-@click.argument("words", nargs=-1, metavar="ID")
+@click.command("move-leader", cls=Verb)
+@click.argument("words", nargs=-1, metavar="MEMBER_ID")
 @with_session
 def move_leader(session: Session, words: tuple[str, ...]) -> None:
-    """Let the member with this id lead, e.g. before the leader's machine is stopped.
+    """Transfer leadership to another member.
 
-    The leader has to be among the --endpoints.
+    Use this before stopping the leader, to avoid waiting for an election. MEMBER_ID is the new
+    leader's hexadecimal ID, as shown by 'member list'. --endpoints must include the current leader.
     """
     check_count(words, 1, 1, "move-leader command needs 1 argument")
     session.out.refuse_missing(pb.MoveLeaderResponse)
     target = member_id(words[0])
     members = Members(session, cluster=False)
-    answers = members.ask(
+    statuses = members.call_concurrently(
         lambda at: members.etcd.call(rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), endpoint=at),
         "get the status of endpoint",
     )
-    leaders = [(at, each.leader) for at, each in answers if each.leader == each.header.member_id]
+    leaders = [(at, each.leader) for at, each in statuses if each.leader == each.header.member_id]
     if not leaders:
-        raise members.failed or _no_leader(members)
+        raise members.last_error or _no_leader(members)
     endpoint, leader = leaders[0]
     request = pb.MoveLeaderRequest(targetID=target)
     reply = members.etcd.call(rpcs.MAINTENANCE_MOVE_LEADER, request, endpoint=endpoint)

@@ -1,4 +1,4 @@
-"""``once``: run a command once a day, on one machine."""
+"""The ``once`` command, which runs a command once per period across machines."""
 
 from __future__ import annotations
 
@@ -21,30 +21,32 @@ from ..signals import terminable
 from .holding import run_command
 
 
-class _Failed(Failure):
-    """The command has failed, and has said why itself."""
+class _CommandFailed(Failure):
+    """A nonzero exit of the command, which is expected to print its own error."""
 
 
-@click.command(cls=VerbWithCommand, short_help="Run a command once a day, on one machine.")
+@click.command(cls=VerbWithCommand)
 @click.argument("words", metavar="NAME", nargs=-1)
 @click.option(
     "--every",
     type=click.Choice(list(KINDS)),
     default="day",
     show_default=True,
-    help="Once in which period, by this machine's clock.",
+    help="Length of the period, by this machine's clock.",
 )
 @click.option(
     "--period",
-    metavar="TEXT",
-    help="The day that it is for, as 2026-12-22, if a scheduler knows it.  [default: today]",
+    metavar="PERIOD",
+    help="Name of the period, such as 2026-12-22, if your scheduler provides it."
+    "  [default: the current period]",
 )
 @click.option(
     "--ttl",
     type=INT64,
     default=60,
     show_default=True,
-    help="The seconds until another machine takes over if this one dies.",
+    metavar="SECONDS",
+    help="Time until another machine takes over if this one dies.",
 )
 @with_session
 def once(
@@ -55,44 +57,46 @@ def once(
     ttl: int,
     command: tuple[str, ...],
 ) -> int:
-    """Run a command once a day, though several machines start this.
+    """Run a command once per period across machines.
 
-    One of them runs it, and ends with its exit code. The others wait until it is done, and end with
-    0. If the command fails, or its machine dies, the next one runs it. In a crontab:
+    Start this with the same NAME on several machines. One runs COMMAND and exits with its exit
+    code. The others wait until it succeeds, then exit with 0. If the command fails or its machine
+    dies, the next machine runs it, so make it idempotent.
 
     \b
-    0 3 * * *  pinwheel once nightly-report -- ./report.sh
+    Example, in the crontab of each machine:
+      0 3 * * *  pinwheel once nightly-report -- ./report.sh
     """
     name, *program = (*words, *(command or ())) or ("",)
     if not name or not program:
-        raise BadArguments("a name and a command are needed: pinwheel once NAME -- COMMAND")
+        raise BadArguments("once requires a name and a command: once NAME -- COMMAND ...")
 
-    def work(turn: Leadership) -> None:
-        if code := run_command(program, turn):
-            raise _Failed(f"{program[0]} has failed", code)
+    def work(leadership: Leadership) -> None:
+        if code := run_command(program, leadership):
+            raise _CommandFailed(f"{program[0]} failed", code)
 
-    _tell_if_away(session, name)
+    _warn_if_unavailable(session, name)
     try:
         with terminable():
-            is_done_here = session.etcd.once(
+            ran_here = session.etcd.once(
                 bytes_of(name),
                 work,
                 every=cast("Every", every),
                 period=period,
                 ttl=max(ttl, 1),
             )
-    except _Failed as failed:
+    except _CommandFailed as failed:
         return failed.exit_code
-    if not is_done_here and sys.stderr.isatty():
-        stderr.notice(f"{name} has been done for {period or f'this {every}'}.")
+    if not ran_here and sys.stderr.isatty():
+        stderr.notice(f"Skipped: {name} already ran for {period or f'this {every}'}.")
     return 0
 
 
-def _tell_if_away(session: Session, name: str) -> None:
-    """Say that etcd cannot be reached: the command waits for it, maybe at a wrong address."""
+def _warn_if_unavailable(session: Session, name: str) -> None:
+    """Warn if etcd is unavailable. Otherwise a wrong endpoint would cause a silent wait."""
     try:
         session.etcd.count(prefix_of(bytes_of(name), ".once"), prefix=True)
     except EtcdError as error:
         if not is_temporary(error):
             raise
-        stderr.notice(f"{explained(error)}. Waiting for etcd ...")
+        stderr.notice(f"{explained(error)}. Waiting for etcd...")

@@ -1,4 +1,4 @@
-"""``options``: the flags of all commands."""
+"""The ``options`` command."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ import click
 from ..flags import Verb, write_connection_flags
 
 
-@click.command(cls=Verb, short_help="Show the flags of all commands.")
+@click.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 def options(words: tuple[str, ...]) -> None:
-    """Show the flags that every command takes."""
+    """List the global options."""
     context = click.get_current_context().find_root()
     formatter = context.make_formatter()
     write_connection_flags(context, formatter)

@@ -1,4 +1,4 @@
-"""Ranges of keys, as etcdctl's commands take them."""
+"""Key range arguments in etcdctl's syntax."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from ..exits import BadArguments
 
 
 def range_of(words: Sequence[str], *, prefix: bool, from_key: bool) -> tuple[bytes, bytes]:
-    """Return the first key of ``KEY [RANGE_END]``, and the end, which is not included."""
+    """Return the inclusive start and the exclusive end of ``KEY [RANGE_END]``."""
     if not 1 <= len(words) <= 2:
-        raise BadArguments("one key is needed, and perhaps the end of a range")
+        raise BadArguments(f"expected KEY and an optional RANGE_END; got {len(words)} arguments")
     if prefix and from_key:
         raise BadArguments("`--prefix` and `--from-key` cannot be set at the same time, choose one")
     if len(words) == 2 and (prefix or from_key):
         flag = "--prefix" if prefix else "--from-key"
-        raise BadArguments(f"a range end cannot be given together with {flag}")
+        raise BadArguments(f"{flag} cannot be combined with RANGE_END; got {words[1]!r}")
     try:
         key, end = map(bytes_of, words) if len(words) == 2 else (bytes_of(words[0]), None)
         return to_range(key, end, prefix, from_key)

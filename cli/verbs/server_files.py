@@ -1,6 +1,6 @@
-"""Files of the bundled server: snapshots and data directories.
+"""Offline operations on snapshots and on the bundled server's data directories.
 
-Only these functions need what the extra ``server`` installs, so they import it themselves.
+These need the ``server`` extra, so each function imports its dependencies lazily.
 """
 
 from __future__ import annotations
@@ -18,18 +18,18 @@ if TYPE_CHECKING:
 
 
 def status_of(path: Path) -> SnapshotStatus:
-    """Return what is in a snapshot file. Raises Failure."""
+    """Return the status of a snapshot file, or raise Failure."""
     with server_code():
         from ...server_stub.bbolt.reader import BboltDamaged
         from ...server_stub.storage.snapshot_status import read_status
     try:
         return read_status(path)
     except BboltDamaged as error:
-        raise Failure(f"{path} is damaged, or no snapshot: {error}") from error
+        raise Failure(f"{path} is damaged or is not a snapshot: {error}") from error
 
 
 def restore(arguments: Sequence[str]) -> str:
-    """Make a data directory from a snapshot; return what was done. Raises Failure."""
+    """Restore a snapshot into a data directory and return a summary, or raise Failure."""
     with server_code():
         from ...server_stub.config import FlagError
         from ...server_stub.config.restore_command import parse_restore
@@ -46,24 +46,25 @@ def restore(arguments: Sequence[str]) -> str:
         member = restoring.restore_blocking(request)
     except (restoring.RestoreError, JoinRefused, BackendError, DataDirError, WalFailed) as error:
         raise Failure(str(error)) from error
-    return f"restored {request.file} to {request.settings.data_dir} as member {member.id:x}"
+    return f"Restored {request.file} to {request.settings.data_dir} as member {member.id:x}"
 
 
 def defragment(data_dir: Path) -> tuple[int, int]:
-    """Defragment the store of a stopped server; return its size in bytes, before and after.
+    """Defragment a stopped server's database, and return its size in bytes before and after.
 
-    Raises Failure.
+    Raises:
+        Failure: The directory is not a bundled server's, is in use or cannot be rewritten.
     """
     store = data_dir / "member" / "snap" / "db"
     if not store.is_file():
-        raise Failure(f"{data_dir} is no data directory: there is no {store}")
+        raise Failure(f"{data_dir} is not a data directory: {store} does not exist")
     with server_code():
         from ...server_stub.storage.backend import BackendError, map_size_for
         from ...server_stub.storage.data_dir import is_bbolt
         from ...server_stub.storage.lmdb_file import LmdbFile
     if is_bbolt(store):
         command = f"etcdutl defrag --data-dir {shell_word(str(data_dir))}"
-        raise Failure(f"{data_dir} is etcd's own: use {command}")
+        raise Failure(f"{data_dir} was written by etcd; run {command}")
     try:
         before = store.stat().st_size
         file = LmdbFile(store, map_size_for(before))

@@ -1,4 +1,4 @@
-"""``snapshot``: save a member's store to a file, look into one, and begin a cluster from it."""
+"""The ``snapshot`` commands."""
 
 from __future__ import annotations
 
@@ -18,97 +18,142 @@ from ..session import Session, with_session
 from .arguments import check_count
 
 
-@click.group(cls=Verbs, short_help="Save and restore the whole store.")
+@click.group(cls=Verbs)
 def snapshot() -> None:
-    """Save the store of a cluster to a file, and begin a new cluster from it."""
+    """Save, inspect and restore snapshots."""
 
 
-@snapshot.command(cls=Verb, short_help="Save a member's store to a file.")
+@snapshot.command(cls=Verb)
 @click.argument("words", nargs=-1, type=FILE, metavar="FILE")
 @with_session
 def save(session: Session, words: tuple[str, ...]) -> None:
-    """Save a member's store to FILE, for etcdutl snapshot restore or pinwheel snapshot restore.
+    """Save a snapshot of a member's database.
 
-    The file gets its name when it is complete and its digest is verified. There is no time limit
-    without --command-timeout.
+    FILE appears only after the snapshot is complete and its checksum is verified. There is no
+    timeout unless --command-timeout is set.
+
+    Restore the file with 'pinwheel snapshot restore' or 'etcdutl snapshot restore'.
     """
     check_count(words, 1, 1, "snapshot save expects one argument")
     path = Path(words[0])
     with Progress() as progress:
 
-        def received(done: int, remaining: int) -> None:
+        def report_progress(done: int, remaining: int) -> None:
             total = done + remaining
             progress.update(done / total if total else None, f"{size(done)} of {size(total)}")
 
         timeout = session.flags.get("command_timeout")
         try:
-            saved = session.etcd.maintenance.snapshot(path, progress=received, timeout=timeout)
+            saved = session.etcd.maintenance.snapshot(
+                path, progress=report_progress, timeout=timeout
+            )
         except EtcdError as error:
-            raise Failure(f"no snapshot was saved: {explained(error)}", NOT_SAVED) from error
+            raise Failure(f"snapshot not saved: {explained(error)}", NOT_SAVED) from error
         except OSError as error:
-            raise Failure(f"no snapshot was saved: {about_file(error)}", NOT_SAVED) from error
+            raise Failure(f"snapshot not saved: {about_file(error)}", NOT_SAVED) from error
     session.out.text(f"Snapshot saved at {words[0]}")
     if saved.version and session.out.since("3.6"):
         session.out.text(f"Server version {saved.version}")
 
 
-@snapshot.command(cls=Verb, short_help="Show what is in a snapshot.")
+@snapshot.command(cls=Verb)
 @click.argument("words", nargs=-1, type=FILE, metavar="FILE")
 @with_session
 def status(session: Session, words: tuple[str, ...]) -> None:
-    """Show a snapshot's hash, last revision, number of rows and size, and check its digest."""
+    """Show the status of a snapshot file.
+
+    Prints the snapshot's hash, revision, key count, size and storage version. If the file has a
+    checksum, it is verified first.
+    """
     check_count(words, 1, 1, "snapshot status requires exactly one argument")
     from .server_files import status_of
 
-    found = status_of(Path(words[0]))
-    is_former = not session.out.since("3.6")
-    keys = found.rows if is_former else found.keys
-    shown = {
-        "hash": found.hash,
-        "revision": found.revision,
+    info = status_of(Path(words[0]))
+    is_before_3_6 = not session.out.since("3.6")
+    keys = info.rows if is_before_3_6 else info.keys
+    document = {
+        "hash": info.hash,
+        "revision": info.revision,
         "totalKey": keys,
-        "totalSize": found.size_bytes,
-        "version": found.version,
+        "totalSize": info.size_bytes,
+        "version": info.version,
     }
     header = ["hash", "revision", "total keys", "total size", "version"]
-    row = [f"{found.hash:x}", found.revision, keys, size(found.size_bytes), found.version]
-    if is_former:
-        del shown["version"], header[-1], row[-1]
+    row = [f"{info.hash:x}", info.revision, keys, size(info.size_bytes), info.version]
+    if is_before_3_6:
+        del document["version"], header[-1], row[-1]
     names = ("Hash", "Revision", "Keys", "Size", "Version")
     show(
         session.out,
         header,
         [row],
-        json=shown,
-        fields=((name, Bare(value)) for name, value in zip(names, shown.values(), strict=False)),
+        json=document,
+        fields=((name, Bare(value)) for name, value in zip(names, document.values(), strict=False)),
     )
 
 
-@snapshot.command(cls=Verb, short_help="Make a member's directory from a snapshot.")
+@snapshot.command(cls=Verb)
 @click.argument("words", nargs=-1, type=FILE, metavar="FILE")
-@click.option("--name", help="The member's name.  [default]")
-@click.option("--data-dir", type=FILE, help="The directory to make.  [NAME.etcd]")
-@click.option("--wal-dir", type=FILE, help="The directory of its log.  [in --data-dir]")
-@click.option("--initial-cluster", help="The new cluster: name=peer URL, with commas between.")
-@click.option("--initial-cluster-token", help="A name for the new cluster.")
-@click.option("--initial-advertise-peer-urls", help="Where other members will reach this one.")
-@click.option("--bump-revision", help="Raise the revision by this number, for clients that wait.")
-@click.option("--mark-compacted", is_flag=True, help="Count everything up to there as compacted.")
-@click.option("--skip-hash-check", is_flag=True, help="Accept a copy of member/snap/db.")
+@click.option("--name", metavar="NAME", help="Name of the member.  [default: default]")
+@click.option(
+    "--data-dir", type=FILE, metavar="DIR", help="Data directory to create.  [default: NAME.etcd]"
+)
+@click.option(
+    "--wal-dir",
+    type=FILE,
+    metavar="DIR",
+    help="Write-ahead log directory.  [default: member/wal in --data-dir]",
+)
+@click.option(
+    "--initial-cluster",
+    metavar="NAME=URL,...",
+    help="Names and peer URLs of the new cluster's members.  [default: only this member]",
+)
+@click.option(
+    "--initial-cluster-token",
+    metavar="TOKEN",
+    help="Token that makes the new cluster's IDs unique.  [default: etcd-cluster]",
+)
+@click.option(
+    "--initial-advertise-peer-urls",
+    metavar="URLS",
+    help="Comma-separated peer URLs of this member.  [default: http://localhost:2380]",
+)
+@click.option(
+    "--bump-revision",
+    metavar="COUNT",
+    help="Add this amount to the revision, so that clients never see it decrease."
+    " Requires --mark-compacted.",
+)
+@click.option(
+    "--mark-compacted",
+    is_flag=True,
+    help="Mark all earlier revisions as compacted. Requires --bump-revision.",
+)
+@click.option(
+    "--skip-hash-check",
+    is_flag=True,
+    help="Accept a file without a checksum, such as a copy of member/snap/db.",
+)
 @click.option("--initial-memory-map-size", type=INT64, expose_value=False, hidden=True)
-def restore(words: tuple[str, ...], **given: str | bool | None) -> None:
-    """Make the data directory of a member of a new cluster, for the bundled server.
+def restore(words: tuple[str, ...], **params: str | bool | None) -> None:
+    """Restore a snapshot into a new data directory.
 
-    Each member is restored from the same file. For members of etcd itself use etcdutl snapshot
-    restore.
+    The directory is for a bundled server in a new cluster. Restore every member from the same FILE.
+    For an etcd member, use 'etcdutl snapshot restore' instead.
+
+    \b
+    Example:
+      pinwheel snapshot restore backup.db --data-dir restored.etcd
+      pinwheel serve --data-dir restored.etcd
     """
     check_count(words, 1, 1, "snapshot restore requires exactly one argument")
     from .server_files import restore as restore_files
 
     flags = [
         f"--{name.replace('_', '-')}={str(value).lower() if value is True else value}"
-        for name, value in given.items()
+        for name, value in params.items()
         if value
     ]
-    done = restore_files([*flags, str(Path(words[0]).absolute())])
-    stderr.notice(f"{done}, for the server pinwheel serve")
+    summary = restore_files([*flags, str(Path(words[0]).absolute())])
+    stderr.notice(f"{summary}. Start it with 'pinwheel serve'.")

@@ -1,4 +1,4 @@
-"""``version``."""
+"""The ``version`` command."""
 
 from __future__ import annotations
 
@@ -9,15 +9,18 @@ from ...server_stub.version import SERVER_VERSION
 from ..flags import Verb
 
 
-@click.command(cls=Verb, short_help="Show the version.")
+@click.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 def version(words: tuple[str, ...]) -> None:
-    """Show the version of etcd whose commands these are, and of this program."""
+    """Show the version.
+
+    Prints the etcdctl and API versions that this program is compatible with, then its own version.
+    """
     show()
 
 
 def show() -> None:
-    """Print the versions, also for ``--version``."""
+    """Print the output of ``version`` and ``--version``."""
     click.echo(f"etcdctl version: {SERVER_VERSION}")
     click.echo(f"API version: {SERVER_VERSION.rpartition('.')[0]}")
     click.echo(f"Program: etcd-pinwheel {__version__}")

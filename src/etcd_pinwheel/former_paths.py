@@ -48,6 +48,7 @@ FORMER_HOMES: Final = {
 """The public names that each module defined."""
 
 MOVED_MODULES: Final = {
+    "cli.load.figures": "cli.load.stats",
     "cli.tools.failover.figures": "loadgen.stats",
     "cli.tools.failover.open_loop": "loadgen.open_loop",
     "client.aio.drivers.background": "client.runtime.async_background",

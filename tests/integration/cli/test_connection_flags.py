@@ -31,7 +31,7 @@ def test_the_largest_request(guarded_etcd, words, capfd):
     theirs = subprocess.run([ETCDCTL, *command], check=False, capture_output=True, text=True)
     assert "larger than max" in theirs.stderr
     assert run(command, "pinwheel") == 1
-    assert "--max-request-bytes allows 1000: it was not sent\n" in capfd.readouterr().err
+    assert "bytes exceed --max-request-bytes=1000\n" in capfd.readouterr().err
 
 
 @pytest.mark.process

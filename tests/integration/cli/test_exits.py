@@ -62,6 +62,6 @@ def test_a_server_that_cannot_send_parts(capfd: pytest.CaptureFixture[str]) -> N
     server.start()
     try:
         assert run(["--endpoints", f"127.0.0.1:{port}", "get", "a", "--stream"], "pinwheel") == 1
-        assert "leave out --stream" in capfd.readouterr().err
+        assert "retry without --stream" in capfd.readouterr().err
     finally:
         server.stop(0).wait()

@@ -9,11 +9,11 @@ from etcd_pinwheel.client.config import Config
 
 
 @pytest.mark.process
-def test_several_processes(etcd_member):
+def test_workers_write_every_key(etcd_member):
     config = Config(endpoints=(etcd_member.endpoint,))
     seen = []
     task = Task(config, b"p/", key_bytes=16, value_bytes=4, writers=10, keys=101)
-    figures = write_in_processes(task, 2, seen.append)
-    assert (figures.writes, figures.errors) == (101, {})
+    stats = write_in_processes(task, 2, seen.append)
+    assert (stats.writes, stats.errors) == (101, {})
     with Client(etcd_member.endpoint) as etcd:
         assert etcd.get_prefix("p/").count == 101

@@ -11,46 +11,46 @@ import pytest
 
 from etcd_pinwheel import Client
 
-SOON = 30.0
+TIMEOUT_SECONDS = 30.0
 
 
 @pytest.mark.process
-def test_sigterm_leaves_it_to_another_machine(pinwheel, etcd_member):
+def test_sigterm_leaves_the_run_to_another_machine(pinwheel, etcd_member):
     environment = {**os.environ, "ETCDCTL_ENDPOINTS": etcd_member.endpoint}
     command = [sys.executable, "-m", "etcd_pinwheel.cli", "once", "report", "--", "sleep", "60"]
     with Client(etcd_member.endpoint) as etcd, subprocess.Popen(command, env=environment) as first:
-        deadline = time.monotonic() + SOON
+        deadline = time.monotonic() + TIMEOUT_SECONDS
         while etcd.election("report.once/turn").leader() is None:
             assert time.monotonic() < deadline
             time.sleep(0.02)
         first.send_signal(signal.SIGTERM)
-        assert first.wait(SOON) == 143
+        assert first.wait(TIMEOUT_SECONDS) == 143
     assert pinwheel("once", "report", "echo", "sent").out == "sent\n"
 
 
 @pytest.mark.process
-def test_a_lost_turn_stops_the_command_and_begins_it_again(pinwheel, etcd_member, tmp_path):
-    begun = tmp_path / "begun"
-    script = f"if test -e {begun}; then echo sent; else touch {begun}; exec sleep 60; fi"
+def test_lost_leadership_terminates_and_restarts_the_command(pinwheel, etcd_member, tmp_path):
+    started = tmp_path / "started"
+    script = f"if test -e {started}; then echo sent; else touch {started}; exec sleep 60; fi"
     command = ["once", "report", "--", "sh", "-c", script]
     with Client(etcd_member.endpoint) as etcd, ThreadPoolExecutor(1) as pool:
 
         def interfere():
-            deadline = time.monotonic() + SOON
-            while not begun.exists():
+            deadline = time.monotonic() + TIMEOUT_SECONDS
+            while not started.exists():
                 assert time.monotonic() < deadline
                 time.sleep(0.02)
             etcd.delete("report.once/turn/", prefix=True)
 
         interfering = pool.submit(interfere)
-        ended = pinwheel(*command)
+        result = pinwheel(*command)
         interfering.result()
-    assert (ended.code, ended.out) == (0, "sent\n")
-    assert ended.err == "The lock was lost (deleted): stopping sh\n"
+    assert (result.code, result.out) == (0, "sent\n")
+    assert result.err == "The lock was lost (deleted); terminating sh\n"
 
 
 @pytest.mark.process
-def test_it_waits_for_etcd(pinwheel, etcd_member):
+def test_once_waits_for_etcd(pinwheel, etcd_member):
     etcd_member.stop()
     with subprocess.Popen(
         [sys.executable, "-m", "etcd_pinwheel.cli", "once", "report", "echo", "sent"],
@@ -59,25 +59,25 @@ def test_it_waits_for_etcd(pinwheel, etcd_member):
         stderr=subprocess.PIPE,
         text=True,
     ) as waiting:
-        assert waiting.stderr.readline().endswith("Waiting for etcd ...\n")
+        assert waiting.stderr.readline().endswith("Waiting for etcd...\n")
         etcd_member.start()
-        assert waiting.communicate(timeout=SOON) == ("sent\n", "")
+        assert waiting.communicate(timeout=TIMEOUT_SECONDS) == ("sent\n", "")
         assert waiting.returncode == 0
 
 
-def test_it_runs_once_a_day(pinwheel):
+def test_the_command_runs_once_per_period(pinwheel):
     report = ("once", "report", "--", "sh", "-c", "echo sent as $ETCD_LOCK_KEY")
     first = pinwheel(*report)
     assert (first.code, first.err) == (0, "")
     assert first.out.startswith("sent as report.once/turn/")
     second = pinwheel(*report)
-    assert (second.code, second.out, second.err) == (0, "", ""), "cron would send a mail"
+    assert (second.code, second.out, second.err) == (0, "", ""), "cron would email any output"
     assert pinwheel("once", "report", "--every=month", "echo", "sent").out == "sent\n"
     for sent in ("sent\n", ""):
         assert pinwheel("once", "report", "--period=2000-01-01", "echo", "sent").out == sent
 
 
-def test_what_has_failed_runs_again(pinwheel):
+def test_a_failed_command_runs_again(pinwheel):
     for _ in range(2):
         failed = pinwheel("once", "report", "--", "sh", "-c", "exit 3")
         assert (failed.code, failed.out, failed.err) == (3, "", "")
@@ -90,5 +90,5 @@ def test_what_has_failed_runs_again(pinwheel):
 
 
 @pytest.mark.parametrize("words", [[], ["report"], ["report", "--"], ["", "true"]])
-def test_a_name_and_a_command_are_needed(pinwheel, words):
+def test_a_name_and_a_command_are_required(pinwheel, words):
     assert pinwheel("once", *words).code == 128

@@ -1,4 +1,4 @@
-"""``pinwheel del a b``, which deletes more than two keys."""
+"""The safety delay of ``pinwheel del a b``, which deletes a range instead of two keys."""
 
 import io
 import sys
@@ -12,14 +12,14 @@ class Terminal(io.StringIO):
 
 
 @pytest.mark.parametrize(("words", "warns"), [((), True), (("--range",), False)])
-def test_a_range_can_be_kept_at_a_terminal(pinwheel, monkeypatch, words, warns):
-    monkeypatch.setattr("etcd_pinwheel.cli.verbs.delete.SECONDS_TO_CANCEL", 0)
+def test_range_delete_warns_in_a_terminal(pinwheel, monkeypatch, words, warns):
+    monkeypatch.setattr("etcd_pinwheel.cli.verbs.delete.CANCEL_DELAY_SECONDS", 0)
     pinwheel("put", "ab", "1")
-    monkeypatch.setattr(sys, "stderr", shown := Terminal())
+    monkeypatch.setattr(sys, "stderr", stderr := Terminal())
     assert pinwheel("del", "a", "b", *words).out == "1\n"
-    assert ('from "a" up to "b"' in shown.getvalue()) is warns
+    assert ('from "a" up to "b"' in stderr.getvalue()) is warns
 
 
-def test_a_script_does_not_wait(pinwheel):
-    ended = pinwheel("del", "a", "b")
-    assert (ended.code, ended.out, ended.err) == (0, "0\n", "")
+def test_range_delete_does_not_warn_in_a_script(pinwheel):
+    result = pinwheel("del", "a", "b")
+    assert (result.code, result.out, result.err) == (0, "0\n", "")

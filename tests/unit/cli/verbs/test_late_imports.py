@@ -1,4 +1,4 @@
-"""A script calls short commands a hundred times, so each imports only what it needs."""
+"""Each command imports only what it needs, because scripts run short commands in loops."""
 
 import subprocess
 import sys
@@ -7,7 +7,7 @@ import pytest
 
 
 @pytest.mark.usefixtures("no_coverage_in_children")
-def test_a_request_loads_no_recipe_and_no_optional_library():
+def test_simple_commands_import_no_recipes_or_optional_libraries():
     unneeded = {
         *("asyncio", "getpass", "grpc", "hashlib", "shutil", "structlog"),
         "etcd_pinwheel.client.sync.lock",
@@ -21,7 +21,7 @@ def test_a_request_loads_no_recipe_and_no_optional_library():
     subprocess.run([sys.executable, "-c", script], check=True)
 
 
-def test_a_command_loads_no_other():
+def test_a_command_imports_no_other_commands():
     script = (
         "import sys; from etcd_pinwheel.cli.program import run; run(['get', '--help'], 'pinwheel');"
         "verbs = {name for name in sys.modules if name.startswith('etcd_pinwheel.cli.verbs.')};"

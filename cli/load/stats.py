@@ -1,4 +1,4 @@
-"""What was measured while writing: of one process, and added up over several."""
+"""Write statistics for one process, or merged across several."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 
 
 @dataclass(slots=True)
-class Figures:
-    """Counts and times of writes; times are in seconds."""
+class WriteStats:
+    """Write counts and latencies, and indicators of client overload."""
 
     writes: int = 0
     errors: Counter[str] = field(default_factory=Counter)
@@ -17,41 +17,41 @@ class Figures:
     total_squares: float = 0.0
     slowest_seconds: float = 0.0
     elapsed_seconds: float = 0.0
-    """From the first write to the end of the last."""
-    busy_share: float = 0.0
-    """How much of a processor the process used, or the busiest of them."""
-    latest_seconds: float = 0.0
-    """How late the process was at worst when it wanted to do something."""
-    late_share: float = 0.0
-    """How much of the time it was late."""
+    """The time from the start of the first write to the end of the last."""
+    cpu_utilization: float = 0.0
+    """CPU time as a fraction of the elapsed time, for the busiest process."""
+    max_lag_seconds: float = 0.0
+    """The longest event loop lag: how late a timer fired."""
+    lag_fraction: float = 0.0
+    """Total event loop lag as a fraction of the elapsed time."""
 
-    def answered(self, seconds: float) -> None:
-        """Count a write that was carried out."""
+    def record_write(self, seconds: float) -> None:
+        """Record a successful write and its latency."""
         self.writes += 1
         self.total_seconds += seconds
         self.total_squares += seconds * seconds
         self.slowest_seconds = max(self.slowest_seconds, seconds)
 
-    def add(self, other: Figures) -> None:
-        """Add what another process measured at the same time."""
+    def merge(self, other: WriteStats) -> None:
+        """Merge in the statistics of a process that ran concurrently."""
         self.writes += other.writes
         self.errors += other.errors
         self.total_seconds += other.total_seconds
         self.total_squares += other.total_squares
         self.slowest_seconds = max(self.slowest_seconds, other.slowest_seconds)
         self.elapsed_seconds = max(self.elapsed_seconds, other.elapsed_seconds)
-        self.busy_share = max(self.busy_share, other.busy_share)
-        self.latest_seconds = max(self.latest_seconds, other.latest_seconds)
-        self.late_share = max(self.late_share, other.late_share)
+        self.cpu_utilization = max(self.cpu_utilization, other.cpu_utilization)
+        self.max_lag_seconds = max(self.max_lag_seconds, other.max_lag_seconds)
+        self.lag_fraction = max(self.lag_fraction, other.lag_fraction)
 
     @property
     def writes_per_second(self) -> float:
-        """How many writes were carried out in a second."""
+        """The throughput of successful writes."""
         return self.writes / self.elapsed_seconds if self.elapsed_seconds else 0.0
 
     @property
-    def deviation_seconds(self) -> float:
-        """The standard deviation of the writes' times."""
+    def stddev_seconds(self) -> float:
+        """The standard deviation of the write latency."""
         if not self.writes:
             return 0.0
         mean = self.total_seconds / self.writes
