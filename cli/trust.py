@@ -7,7 +7,6 @@ between the two can read it.
 
 from __future__ import annotations
 
-import os
 import socket
 import ssl
 from contextlib import suppress
@@ -16,7 +15,10 @@ from typing import Any
 
 from ..client.config import Config
 from ..client.endpoints import Endpoint, Tls
+from ..client.errors import ConfigError
 from ..client.runtime.thread_pool import threads
+from ..client.transport.certificates import read_certificates
+from ..pem_files import key_file
 from .exits import Failure
 
 
@@ -76,9 +78,11 @@ def _context(tls: Tls) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.set_alpn_protocols(["h2"])
-    if isinstance(tls.cert, str | os.PathLike) and isinstance(tls.key, str | os.PathLike):
-        with suppress(OSError):  # the client will say what is wrong with them
-            context.load_cert_chain(tls.cert, tls.key)
+    with suppress(ConfigError, OSError):  # the client reports what is wrong with the files
+        pems = read_certificates(replace(tls, ca=None))
+        if pems.cert and pems.key:
+            with key_file(pems.cert + pems.key) as path:
+                context.load_cert_chain(path)
     return context
 
 

@@ -8,6 +8,8 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Any, Final
 
+from ..pem_files import Pem
+
 
 class RevocationList:
     """A certificate revocation list (CRL) that is reloaded when its file changes."""
@@ -32,11 +34,17 @@ class RevocationList:
         return serial_number in self._revoked
 
 
-def _parse_crl(crl: bytes) -> frozenset[int]:
+def _parse_crl(data: bytes) -> frozenset[int]:
+    """Return the serial numbers in a DER list, or in all the lists of a PEM file."""
     from cryptography import x509
 
-    load = x509.load_pem_x509_crl if crl.startswith(b"-----") else x509.load_der_x509_crl
-    return frozenset(each.serial_number for each in load(crl))
+    pem = Pem.parse("invalid CRL", "the file", data)
+    pem.check_complete()
+    lists = [x509.load_pem_x509_crl(block) for block in pem.labeled(b"X509 CRL")]
+    if not lists and not data.startswith(b"\x30"):  # DER starts with an ASN.1 sequence
+        raise pem.missing("revocation list")
+    lists = lists or [x509.load_der_x509_crl(data)]
+    return frozenset(entry.serial_number for each in lists for entry in each)
 
 
 @dataclass(frozen=True, slots=True)

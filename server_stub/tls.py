@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import re
 import ssl
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Self
 
+from ..pem_files import Pem, PemError, load_authorities, load_key_pair
 from .client_certificates import CallerRules, RevocationList
 from .config import PeerTlsSettings, TlsSettings
 from .self_signed import ensure_certificate
@@ -217,33 +217,14 @@ def _set_versions_and_ciphers(context: ssl.SSLContext, tls: TlsSettings | PeerTl
 
 def _load_certificate(context: ssl.SSLContext, certificate: Path, key: Path, prefix: str) -> None:
     try:
-        context.load_cert_chain(certificate, key, _reject_encrypted_key)
-    except OSError as error:  # includes ssl.SSLError
-        raise TlsError(
-            f"cannot use --{prefix}cert-file {certificate} with --{prefix}key-file {key}:"
-            f" {_describe_bad_file(certificate, key) or error}"
-        ) from error
-
-
-def _describe_bad_file(certificate: Path, key: Path) -> str:
-    """Describe an unreadable or incomplete file, which OpenSSL's error omits, or return ""."""
-    for path, kind in ((certificate, "CERTIFICATE"), (key, "PRIVATE KEY")):
-        try:
-            end_marker = re.search(rf"-----END [A-Z ]*{kind}-----".encode(), path.read_bytes())
-        except OSError as error:
-            return f"{path}: {error.strerror}"
-        if end_marker is None:
-            return f"{path} does not contain a complete PEM {kind.lower()}"
-    return ""
-
-
-def _reject_encrypted_key() -> str:
-    """Reject an encrypted key. OpenSSL's default is a terminal prompt that blocks the server."""
-    raise OSError("the key is encrypted; the server requires an unencrypted key")
+        pems = Pem.read(f"--{prefix}cert-file", certificate), Pem.read(f"--{prefix}key-file", key)
+        load_key_pair(context, *pems)
+    except PemError as error:
+        raise TlsError(f"cannot use {error}") from error
 
 
 def _load_authorities(context: ssl.SSLContext, authorities: Path, prefix: str) -> None:
     try:
-        context.load_verify_locations(authorities)
-    except OSError as error:
-        raise TlsError(f"cannot use --{prefix}trusted-ca-file {authorities}: {error}") from error
+        load_authorities(context, Pem.read(f"--{prefix}trusted-ca-file", authorities))
+    except PemError as error:
+        raise TlsError(f"cannot use {error}") from error

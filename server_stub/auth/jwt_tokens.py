@@ -9,6 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
+from ...pem_files import Pem, PemError
 from ..config import JwtSettings
 from .user import User
 
@@ -19,7 +20,6 @@ _HMAC: Final = "HS"
 
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 """etcd's JSON parser replaces these characters, so a JWT always names a user in UTF-8."""
-_CERTIFICATE: Final = b"-----BEGIN CERTIFICATE-----"
 _CURVE_BITS: Final = {"ES256": 256, "ES384": 384, "ES512": 521}
 
 
@@ -114,7 +114,7 @@ def _read(option: str, path: Path | None) -> bytes | None:
         ) from None
 
 
-def _parse_key(settings: JwtSettings, option: str, pem: bytes) -> Any:
+def _parse_key(settings: JwtSettings, option: str, data: bytes) -> Any:
     """Parse a key and check that it suits the method. A public key may be in a certificate."""
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
@@ -122,13 +122,18 @@ def _parse_key(settings: JwtSettings, option: str, pem: bytes) -> Any:
 
     is_private = option == "priv-key"
     path = settings.private_key_file if is_private else settings.public_key_file
+    pem = Pem.parse(option, str(path), data)
     try:
         if is_private:
-            key: Any = serialization.load_pem_private_key(pem, None)
-        elif _CERTIFICATE in pem:
-            key = load_pem_x509_certificate(pem).public_key()
+            key: Any = serialization.load_pem_private_key(pem.private_key(), None)
+        elif pem.certificates:
+            key = load_pem_x509_certificate(pem.certificates[0]).public_key()
+        elif public_keys := pem.labeled(b"PUBLIC KEY"):
+            key = serialization.load_pem_public_key(public_keys[0])
         else:
-            key = serialization.load_pem_public_key(pem)
+            raise pem.missing("public key or certificate")
+    except PemError as error:
+        raise TokenKeyError(f"--auth-token: cannot use {error}") from None
     except (ValueError, TypeError) as error:
         raise TokenKeyError(f"--auth-token: cannot use {option} {path}: {error}") from None
     kinds = {

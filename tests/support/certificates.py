@@ -90,3 +90,17 @@ def key_usage(*, signs_others: bool) -> x509.KeyUsage:
         encipher_only=False,
         decipher_only=False,
     )
+
+
+PEM_FORMS = {
+    "CRLF": lambda pem: pem.replace(b"\n", b"\r\n"),
+    "CR": lambda pem: pem.replace(b"\n", b"\r"),
+    "BOM": lambda pem: b"\xef\xbb\xbf" + pem,
+    "UTF-16": lambda pem: pem.decode().encode("utf-16"),
+    "UTF-16 without a BOM": lambda pem: pem.decode().encode("utf-16-le"),
+    "comment in Latin-1": lambda pem: "# Zürich\n".encode("latin-1") + pem,
+    "indented": lambda pem: b"".join(b"    " + line for line in pem.splitlines(keepends=True)),
+    "no-break spaces": lambda pem: pem.replace(b"\n", "\n\N{NO-BREAK SPACE}".encode()),
+    "one line": lambda pem: pem.replace(b"\n", b" "),
+}
+"""Functions that rewrite a PEM file as editors, shells and copy and paste do."""

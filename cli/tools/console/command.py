@@ -121,7 +121,7 @@ def _show_cluster(session: Session, options: Options) -> None:
     certificate = None
     if options.https_cert and options.https_key:
         certificate = Certificate(Path(options.https_cert), Path(options.https_key))
-        certificate.check()
+        certificate.context()  # fails early if a file is unusable
         try:
             has_users = asyncio.run(asks_for_users(session.config))
         except CallError:  # etcd is away; each login asks again

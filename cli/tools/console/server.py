@@ -20,6 +20,7 @@ from ....console.access.sessions import Sessions
 from ....console.api import Place
 from ....console.notes import Notes
 from ....console.standalone import standalone
+from ....pem_files import Pem, PemError, load_key_pair
 from ...exits import Failure
 
 PORT: Final = 2378
@@ -34,15 +35,15 @@ class Certificate:
     cert: Path
     key: Path
 
-    def check(self) -> None:
-        """Raise Failure, or OSError for a missing file, if they cannot be used."""
-        for path in (self.cert, self.key):
-            path.open("rb").close()  # whose error names the file
+    def context(self) -> ssl.SSLContext:
+        """Return a server context with the certificate. Raises Failure if a file is unusable."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         try:
-            ssl.create_default_context(ssl.Purpose.CLIENT_AUTH).load_cert_chain(self.cert, self.key)
-        except ssl.SSLError as error:
-            problem = f"{self.cert} and {self.key} do not belong together, or are no PEM files"
-            raise Failure(f"{problem}: {error.reason or error}") from None
+            cert, key = Pem.read("--https-cert", self.cert), Pem.read("--https-key", self.key)
+            load_key_pair(context, cert, key)
+        except PemError as error:
+            raise Failure(f"cannot use {error}") from None
+        return context
 
 
 def listening(host: str, port: int | None) -> socket.socket:
@@ -96,8 +97,7 @@ class Server(uvicorn.Server):
                 log_config=None,
                 access_log=False,  # it would have the token
                 proxy_headers=False,
-                ssl_certfile=certificate.cert if certificate else None,
-                ssl_keyfile=certificate.key if certificate else None,
+                ssl_context_factory=(lambda *_: certificate.context()) if certificate else None,
                 timeout_graceful_shutdown=LAST_ANSWERS_SECONDS,
             )
         )

@@ -89,7 +89,8 @@ _ROOTS_VARIABLE: Final = "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
 def _context(files: TlsFiles) -> ssl.SSLContext:
     import ssl
 
-    from ..certificates import key_file, read_certificates
+    from ....pem_files import key_file, trust
+    from ..certificates import read_certificates
     from . import tls as _  # noqa: F401, so that no connection has to import it
 
     pems = read_certificates(files)
@@ -99,7 +100,7 @@ def _context(files: TlsFiles) -> ssl.SSLContext:
     # As in grpcio, an intermediate CA can be trusted without its root
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if pems.ca is not None:
-        context.load_verify_locations(cadata=pems.ca.decode("ascii"))
+        trust(context, pems.ca)
     elif variable := os.environ.get(_ROOTS_VARIABLE):
         context.load_verify_locations(variable)
     else:

@@ -30,6 +30,21 @@ def test_an_unchecked_certificate(secured, capfd):
         assert capfd.readouterr().out == "OK\n"
 
 
+def test_an_unchecked_certificate_with_client_files_from_powershell(tmp_path, capfd):
+    """In TLS 1.2, the handshake that fetches the server's certificate needs the client's."""
+    authority = sign(tmp_path, "authority")
+    server, mine = sign(tmp_path, "server", authority), sign(tmp_path, "mine", authority)
+    for path in (mine.certificate_file, mine.key_file, server.certificate_file, server.key_file):
+        path.write_bytes(path.read_text().encode("utf-16"))
+    files = (f"--cert-file={server.certificate_file}", f"--key-file={server.key_file}")
+    mutual = (f"--trusted-ca-file={authority.certificate_file}", "--tls-max-version=TLS1.2")
+    with LocalMember(*files, *mutual, client_scheme="https") as member:
+        where = (f"--endpoints=https://{member.endpoint}", "--insecure-skip-tls-verify")
+        who = (f"--cert={mine.certificate_file}", f"--key={mine.key_file}")
+        assert run([*where, *who, "--command-timeout=30s", "put", "a", "1"], "pinwheel") == 0
+    assert capfd.readouterr().out == "OK\n"
+
+
 def test_a_server_without_tls(etcd_member, capfd):
     """A wrapper may always have the flag. Only an address that asks for TLS must get it."""
     for scheme, code in (("", 0), ("http://", 0), ("https://", 1)):

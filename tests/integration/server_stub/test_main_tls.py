@@ -88,7 +88,7 @@ def test_files_that_cannot_be_used_are_named(tmp_path: Path, server: Signed) -> 
         ),
     ]
     for tls in cases:
-        with pytest.raises(TlsError, match=r"cannot use --(cert|trusted-ca)-file .*\.pem"):
+        with pytest.raises(TlsError, match=r"cannot use --(cert|key|trusted-ca)-file: .*\.pem"):
             client_port(tls)
 
 
@@ -103,7 +103,7 @@ def test_an_encrypted_key_is_refused_without_asking_for_a_password(
         )
     )
     tls = TlsSettings(cert_file=server.certificate_file, key_file=key_file)
-    with pytest.raises(TlsError, match=r"--key-file .*encrypted\.key: the key is encrypted"):
+    with pytest.raises(TlsError, match=r"--key-file: .*encrypted\.key is encrypted"):
         client_port(tls)
 
 

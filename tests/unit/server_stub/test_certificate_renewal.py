@@ -73,7 +73,7 @@ async def test_a_half_written_file(port: Port, caplog: pytest.LogCaptureFixture)
     for content in (whole[:200], b"", whole):  # the last one does not fit the old key
         caplog.clear()
         port.server.certificate_file.write_bytes(content)
-        await until(lambda: "keeping the previous ones: cannot use --cert" in caplog.text)
+        await until(lambda: "keeping the previous ones: cannot use --" in caplog.text)
         assert port.shown_to(port.caller) == old
     renewed.key_file.replace(port.server.key_file)
     await until(lambda: port.shown_to(port.caller) == renewed.certificate)

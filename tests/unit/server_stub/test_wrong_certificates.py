@@ -14,12 +14,12 @@ from tests.support.certificates import sign
 @pytest.mark.parametrize(
     ("certificate", "key", "reason"),
     [
-        ("server.key", "server.pem", "server.key does not contain a complete PEM certificate"),
-        ("server.pem", "server.pem", "server.pem does not contain a complete PEM private key"),
-        ("half.pem", "server.key", "half.pem does not contain a complete PEM certificate"),
-        ("server.pem", "none.key", "none.key: No such file or directory"),
-        ("none.pem", "server.key", "none.pem: No such file or directory"),
-        ("server.pem", "other.key", "key values mismatch"),
+        ("server.key", "server.pem", "cert-file: .*server.key contains the key and .*; swap"),
+        ("server.pem", "server.pem", "key-file: .*server.pem must contain a private key"),
+        ("half.pem", "server.key", "cert-file: .*half.pem is truncated"),
+        ("server.pem", "none.key", "key-file: .*none.key: No such file or directory"),
+        ("none.pem", "server.key", "cert-file: .*none.pem: No such file or directory"),
+        ("server.pem", "other.key", "key-file: .*other.key does not match .*server.pem"),
     ],
 )
 def test_the_wrong_file_is_named(tmp_path: Path, certificate: str, key: str, reason: str) -> None:
@@ -27,5 +27,5 @@ def test_the_wrong_file_is_named(tmp_path: Path, certificate: str, key: str, rea
     sign(tmp_path, "other")
     (tmp_path / "half.pem").write_bytes(server.certificate_file.read_bytes()[:300])
     tls = TlsSettings(cert_file=tmp_path / certificate, key_file=tmp_path / key)
-    with pytest.raises(TlsError, match=f"cannot use --cert-file .*{reason}"):
+    with pytest.raises(TlsError, match=f"cannot use --{reason}"):
         client_port(tls)

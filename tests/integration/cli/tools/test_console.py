@@ -63,6 +63,7 @@ def test_only_the_user_can_read_the_address_that_the_browser_gets(tmp_path):
 @pytest.mark.process
 def test_people_on_other_machines_log_in(tmp_path):
     signed = sign(tmp_path, "console")
+    signed.key_file.write_bytes(signed.key_file.read_text().encode("utf-16"))  # as in PowerShell
     tls = (f"--https-cert={signed.certificate_file}", f"--https-key={signed.key_file}")
     with LocalCluster("--bcrypt-cost=4", size=1) as cluster:
         with Client(cluster.endpoints) as etcd:

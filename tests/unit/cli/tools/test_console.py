@@ -52,4 +52,4 @@ def test_other_machines_need_users(capfd, etcd_member, tmp_path):
     assert run(["console", *where, *tls], "pinwheel") == 1
     assert "no authentication" in capfd.readouterr().err
     assert run(["console", *where, tls[0], f"--https-key={tls[0][13:]}"], "pinwheel") == 1
-    assert "do not belong together" in capfd.readouterr().err
+    assert "must contain a private key; got a certificate" in capfd.readouterr().err

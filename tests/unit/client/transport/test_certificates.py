@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import ssl
+import tempfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -11,9 +13,8 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 
 from etcd_pinwheel import AsyncClient, Client, ConfigError, Endpoint, Tls
-from etcd_pinwheel.client.transport import certificates
 from etcd_pinwheel.client.transport.certificates import read_certificates
-from tests.support.certificates import sign
+from tests.support.certificates import PEM_FORMS, sign
 
 
 @pytest.fixture(scope="module")
@@ -106,17 +107,7 @@ def test_one_file_with_both(files: Path) -> None:
     assert (read.key or b"") + (read.cert or b"") == both
 
 
-@pytest.mark.parametrize(
-    "written",
-    [
-        lambda pem: pem.replace(b"\n", b"\r\n"),
-        lambda pem: b"\xef\xbb\xbf" + pem,
-        lambda pem: pem.decode().encode("utf-16"),
-        lambda pem: "# Zürich\n".encode("latin-1") + pem,
-        lambda pem: b"".join(b"    " + line for line in pem.splitlines(keepends=True)),
-    ],
-    ids=["CRLF", "byte-order mark", "UTF-16", "comment in Latin-1", "indented"],
-)
+@pytest.mark.parametrize("written", PEM_FORMS.values(), ids=PEM_FORMS)
 def test_pem_as_editors_save_it(files: Path, written: Callable[[bytes], bytes]) -> None:
     """grpcio finds no block that follows a byte-order mark or is indented."""
     names = ("authority.pem", "mine.pem", "mine.key")
@@ -138,15 +129,15 @@ def test_no_key_stays_on_the_disk(
     files: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without memfd the temporary file is removed. Without a writable directory, no check runs."""
-    monkeypatch.delattr(certificates.os, "memfd_create", raising=False)
-    monkeypatch.setattr(certificates.tempfile, "tempdir", str(tmp_path))
+    monkeypatch.delattr(os, "memfd_create", raising=False)
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     fitting = Tls(cert=files / "mine.pem", key=files / "mine.key")
     wrong = Tls(cert=files / "mine.pem", key=files / "other.key")
     assert read_certificates(fitting).cert
     with pytest.raises(ConfigError, match="does not match the certificate"):
         read_certificates(wrong)
     assert not list(tmp_path.iterdir())
-    monkeypatch.setattr(certificates.tempfile, "tempdir", str(tmp_path / "nowhere"))
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "nowhere"))
     assert read_certificates(wrong).cert
 
 

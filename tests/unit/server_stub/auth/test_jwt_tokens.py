@@ -104,11 +104,11 @@ def test_tokens_of_others_are_refused(tmp_path: Path) -> None:
         ("RS256", "missing", None, "cannot read priv-key .*missing: No such file"),
         ("RS256", None, None, "RS256 requires priv-key or pub-key"),
         ("HS256", None, "RS256.pub", "HS256 requires a shared secret in priv-key"),
-        ("RS256", "RS256.pub", None, "cannot use priv-key .*RS256.pub"),
+        ("RS256", "RS256.pub", None, "cannot use priv-key: .*RS256.pub"),
         ("RS256", "ES256.key", None, "ES256.key"),
         ("ES256", "ES384.key", None, "ES384.key"),
         ("ES256", "ES256.key", "RS256.pub", "RS256.pub"),
-        ("RS256", "empty", None, "cannot use priv-key .*empty"),
+        ("RS256", "empty", None, "cannot use priv-key: .*empty"),
     ],
 )
 def test_keys_that_do_not_fit(

@@ -148,12 +148,12 @@ async def test_plain_and_tls_do_not_mix(
 
 def test_files_that_cannot_be_used_are_named(files: Path, member: Signed, foreign: Signed) -> None:
     missing = files / "missing.pem"
-    with pytest.raises(TlsError, match=r"--peer-cert-file .*missing\.pem with"):
+    with pytest.raises(TlsError, match=r"--peer-cert-file: .*missing\.pem"):
         tls_of(replace(member, certificate_file=missing), None)
-    with pytest.raises(TlsError, match=r"--peer-key-file .*foreign\.key"):
+    with pytest.raises(TlsError, match=r"--peer-key-file: .*foreign\.key"):
         tls_of(replace(member, key_file=foreign.key_file), None)
     for shown in (member, None):
-        with pytest.raises(TlsError, match=r"--peer-trusted-ca-file .*missing\.pem"):
+        with pytest.raises(TlsError, match=r"--peer-trusted-ca-file: .*missing\.pem"):
             tls_of(shown, replace(foreign, certificate_file=missing))
 
 

@@ -1,0 +1,224 @@
+"""Loading and validation of PEM files, shared by the client, the server and the console.
+
+OpenSSL does not find a block that is indented, follows a byte-order mark or is in UTF-16, and its
+errors do not name the file. This module rebuilds each block and validates it first.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import ssl
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import lru_cache
+from pathlib import Path
+from typing import Final, Self
+
+from .text_files import detect_encoding
+
+_BLOCK: Final = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----(.+?)-----END \1-----", re.DOTALL)
+_END: Final = re.compile(rb"-----END [^-]+-----")
+_CERTIFICATES: Final = frozenset({b"CERTIFICATE", b"X509 CERTIFICATE", b"TRUSTED CERTIFICATE"})
+_LINE_LENGTH: Final = 64
+_KEY_MISMATCH_REASONS: Final = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
+"""OpenSSL's reasons for a mismatched key. It gives the second when the key type differs too."""
+
+
+class PemError(ValueError):
+    """An unusable PEM file. ``problem`` names the file, and never quotes its contents."""
+
+    def __init__(self, setting: str, problem: str) -> None:
+        super().__init__(f"{setting}: {problem}")
+        self.setting = setting
+        self.problem = problem
+
+
+@dataclass(frozen=True, slots=True)
+class Pem:
+    """The contents of a PEM file, with each block in the form that OpenSSL writes."""
+
+    setting: str
+    """The setting or flag that names the file."""
+    source: str
+    """The file name to show in errors."""
+    data: bytes = field(repr=False)
+    blocks: tuple[tuple[bytes, bytes], ...] = field(repr=False)
+    """The label and the text of each block."""
+    is_truncated: bool
+    """Whether a block has no end, as in a file that is still being written."""
+
+    @classmethod
+    def read(cls, setting: str, path: str | os.PathLike[str]) -> Self:
+        """Read a file. Raises ``PemError`` if it is unreadable."""
+        try:
+            return cls.parse(setting, os.fspath(path), Path(path).read_bytes())
+        except OSError as error:
+            raise PemError(setting, f"cannot read {os.fspath(path)}: {error.strerror}") from error
+
+    @classmethod
+    def parse(cls, setting: str, source: str, data: bytes) -> Self:
+        """Find the blocks in the data. Other text and lines that start with ``#`` are ignored."""
+        encoding, mark_length = detect_encoding(data)
+        lines = data[mark_length:].decode(encoding, "replace").splitlines()
+        text = " ".join(
+            word for line in lines if not line.lstrip().startswith("#") for word in line.split()
+        ).encode()
+        blocks = tuple((label, _rebuild(label, body)) for label, body in _BLOCK.findall(text))
+        is_truncated = text.count(b"-----BEGIN ") > len(_END.findall(text))
+        return cls(setting, source, data, blocks, is_truncated)
+
+    @property
+    def certificates(self) -> tuple[bytes, ...]:
+        """The certificate blocks."""
+        return tuple(block for label, block in self.blocks if label in _CERTIFICATES)
+
+    @property
+    def keys(self) -> tuple[bytes, ...]:
+        """The private key blocks."""
+        return self.labeled(b"PRIVATE KEY")
+
+    def labeled(self, suffix: bytes) -> tuple[bytes, ...]:
+        """Return the blocks whose label ends with ``suffix``."""
+        return tuple(block for label, block in self.blocks if label.endswith(suffix))
+
+    def error(self, problem: str) -> PemError:
+        """Return an error that starts with the file name."""
+        return PemError(self.setting, f"{self.source} {problem}")
+
+    def missing(self, wanted: str) -> PemError:
+        """Return an error that describes what the file contains instead of ``wanted``."""
+        if not self.data.strip():
+            return self.error("is empty")
+        if self.keys or self.certificates:
+            found = "key" if self.keys else "certificate"
+            return self.error(f"must contain a {wanted}; got a {found}")
+        if self.data.startswith(b"\x30"):  # an ASN.1 sequence
+            return self.error("is binary (DER or PKCS #12); convert it to PEM with openssl")
+        return self.error(f"contains no PEM {wanted} (a block from -----BEGIN to -----END)")
+
+    def check_complete(self) -> None:
+        """Raise ``PemError`` if a block has no end."""
+        if self.is_truncated:
+            raise self.error("is truncated: a -----BEGIN line has no matching -----END line")
+
+    def check_certificates(self) -> None:
+        """Raise ``PemError`` unless there are certificates and all of them can be decoded."""
+        if not self.certificates:
+            raise self.missing("certificate")
+        if position := _first_corrupt(self.certificates):
+            raise self.error(f"is corrupt: certificate {position} cannot be decoded")
+
+    def private_key(self) -> bytes:
+        """Return the first private key. Raises ``PemError`` if it is missing or encrypted."""
+        if not self.keys:
+            raise self.missing("private key")
+        if b"ENCRYPTED" in self.keys[0]:
+            raise self.error("is encrypted, which is not supported; decrypt it with openssl")
+        return self.keys[0]
+
+
+def check_key_pair(cert: Pem, key: Pem) -> None:
+    """Raise ``PemError`` unless the key matches the first certificate of a valid chain."""
+    if not cert.certificates and cert.keys and key.certificates and not key.keys:
+        raise cert.error(f"contains the key and {key.source} the certificate; swap the two")
+    cert.check_certificates()
+    private_key, (first, *others) = key.private_key(), cert.certificates
+    try:
+        if _key_matches(private_key, first):
+            return
+        is_misordered = any(_key_matches(private_key, each) for each in others)
+    except ssl.SSLError as error:
+        raise key.error(f"is corrupt: the key cannot be decoded ({error})") from error
+    except OSError:  # no temporary file can be written, so leave the check to the handshake
+        return
+    if is_misordered:
+        raise cert.error("must start with the certificate that matches the key; reorder the chain")
+    raise key.error(f"does not match the certificate in {cert.source}")
+
+
+def load_key_pair(context: ssl.SSLContext, cert: Pem, key: Pem) -> None:
+    """Validate a server's certificate and key files, and load them. Raises ``PemError``."""
+    cert.check_complete()
+    check_key_pair(cert, key)
+    try:
+        try:
+            with key_file(b"".join(cert.certificates) + key.private_key()) as path:
+                context.load_cert_chain(path, password="")
+        except ssl.SSLError:
+            raise
+        except OSError:  # without a temporary file, OpenSSL has to read the originals
+            context.load_cert_chain(cert.source, key.source, password="")
+    except OSError as error:  # such as a key that is too weak for the context
+        raise cert.error(f"cannot be loaded with the key in {key.source}: {error}") from error
+
+
+def load_authorities(context: ssl.SSLContext, ca: Pem) -> None:
+    """Validate a server's CA file, and trust its certificates. Raises ``PemError``."""
+    ca.check_complete()
+    ca.check_certificates()
+    try:
+        trust(context, b"".join(ca.certificates))
+    except OSError as error:
+        raise ca.error(f"cannot be loaded: {error}") from error
+
+
+def trust(context: ssl.SSLContext, certificates: bytes) -> None:
+    """Trust validated certificate blocks."""
+    if b"TRUSTED " in certificates:  # the ssl module loads this kind of block only from a file
+        with key_file(certificates) as path:
+            context.load_verify_locations(path)
+    else:
+        context.load_verify_locations(cadata=certificates.decode("ascii"))
+
+
+@contextmanager
+def key_file(secret: bytes) -> Iterator[str]:
+    """Yield the path of a temporary file with a key, because ``ssl`` loads keys only from files.
+
+    The file is in memory where the system supports that. Otherwise only this user can read it.
+    """
+    if hasattr(os, "memfd_create"):
+        with open(os.memfd_create("key"), "wb", buffering=0) as file:
+            file.write(secret)
+            yield f"/proc/self/fd/{file.fileno()}"
+    else:
+        with tempfile.TemporaryDirectory() as folder:
+            path = Path(folder, "key")
+            path.write_bytes(secret)
+            yield os.fspath(path)
+
+
+def _rebuild(label: bytes, body: bytes) -> bytes:
+    encoded = body.replace(b" ", b"")
+    lines = [encoded[at : at + _LINE_LENGTH] for at in range(0, len(encoded), _LINE_LENGTH)]
+    return b"\n".join([b"-----BEGIN %b-----" % label, *lines, b"-----END %b-----" % label, b""])
+
+
+@lru_cache(maxsize=32)  # a system CA bundle has about 150 certificates and is slow to check
+def _first_corrupt(certificates: tuple[bytes, ...]) -> int:
+    """Return the 1-based position of the first undecodable certificate, or 0 if there is none."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    for number, certificate in enumerate(certificates, 1):
+        try:
+            text = certificate.decode("ascii").replace("TRUSTED ", "")  # the ssl module skips those
+            context.load_verify_locations(cadata=text)
+        except (ssl.SSLError, UnicodeDecodeError):
+            return number
+    return 0
+
+
+def _key_matches(key: bytes, certificate: bytes) -> bool:
+    """Return whether a key matches a certificate. Raises SSLError if it cannot be decoded."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.set_ciphers("ALL:@SECLEVEL=0")  # the server decides how strong a key has to be
+    with key_file(certificate + key) as path:
+        try:
+            context.load_cert_chain(path, password="")
+        except ssl.SSLError as error:
+            if error.reason in _KEY_MISMATCH_REASONS:
+                return False
+            raise
+    return True
