@@ -17,7 +17,11 @@ MAX_DEPTH: Final = 100
 MAX_TOML_KEY_DOTS: Final = 100_000
 """The maximum number of dots in all keys of a TOML document. Each costs tomllib about 1 KB."""
 
-_TOML_PART: Final = r"""(?:[\w-]+|"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|'[^'\n]*'?)"""
+_TOML_PART: Final = (
+    r"(?:[\w-]+"
+    r'|"[^"\\\n]*(?:\\.[^"\\\n]*)*(?:"|\\?(?![^\n]))'
+    r"|'[^'\n]*(?:'|(?![^\n])))"
+)
 _TOML_TOKEN: Final = (
     r"#[^\n]*"
     r'|"""(?:[^"\\]+|\\[\s\S]|"(?!""))*"{0,5}'
@@ -26,7 +30,7 @@ _TOML_TOKEN: Final = (
     r"(?P<is_key>[ \t]*[=\].])?"
     rf"|{_TOML_PART}"
 )
-"""A comment, a string or a dotted key. Closing quotes are optional, so nothing is scanned twice."""
+"""A comment, a string or a dotted key. An unclosed string matches too, to keep scanning linear."""
 
 
 class TooDeep(ValueError):
