@@ -12,6 +12,7 @@ from ...client.streams.keep_alive import LossReason
 from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpcs import KV_RANGE
+from ..child_process import start_command
 from ..exits import Failure
 from ..flags import is_etcdctl
 from ..output import stderr
@@ -49,7 +50,7 @@ def show(session: Session, key: bytes) -> None:
 
 def run_command(command: Sequence[str], lock: Held) -> int:
     """Run a command while the lock is held, and return its exit code (128 + N for signal N)."""
-    variables = {"ETCD_LOCK_KEY": os.fsdecode(lock.key), "ETCD_LOCK_REV": str(lock.fence)}
+    variables = {"ETCD_LOCK_KEY": lock.key, "ETCD_LOCK_REV": str(lock.fence).encode()}
     stdin = subprocess.DEVNULL if is_etcdctl() else None
     started: list[subprocess.Popen[bytes]] = []
     is_stopped = False
@@ -68,7 +69,7 @@ def run_command(command: Sequence[str], lock: Held) -> int:
     # SIGINT is not forwarded, because the terminal also sends it to the command.
     with (
         handling({signal.SIGINT: lambda *_: None, signal.SIGTERM: stop}),
-        subprocess.Popen(command, env={**os.environ, **variables}, stdin=stdin) as process,
+        start_command(command, variables, key=lock.key, stdin=stdin) as process,
     ):
         started.append(process)
         if is_stopped:

@@ -17,7 +17,8 @@ from ...client.keys import bytes_of
 from ...protos.etcdserverpb import RangeRequest, WatchResponse
 from ...protos.mvccpb import Event
 from ...protos.rpcs import KV_RANGE
-from ..exits import ERROR, WATCH_ENDED, BadArguments, Failure, explained
+from ..child_process import EnvironmentRejected, start_command
+from ..exits import ERROR, WATCH_ENDED, BadArguments, Failure, ReaderGone, about_file, explained
 from ..flags import INT64, VerbWithCommand
 from ..limits import check_size
 from ..output import stderr
@@ -72,6 +73,12 @@ def _begin(session: Session, words: list[str]) -> ResponseWatch:
             _follow(session, changes, command)
         except Failure as failure:
             stderr.notice(str(failure))
+        except OSError as error:
+            stderr.notice(about_file(error))
+        except ReaderGone:
+            pass
+        finally:
+            changes.close()  # otherwise it would buffer events that nothing reads
 
     threading.Thread(target=follow, daemon=True, name="watch").start()
     return changes
@@ -170,14 +177,29 @@ def _show(session: Session, response: WatchResponse) -> None:
 
 
 def _run(command: Sequence[str], event: Event, revision: int) -> None:
+    """Run the command for an event, or warn and skip it if the event does not fit.
+
+    Running it without the value would be worse: a script would take the value to be empty.
+    """
     variables = {
-        "ETCD_WATCH_REVISION": str(revision),
-        "ETCD_WATCH_EVENT_TYPE": quoted(Event.EventType.Name(event.type)),
-        "ETCD_WATCH_KEY": quoted(event.kv.key),
-        "ETCD_WATCH_VALUE": quoted(event.kv.value),
+        "ETCD_WATCH_REVISION": str(revision).encode(),
+        "ETCD_WATCH_EVENT_TYPE": quoted(Event.EventType.Name(event.type)).encode(),
+        "ETCD_WATCH_KEY": quoted(event.kv.key).encode(),
+        "ETCD_WATCH_VALUE": quoted(event.kv.value).encode(),
     }
-    ended = subprocess.run(
-        command, env={**os.environ, **variables}, stdin=subprocess.DEVNULL, check=False
-    )
-    if ended.returncode:
-        raise Failure(f"{command[0]} ended with exit code {ended.returncode}", ERROR)
+    try:
+        process = start_command(command, variables, key=event.kv.key, stdin=subprocess.DEVNULL)
+    except EnvironmentRejected as error:
+        stderr.warning(
+            f"{error}. Skipped the event at revision {event.kv.mod_revision}; the watch continues."
+            " To handle such events, read the output of `watch -w json`."
+        )
+        return
+    with process:
+        try:
+            exit_code = process.wait()
+        except KeyboardInterrupt:
+            process.kill()
+            raise
+    if exit_code:
+        raise Failure(f"{command[0]} exited with code {exit_code}", ERROR)

@@ -1,0 +1,100 @@
+"""Commands of ``watch``, ``lock`` and ``once`` get complete variables, or do not run."""
+
+import errno
+import io
+import os
+import subprocess
+import sys
+import threading
+
+import pytest
+
+from etcd_pinwheel import Client
+from etcd_pinwheel.cli import child_process
+from etcd_pinwheel.cli.child_process import EnvironmentRejected, start_command
+from etcd_pinwheel.cli.exits import BadArguments
+from tests.support.cli.untrusted_text import UNTRUSTED, assert_safe
+from tests.support.plugins.skips import not_applicable
+
+PYTHON = (sys.executable, "-I", "-S", "-c")
+PRINT_VALUE = "import os; print('got', os.environ['ETCD_WATCH_VALUE']); raise SystemExit(7)"
+
+
+@pytest.fixture
+def small_limit(monkeypatch):
+    monkeypatch.setattr(child_process, "_max_variable_bytes", lambda: 100)
+
+
+@not_applicable(sys.platform != "linux", "only Linux has this limit")
+def test_the_limit_is_the_kernels():
+    command = (*PYTHON, "")
+    largest = b"x" * (child_process._max_variable_bytes() - len("A=\0"))
+    assert start_command(command, {"A": largest}, key=b"k", stdin=None).wait() == 0
+    with pytest.raises(EnvironmentRejected, match="limit for one environment variable"):
+        start_command(command, {"A": largest + b"x"}, key=b"k", stdin=None)
+    with pytest.raises(OSError, match=os.strerror(errno.E2BIG)):
+        subprocess.run(command, env={"A": largest + b"x"}, check=False)
+
+
+def test_the_total_size():
+    variables = {f"A{n}": b"x" * 100_000 for n in range(70)}  # Linux allows at most 6 MiB
+    with pytest.raises(EnvironmentRejected, match=r'key "k": .* bytes \(ARG_MAX\)'):
+        start_command((*PYTHON, ""), variables, key=b"k", stdin=None)
+
+
+def test_nul_bytes():
+    with pytest.raises(EnvironmentRejected, match=r'key "k\\x00": A would contain a NUL'):
+        start_command(PYTHON, {"A": b"k\0"}, key=b"k\0", stdin=None)
+    with pytest.raises(BadArguments, match="NUL"):
+        start_command((*PYTHON, "\0"), {}, key=b"k", stdin=None)
+
+
+def test_watch_skips_what_does_not_fit(pinwheel, etcd_member, small_limit, monkeypatch):
+    monkeypatch.setenv("ETCD_WATCH_VALUE", "stale")
+    with Client(etcd_member.endpoint) as etcd:
+        etcd.put(f"c/{UNTRUSTED}", b"\0" * 25)  # too large only after quoting
+        etcd.put("c/" + "k" * 1000, "a")
+        etcd.put("c/small", b"\0\xff")
+    ended = pinwheel("watch", "--rev=1", "--prefix", "c/", "--hex", "--", *PYTHON, PRINT_VALUE)
+    assert [line for line in ended.out.splitlines() if "got" in line] == [r'got "\x00\xff"']
+    assert_safe(ended.err)
+    value, key, end = ended.err.splitlines()
+    assert 'for key "c/x\\x1b' in value
+    assert "ETCD_WATCH_VALUE needs 120 bytes, and the limit for one" in value
+    assert "is 100. Skipped the event at revision 2;" in value
+    assert 'kkk"...: ETCD_WATCH_KEY needs 1,020 bytes' in key
+    assert end.endswith("exited with code 7")
+
+
+@pytest.mark.parametrize("verb", ["lock", "once"])
+def test_a_lock_key_that_does_not_fit(verb, pinwheel, etcd_member, small_limit):
+    ended = pinwheel(verb, "n" * 100, "--", *PYTHON, "print('ran')")
+    assert (ended.code, ended.out) == (1, "")
+    assert 'for key "nnn' in ended.err
+    assert "ETCD_LOCK_KEY needs" in ended.err
+    with Client(etcd_member.endpoint) as etcd:
+        assert etcd.count("n", prefix=True) == 0  # released, and not recorded as done
+
+
+class Script:
+    """Standard input that ends only after the watches that it started have ended."""
+
+    def __init__(self, text):
+        self.buffer = self._lines(text)
+
+    def _lines(self, text):
+        yield from io.BytesIO(text.encode())
+        for thread in threading.enumerate():
+            if thread.name == "watch":
+                thread.join(60)
+
+
+def test_interactive_watches_report_their_commands(pinwheel, small_limit, monkeypatch, tmp_path):
+    pinwheel("put", "a", "x" * 100)
+    pinwheel("put", "a", "small")
+    lines = f"watch a --rev=1 -- '{tmp_path}/missing'\nwatch a --rev=3 -- \"a\\x00\"\n"
+    monkeypatch.setattr(sys, "stdin", Script(lines))
+    ended = pinwheel("watch", "-i")
+    assert "Skipped the event at revision 2" in ended.err
+    assert "missing: No such file or directory\n" in ended.err
+    assert "cannot contain a NUL byte\n" in ended.err
