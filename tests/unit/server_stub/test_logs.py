@@ -10,8 +10,10 @@ from typing import Any
 
 import pytest
 
+from etcd_pinwheel.server_stub.__main__ import main
 from etcd_pinwheel.server_stub.config import FlagError, parse
 from etcd_pinwheel.server_stub.logs import configure
+from tests.support.cli.untrusted_text import UNTRUSTED, assert_safe
 
 ours = logging.getLogger("etcd_pinwheel.server_stub.test")
 others = logging.getLogger("another_library")
@@ -101,3 +103,30 @@ def test_flags() -> None:
     assert parse([], {"ETCD_LOG_LEVEL": "WARN"}).log_level == "warn"
     with pytest.raises(FlagError, match="for --log-outputs: use stderr"):
         parse(["--log-outputs=systemd/journal"], {})
+
+
+@pytest.mark.parametrize("log_format", ["console", "json"])
+def test_untrusted_text_is_escaped(log_format: str, tmp_path: Path) -> None:
+    configure("info", log_format, [str(tmp_path / "log")])
+    ours.warning("%s", UNTRUSTED, extra={"user": "\x1b[2J", "more": {"name": UNTRUSTED}})
+    ours.critical("failed", exc_info=ValueError(UNTRUSTED))
+    logged = (tmp_path / "log").read_bytes().decode()
+    assert_safe(logged)
+    assert logged.count("FORGED") >= 3
+    assert len([line for line in logged.splitlines() if not line.startswith("  ")]) == 2
+
+
+def test_errors_before_logging_starts_are_escaped(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    missing, data_dir = tmp_path / UNTRUSTED / "missing", f"--data-dir={tmp_path / 'data'}"
+    for arguments in (
+        [f"--{UNTRUSTED}"],
+        [f"--config-file={missing}"],
+        [f"--log-outputs={missing}", data_dir],
+        ["restore", str(missing), data_dir],
+    ):
+        assert main(arguments) != 0
+        shown = capfd.readouterr().err
+        assert_safe(shown)
+        assert "title" in shown

@@ -7,8 +7,11 @@ import sys
 from typing import Any
 
 import pytest
+import structlog
 
+from etcd_pinwheel.client.errors import CallError, Code
 from etcd_pinwheel.client.runtime import events
+from tests.support.cli.untrusted_text import ESCAPED, UNTRUSTED, assert_safe
 
 FAIL = """
 from etcd_pinwheel.client import events
@@ -56,3 +59,19 @@ def test_structlog_takes_precedence_over_logging(
     fail()
     assert [line["event"] for line in logged] == ["endpoint_failing"]
     assert not caplog.records
+
+
+def test_untrusted_text_is_escaped(logged: list[dict[str, Any]]) -> None:
+    """Render the event as an application does that has only called ``structlog.configure()``."""
+    events.recipe_failing("\x1b[2J", UNTRUSTED)
+    shown = structlog.dev.ConsoleRenderer(colors=False)(None, "warning", logged[0])
+    assert_safe(shown)
+    assert "title" in shown
+
+
+def test_a_servers_message_is_escaped_in_tracebacks(caplog: pytest.LogCaptureFixture) -> None:
+    error = CallError(UNTRUSTED, code=Code.UNKNOWN, reasons={"http://a:1": UNTRUSTED})
+    events.background_error("escaping_failed", error)
+    assert_safe(caplog.text)
+    assert caplog.text.count(ESCAPED) == 2
+    assert error.text == UNTRUSTED
