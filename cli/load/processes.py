@@ -17,7 +17,8 @@ from .writers import Task, write
 
 
 def split(task: Task, processes: int) -> list[Task]:
-    """Split a task evenly into one task per process."""
+    """Split a task evenly across up to ``processes`` processes, each with at least one writer."""
+    processes = min(processes, task.writers)
     return [
         replace(
             task,
@@ -34,7 +35,7 @@ def _portion(total: int, index: int, parts: int) -> int:
 
 
 def write_in_processes(task: Task, processes: int, report: Callable[[int], None]) -> WriteStats:
-    """Run a task in ``processes`` worker processes, or in this process if that is 1.
+    """Run a task in up to ``processes`` worker processes, or in this process if that is 1.
 
     ``report`` is called periodically with the total number of keys written.
 

@@ -32,3 +32,9 @@ def test_split_preserves_the_totals():
     assert sum(each.writers for each in parts) == 10
     assert sum(each.keys for each in parts) == 11
     assert sum(each.per_second for each in parts) == pytest.approx(9)
+
+
+def test_split_gives_no_keys_to_a_process_without_writers():
+    """A large machine has more CPUs than ``--load=m`` has writers."""
+    parts = split(task(keys=1000), 16)
+    assert sum(each.keys for each in parts if each.writers) == 1000
