@@ -102,6 +102,8 @@ def perf(
     from ..load.verdict import Result, judge
     from ..load.writers import Task
 
+    if duration <= 0:
+        raise BadArguments("--duration must be greater than zero, such as 60s")
     workload = workloads.PERF[_parse_load(load)]
     task = Task(
         session.config,

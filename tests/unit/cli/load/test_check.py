@@ -24,3 +24,9 @@ def test_invalid_flags_are_rejected(pinwheel):
     assert pinwheel("get", "mine/1", "--print-value-only").out == "x\n"
     assert pinwheel("check", "perf", "--prefix=").code == 128
     assert pinwheel("check", "perf", "--load=huge").code == 4
+
+
+def test_a_zero_duration_is_rejected_instead_of_failing_the_cluster(pinwheel):
+    result = pinwheel("check", "perf", "--duration=0s")
+    assert (result.code, result.out) == (128, "")
+    assert "--duration must be greater than zero" in result.err
