@@ -1,4 +1,4 @@
-"""Runs commands in this process, against a member in it."""
+"""Fixtures that run CLI commands in the test process."""
 
 import json
 from dataclasses import dataclass
@@ -12,8 +12,8 @@ from tests.support.real_etcds import ETCD
 
 
 @dataclass
-class Ended:
-    """What a command has written, and its exit code."""
+class CommandResult:
+    """A command's exit code, stdout and stderr."""
 
     code: int
     out: str
@@ -21,25 +21,25 @@ class Ended:
 
     @property
     def json(self):
-        """What it has written, as JSON."""
+        """The standard output, parsed as JSON."""
         return json.loads(self.out)
 
 
 @pytest.fixture
 def pinwheel(etcd_member, capfd, monkeypatch):
-    """Run ``pinwheel`` with these arguments, against ``etcd_member``."""
+    """Return a function that runs ``pinwheel`` against ``etcd_member``."""
     monkeypatch.setenv("ETCDCTL_ENDPOINTS", etcd_member.endpoint)
 
-    def run_it(*arguments):
+    def invoke(*arguments):
         code = run([str(each) for each in arguments], "pinwheel")
-        return Ended(code, *capfd.readouterr())
+        return CommandResult(code, *capfd.readouterr())
 
-    return run_it
+    return invoke
 
 
 @pytest.fixture(scope="module")
 def guarded_etcd():
-    """A real etcd without TLS, where root has the password "secret"."""
+    """Start a real etcd with authentication (root:secret) and without TLS."""
     with LocalMember("--bcrypt-cost=4", binary=ETCD) as member:
         with Client(member.endpoint) as client:
             client.auth.add_user("root", "secret")

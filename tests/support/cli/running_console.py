@@ -1,4 +1,4 @@
-"""``pinwheel console`` as a process, for tests that ask it as a browser does."""
+"""``pinwheel console`` as a subprocess, with a minimal HTTP client in place of a browser."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from http.client import HTTPConnection, HTTPSConnection
 from urllib.parse import urlsplit
 
 COMMAND = [sys.executable, "-m", "etcd_pinwheel.cli", "console", "-w", "json", "--port", "0"]
-LEFT_OUT = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")
+BROWSER_VARIABLES = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")
 
 
-class Running:
-    """A console that runs, and a browser that has come in."""
+class RunningConsole:
+    """A console process and the session cookie of one visitor."""
 
     def __init__(self, process):
         self.process = process
@@ -25,9 +25,9 @@ class Running:
         self.cookie = ""
 
     def ask(self, path, fields=None, *, trust=None):
-        """Return the answer to a GET, or to a POST of fields; it may go on.
+        """Send a GET, or a POST of ``fields``, and return the response with its body unread.
 
-        ``trust``: who has signed the console's certificate; None: it has none.
+        ``trust`` is the CA file for a console that uses TLS.
         """
         port = urlsplit(self.address).port
         connection = HTTPConnection("127.0.0.1", port, timeout=20)
@@ -37,21 +37,21 @@ class Running:
         self.connections.append(connection)
         body = None if fields is None else json.dumps(fields)
         connection.request("POST" if body else "GET", path, body, {"Cookie": self.cookie})
-        answer = connection.getresponse()
-        self.connections.append(answer)
-        self.cookie = (answer.getheader("set-cookie") or self.cookie).partition(";")[0]
-        return answer
+        response = connection.getresponse()
+        self.connections.append(response)
+        self.cookie = (response.getheader("set-cookie") or self.cookie).partition(";")[0]
+        return response
 
     def enter(self):
-        """Open the address that it has printed."""
+        """Log in by opening the URL that the console printed."""
         parts = urlsplit(self.address)
         assert self.ask(f"{parts.path}?{parts.query}").status == 200
 
 
 @contextmanager
 def console(*flags, **environment):
-    """Run it, without a browser unless the environment names one."""
-    environ = {name: text for name, text in os.environ.items() if name not in LEFT_OUT}
+    """Run the console. It opens no browser unless ``environment`` names one."""
+    environ = {name: text for name, text in os.environ.items() if name not in BROWSER_VARIABLES}
     with subprocess.Popen(
         [*COMMAND, *flags],
         stdout=subprocess.PIPE,
@@ -59,7 +59,7 @@ def console(*flags, **environment):
         text=True,
         env=environ | environment,
     ) as process:
-        running = Running(process)
+        running = RunningConsole(process)
         try:
             yield running
         finally:
