@@ -154,6 +154,11 @@ def raise_misuse(error: Exception) -> NoReturn:
     raise_as_misuse(error)
 
 
+def bare_token(text: str) -> str:
+    """Remove the byte-order mark and the newline that a token file or a command may add."""
+    return text.removeprefix("\N{BYTE ORDER MARK}").strip()
+
+
 def is_token(value: Any) -> bool:
-    """Return whether a value can be sent as a token, ignoring a newline from a file or command."""
-    return isinstance(value, str) and re.fullmatch(r"[!-~]+", value.strip()) is not None
+    """Return whether a value can be sent as a token, after ``bare_token``."""
+    return isinstance(value, str) and re.fullmatch(r"[!-~]+", bare_token(value)) is not None

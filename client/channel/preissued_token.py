@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from ...protos import errors as table
 from ...protos.errors import Code
-from ..arguments import TOKEN_FORMAT, is_token
+from ..arguments import TOKEN_FORMAT, bare_token, is_token
 from ..errors import NotSent, Unauthenticated
 from .credentials import MAX_REJECTION_SECONDS, REPLICATION_SECONDS, Token, Tokens
 
@@ -47,9 +47,9 @@ class PreissuedToken(Tokens):
         if not is_token(text):
             problem = f"the function 'token' returned {_describe(text)}; {TOKEN_FORMAT}"
             raise NotSent(problem, code=Code.UNAUTHENTICATED)
-        metadata, last = (("token", text.strip()),), self._last
+        metadata, last = (("token", bare_token(text)),), self._last
         if last is None or last.metadata != metadata:
-            is_simple = _SIMPLE_TOKEN.fullmatch(text.strip())
+            is_simple = _SIMPLE_TOKEN.fullmatch(bare_token(text))
             issued = now + TOLD_SECONDS - REPLICATION_SECONDS if is_simple else -math.inf
             self._last = Token(metadata, issued)
             self._retried_at = -math.inf

@@ -57,7 +57,7 @@ def test_a_late_refusal_does_not_count_against_the_second_attempt() -> None:
 
 
 def test_a_function_is_asked_for_each_token() -> None:
-    tokens = iter(["a.b.1", " a.b.2\n", "a.b.3"])
+    tokens = iter(["a.b.1", " a.b.2\n", "\ufeffa.b.3\r\n"])
     ready = PreissuedToken(lambda: next(tokens))
     for number in (1, 2, 3):
         token = received(ready)
