@@ -247,18 +247,22 @@ def as_click_writes(
     denied: list[str] = []
     is_value = False
     for at, word in enumerate(args):
-        is_command = stops_at_command and not is_value and not word.startswith("-")
-        if word == "--" or is_command:
+        if is_value:  # a value such as a password may look like a flag
+            written.append(word)
+            is_value = False
+            continue
+        if word == "--" or (stops_at_command and not word.startswith("-")):
             return [*written, *args[at:]], denied
         name, equals, value = word.partition("=")
         option = by_name.get(name)
-        is_value = option is not None and not option.is_flag and not equals
-        if not equals or option is None:
+        if option is None:
             written.append(word)
         elif not option.is_flag:
-            written += [word] if name.startswith("--") else [name, value]
-        elif _is_true(value, option):
+            is_value = not equals
+            written += [name, value] if equals and not name.startswith("--") else [word]
+        elif not equals or _is_true(value, option):
             written.append(name)
+            denied = [each for each in denied if each != option.name]  # the last use wins
         else:
             denied.append(option.name or "")
     return written, denied

@@ -1,11 +1,17 @@
 """The flags about the connection, in Go's spelling, as the client's settings."""
 
+from contextlib import suppress
+
 import click
 import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
 
 from etcd_pinwheel import Config, SrvRecord
 from etcd_pinwheel.cli.connection import settings_of, with_secure_discovery, with_tls
-from etcd_pinwheel.cli.flags import DURATION, Verb, Verbs, as_click_writes
+from etcd_pinwheel.cli.exits import BadArguments
+from etcd_pinwheel.cli.flags import DURATION, INT64, SIZE, Verb, Verbs, as_click_writes
+from etcd_pinwheel.cli.verbs.arguments import lease_id, member_id
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 
 FILES = {"cacert": "ca.pem", "cert": "c.pem", "key": "c.key"}
@@ -40,10 +46,32 @@ OPTIONS = [
         ("-w=json a", "-w json a", []),
         ("--write-out=json a=b", "--write-out=json a=b", []),
         ("-- --prefix=0", "-- --prefix=0", []),
+        ("--prefix=0 --prefix", "--prefix", []),
     ],
 )
 def test_flags_in_the_spelling_of_go(words, written, denied):
     assert as_click_writes(words.split(), OPTIONS) == (written.split(), denied)
+
+
+FLAG_LIKE = st.sampled_from(["--", "--prefix=0", "--prefix=x", "-w=json", "-w", "--write-out"])
+
+
+@given(FLAG_LIKE | st.text(), st.booleans())
+def test_value_of_a_flag_is_never_translated(value, is_group):
+    words = ["--write-out", value, "--prefix=0"]
+    assert as_click_writes(words, OPTIONS, stops_at_command=is_group) == (words[:2], ["prefix"])
+
+
+@given(st.text("0123456789.-+_ehmsnuµ x") | st.text())
+@example("9" * 5000 + "s")
+@example("9" * 5000)
+def test_any_flag_value_is_converted_or_rejected(text):
+    for kind in (DURATION, INT64, SIZE):
+        with suppress(click.BadParameter):
+            assert -(2**63) <= kind.convert(text, None, None) < 2**63
+    for parse in (lease_id, member_id):
+        with suppress(BadArguments):
+            assert 0 <= parse(text) < 2**64
 
 
 def test_flags_after_a_command_are_its_own():
